@@ -2,6 +2,7 @@
 
 import { gzipSync } from 'node:zlib'
 import { putI64 } from '../../src/base/bytes.ts'
+import { batchesIn, RecordReader } from '../../src/model/batch/decode.ts'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../src/model/batch/encode.ts'
 import { setBatchCrc } from '../../src/model/batch/header.ts'
 
@@ -48,4 +49,15 @@ export function manyHeadersBatch(count: number, codec: 'none' | 'gzip'): Uint8Ar
   const compressedRecords = codec === 'gzip' ? gzipSync(records) : records
   const batch = builder.finish({ ...NOT_IDEMPOTENT, codec: 'gzip', compressedRecords })
   return codec === 'gzip' ? batch : withByte(batch, 22, 0)
+}
+
+/** The values of the records in concatenated batches. */
+export function valuesIn(bytes: Uint8Array): string[] {
+  const values: string[] = []
+  for (const batch of batchesIn(bytes)) {
+    const reader = new RecordReader(batch)
+    for (let r = reader.next(); r !== undefined; r = reader.next())
+      values.push(Buffer.from(r.value ?? []).toString())
+  }
+  return values
 }

@@ -1,7 +1,9 @@
 // Builds metadata commands for tests: valid, stale, duplicate and invalid ones.
 
+import assert from 'node:assert/strict'
 import { type Prng, prng } from '../../src/base/prng.ts'
 import type { Command, CommandOf, GivenEnd } from '../../src/core/metadata/commands.ts'
+import { type ResultOf } from '../../src/core/metadata/commands.ts'
 import { apply } from '../../src/core/metadata/machine.ts'
 import type { PolicyChanges } from '../../src/core/metadata/policy-codec.ts'
 import { lastSegment } from '../../src/core/metadata/topic.ts'
@@ -288,4 +290,19 @@ function randomRecovery(topicId: TopicId, { range, segments }: Range, chance: Pr
     open,
     timeMs: 1,
   }
+}
+
+/** A roll of `topic(1)` at the given end, with an empty tail. */
+export function rollAt(end: GivenEnd, token?: string): CommandOf<'RollSegment'> {
+  const next = { tailFrom: end.endEntry, placement: placement(token), timeMs: 5 }
+  return { kind: 'RollSegment', topicId: topic(1), ...end, ...next }
+}
+
+/** Applies the command at the next index. */
+export function run<C extends Command>(state: MetadataState, command: C): ResultOf<C['kind']> {
+  return apply(state, command, state.appliedIndex + 1).result as ResultOf<C['kind']>
+}
+
+export function refused(result: { readonly ok: boolean }, code: string): void {
+  assert.equal(result.ok ? 'ok' : (result as { code?: string }).code, code)
 }

@@ -35,3 +35,12 @@ export async function within<T>(
 export function secondsSince(beganMs: number): string {
   return ((performance.now() - beganMs) / 1000).toFixed(1)
 }
+
+/** A promise and the function that resolves it. */
+export function deferred<T = void>(): [promise: Promise<T>, resolve: (value: T) => void] {
+  let resolve: (value: T) => void = () => {}
+  const promise = new Promise<T>((settle) => {
+    resolve = settle
+  })
+  return [promise, resolve]
+}

@@ -2,8 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Kafka, logLevel } from 'kafkajs'
@@ -14,9 +13,10 @@ import { type ClientOptions, EastGuard } from '../../../src/index.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
 import { issue, writeCertificate } from '../../support/certificates.ts'
 import { PASSWORD, secureConfig } from '../../support/secure-config.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 test('each listener has its own certificate and logins, and reports them in metrics', async (t) => {
-  const dir = mkdtempSync(join(tmpdir(), 'eastguard-listeners-'))
+  const dir = tempDir('listeners')
   const ownDir = mkdtempSync(join(dir, 'own-'))
   const secure = await secureConfig(dir)
   const issuer = await issue({ name: 'outside CA' })
@@ -46,10 +46,7 @@ test('each listener has its own certificate and logins, and reports them in metr
     processMetrics: false,
     hooks,
   })
-  t.after(async () => {
-    await broker.stop()
-    rmSync(dir, { recursive: true })
-  })
+  t.after(() => broker.stop())
   const [plain, shared, out, kafkaOut] = (broker.named ?? []).map(
     ({ host, port }) => `${host}:${port}`,
   )

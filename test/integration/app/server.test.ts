@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
-import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
 import { startLocalServer } from '../../../src/app/broker/start.ts'
 import { configOf } from '../../../src/app/config/load.ts'
 import { systemClock } from '../../../src/io/clock/system-clock.ts'
@@ -14,12 +14,8 @@ import { simLog } from '../../../src/sim/ports/log.ts'
 import { startBroker } from '../../../src/testing.ts'
 import { deleteTopic } from '../../../src/wire/native/topics.ts'
 import { batchOf, RawClient, slotOf } from '../../support/broker/raw-client.ts'
-
-async function scratch(t: TestContext): Promise<string> {
-  const dir = await mkdtemp(join(tmpdir(), 'eastguard-test-'))
-  t.after(() => rm(dir, { recursive: true, force: true }))
-  return dir
-}
+import { tempDir } from '../../support/temp-dir.ts'
+import { deferred } from '../../support/time.ts'
 
 async function status(port: number, path: string): Promise<number> {
   const answer = await fetch(`http://127.0.0.1:${port}${path}`)
@@ -47,7 +43,7 @@ test('a test broker serves health checks, and removes its temporary directory wh
 })
 
 test('acknowledged records survive a restart at the same address, and writes continue', async (t) => {
-  const dataDir = await scratch(t)
+  const dataDir = tempDir('test')
   let port = 0
   let topic = '' as TopicId
   for (let round = 0; round < 4; round++) {
@@ -69,7 +65,7 @@ test('acknowledged records survive a restart at the same address, and writes con
 })
 
 test("an idempotent producer's retry is deduplicated across a broker restart", async (t) => {
-  const dataDir = await scratch(t)
+  const dataDir = tempDir('test')
   const first = await startBroker({ dataDir })
   const before = await RawClient.ready(first.port)
   const topic = await before.createTopic('t')
@@ -90,7 +86,7 @@ test("an idempotent producer's retry is deduplicated across a broker restart", a
 })
 
 test('each kind of unusable data directory is refused with its own error', async (t) => {
-  const dir = await scratch(t)
+  const dir = tempDir('test')
   const dataDir = join(dir, 'data')
   {
     await using broker = await startBroker({ dataDir })
@@ -117,7 +113,7 @@ async function topicDirs(dataDir: string): Promise<string[]> {
 }
 
 test('topic deletion removes the files, and is completed at the next start after a crash', async (t) => {
-  const dir = await scratch(t)
+  const dir = tempDir('test')
   const dataDir = join(dir, 'data')
   const config = { flush_age_ms: 10 }
   const first = await startBroker({ dataDir, config })
@@ -155,10 +151,7 @@ interface Faulty {
 async function onFaultyDisk(dataDir: string): Promise<Faulty> {
   let faults: FaultyDisk['faults'] | undefined
   let noSpace = false
-  let tell: ((error: Error) => void) | undefined
-  const fatal = new Promise<Error>((resolve) => {
-    tell = resolve
-  })
+  const [fatal, tell] = deferred<Error>()
   const server = await startLocalServer({
     config: configOf({
       data_dir: dataDir,
@@ -173,7 +166,7 @@ async function onFaultyDisk(dataDir: string): Promise<Faulty> {
     version: '0',
     log: simLog(),
     processMetrics: false,
-    hooks: { onFatal: (error) => tell?.(error) },
+    hooks: { onFatal: (error) => tell(error) },
     wrapDisk: (disk) => {
       const faulty = faultyDisk(disk, systemClock())
       faults = faulty.faults
@@ -192,7 +185,7 @@ async function onFaultyDisk(dataDir: string): Promise<Faulty> {
 }
 
 test('a failed write is fatal: the owner is notified, acknowledgements stop and the broker is not ready', async (t) => {
-  const { server, faults, fatal } = await onFaultyDisk(await scratch(t))
+  const { server, faults, fatal } = await onFaultyDisk(tempDir('test'))
   const client = await RawClient.ready(server.client.port)
   const topic = await client.createTopic('t')
   await client.send(topic, 0, 'good')
@@ -217,7 +210,7 @@ test('a failed write is fatal: the owner is notified, acknowledgements stop and 
 })
 
 test('a full disk refuses writes, serves reads, and takes writes again when there is space', async (t) => {
-  const { server, setNoSpace } = await onFaultyDisk(await scratch(t))
+  const { server, setNoSpace } = await onFaultyDisk(tempDir('test'))
   const client = await RawClient.ready(server.client.port)
   const topic = await client.createTopic('t')
   await client.send(topic, 0, 'before')

@@ -8,12 +8,9 @@ import { addUser, topicGrant } from '../../support/access.ts'
 import { RawTransaction } from '../../support/kafka/raw-transaction.ts'
 import { simulate } from '../../support/simulate.ts'
 import { loggedIn, securedKafka, singleBroker } from './kafka-support.ts'
+import { idGrant } from './transaction-support.ts'
 
 const FRESH = { producerId: -1, producerEpoch: -1 }
-
-function idGrant(operation: GrantSpec['operation'], name: string): GrantSpec {
-  return { ...topicGrant(operation, name), resource: 'transactional-id' }
-}
 
 /** The owner has an open transaction on `t`. The other user knows its producer id and epoch. */
 async function setUp(

@@ -1,15 +1,13 @@
 // kafkajs against a real broker that requires TLS and a login.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { test } from 'node:test'
 import kafkajs from 'kafkajs'
 import { EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
 import { issue } from '../../support/certificates.ts'
 import { PASSWORD, secureConfig } from '../../support/secure-config.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { within } from '../../support/time.ts'
 
 const {
@@ -23,7 +21,7 @@ const {
 } = kafkajs
 
 test('kafkajs logs in with each mechanism and a certificate, and ACLs apply', async (t) => {
-  const dir = mkdtempSync(join(tmpdir(), 'eastguard-sasl-'))
+  const dir = tempDir('sasl')
   const { ca, config, client } = await secureConfig(dir)
   const broker = await startBroker({
     kafka: true,
@@ -46,7 +44,6 @@ test('kafkajs logs in with each mechanism and a certificate, and ACLs apply', as
   t.after(async () => {
     await Promise.all([admin.disconnect(), consumer.disconnect(), native.close()])
     await broker.stop()
-    rmSync(dir, { recursive: true })
   })
   async function send(login: Partial<kafkajs.KafkaConfig>, value: string): Promise<void> {
     const producer = kafka(login).producer({ createPartitioner: Partitioners.DefaultPartitioner })

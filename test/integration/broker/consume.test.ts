@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { batchesIn, RecordReader } from '../../../src/model/batch/decode.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import {
   type ConsumeResponse,
@@ -12,6 +11,7 @@ import {
 import type { ConsumeData } from '../../../src/wire/native/consume-data.ts'
 import { readResponse, requestFrame } from '../../../src/wire/native/header.ts'
 import { deleteTopic } from '../../../src/wire/native/topics.ts'
+import { valuesIn } from '../../support/batches.ts'
 import { runBroker } from '../../support/broker/harness.ts'
 import { batchOf, RawClient, slotOf } from '../../support/broker/raw-client.ts'
 import { eventually } from '../../support/virtual-time.ts'
@@ -40,17 +40,7 @@ function grant(client: RawClient, id: number, bytes: number): void {
 }
 
 function values(pushes: readonly ConsumeData[], index = 0): string[] {
-  const found: string[] = []
-  for (const push of pushes) {
-    if (push.index !== index) continue
-    for (const batch of batchesIn(push.batches)) {
-      const reader = new RecordReader(batch)
-      for (let r = reader.next(); r !== undefined; r = reader.next()) {
-        found.push(Buffer.from(r.value ?? []).toString())
-      }
-    }
-  }
-  return found
+  return pushes.filter((push) => push.index === index).flatMap((push) => valuesIn(push.batches))
 }
 
 function bytesOf(pushes: readonly ConsumeData[]): number {

@@ -8,6 +8,7 @@ import { gunzipSync } from 'node:zlib'
 import { repairDataDir } from '../../../src/server/offline-repair.ts'
 import { FILE_LOSSES, loseFiles } from '../../../src/sim/faults/lost-files.ts'
 import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
+import { simLog } from '../../../src/sim/ports/log.ts'
 import { directoryOf } from '../../../src/storage/checked-file.ts'
 import {
   fill,
@@ -18,7 +19,7 @@ import {
   readAll,
   SMALL,
 } from '../../support/broker/stored-broker.ts'
-import { keptLog, manualClock, seededRandom } from '../../support/storage/ports.ts'
+import { manualClock, seededRandom } from '../../support/storage/ports.ts'
 
 /** A stopped broker with 12 records, and a backup from the same run when it had 6. */
 async function written() {
@@ -37,7 +38,7 @@ async function written() {
 async function acceptLoss(disk: SimDisk): Promise<number> {
   let reported = 0
   await repairDataDir({
-    ports: { disk: disk.mount(), clock: manualClock(), random: seededRandom(7), log: keptLog() },
+    ports: { disk: disk.mount(), clock: manualClock(), random: seededRandom(7), log: simLog() },
     settings: { ...SMALL, displayName: 'test', journalFileBytes: 16 * 1024 },
     accept: async ({ losses }) => {
       reported = losses.length

@@ -2,27 +2,19 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ACKS_LEADER } from '../../../src/broker/common/sinks.ts'
 import { ifPresent } from '../../../src/broker/metadata/topic-lookup.ts'
-import { batchesIn, RecordReader } from '../../../src/model/batch/decode.ts'
+import { batchesIn } from '../../../src/model/batch/decode.ts'
 import { leaderEpoch } from '../../../src/model/batch/header.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import type { FetchedPartition } from '../../../src/wire/native/fetch.ts'
 import { listOffsets } from '../../../src/wire/native/records.ts'
 import { addPartitions } from '../../../src/wire/native/topics.ts'
+import { valuesIn } from '../../support/batches.ts'
 import { runBroker } from '../../support/broker/harness.ts'
 import { batchOf, RawClient, slotOf } from '../../support/broker/raw-client.ts'
 import { eventually } from '../../support/virtual-time.ts'
 
 function valuesOf(fetched: FetchedPartition): string[] {
-  const values: string[] = []
-  for (const bytes of fetched.batches) {
-    for (const batch of batchesIn(bytes)) {
-      const reader = new RecordReader(batch)
-      for (let r = reader.next(); r !== undefined; r = reader.next()) {
-        values.push(Buffer.from(r.value ?? []).toString())
-      }
-    }
-  }
-  return values
+  return fetched.batches.flatMap(valuesIn)
 }
 
 /** Answered after all that was asked before has reached the broker. */

@@ -10,6 +10,7 @@ import type { TopicId } from '../../../src/model/ids.ts'
 import { type Disk, DiskError } from '../../../src/ports/disk.ts'
 import { repairDataDir } from '../../../src/server/offline-repair.ts'
 import { type DiskImage, type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
+import { simLog } from '../../../src/sim/ports/log.ts'
 import type { DataDirScan } from '../../../src/storage/repair/scan-data-dir.ts'
 import {
   type Expected,
@@ -25,7 +26,7 @@ import {
   type StoredBroker,
 } from '../../support/broker/stored-broker.ts'
 import { SOAK, seedCount } from '../../support/seed-count.ts'
-import { keptLog, manualClock, seededRandom, settle } from '../../support/storage/ports.ts'
+import { manualClock, seededRandom, settle } from '../../support/storage/ports.ts'
 import { untilCrash } from '../../support/storage/until-crash.ts'
 
 const ALL: boolean = process.env['EASTGUARD_FLIP_ALL'] === '1'
@@ -40,7 +41,7 @@ interface Written {
 async function repair(disk: Disk, accept: boolean): Promise<DataDirScan> {
   let found: DataDirScan | undefined
   await repairDataDir({
-    ports: { disk, clock: manualClock(), random: seededRandom(77), log: keptLog() },
+    ports: { disk, clock: manualClock(), random: seededRandom(77), log: simLog() },
     settings: { ...SMALL, displayName: 'test', journalFileBytes: 16 * 1024 },
     accept: async (survey) => {
       found = survey

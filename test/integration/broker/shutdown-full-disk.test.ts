@@ -67,7 +67,7 @@ test('shutdown does not wait for a seal that does not fit in the WAL, and acknow
   assert.ok(closed)
   await closing
   assert.ok(
-    first.log.lines.some((line) =>
+    first.log.lines.some(({ message: line }) =>
       /unacknowledged log records were dropped at shutdown/.test(line),
     ),
   )

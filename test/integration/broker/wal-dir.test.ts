@@ -7,6 +7,7 @@ import { EastGuardError } from '../../../src/base/errors.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
 import { repairDataDir } from '../../../src/server/offline-repair.ts'
 import { type Crash, type DiskImage, type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
+import { simLog } from '../../../src/sim/ports/log.ts'
 import { subDisk } from '../../../src/sim/ports/sub-disk.ts'
 import { readNodeFile, writeNodeFile } from '../../../src/storage/datadir/node-file.ts'
 import {
@@ -22,8 +23,9 @@ import {
   type StoredBroker,
 } from '../../support/broker/stored-broker.ts'
 import { SOAK } from '../../support/seed-count.ts'
-import { keptLog, manualClock, seededRandom, settle } from '../../support/storage/ports.ts'
+import { manualClock, seededRandom, settle } from '../../support/storage/ports.ts'
 import { CUT, KILL, untilCrash } from '../../support/storage/until-crash.ts'
+import { deferred } from '../../support/time.ts'
 
 const NONE = ''
 const SETTINGS = [NONE, 'a', 'b'] as const
@@ -52,12 +54,12 @@ class Host {
     this.mounts.get(dir)?.() ?? subDisk(this.sim.mount(), dir)
 
   start(dir: string, dataDir: string = 'data'): Promise<StoredBroker> {
-    const walDir = { dir, dataDir, openDisk: this.openDisk, log: keptLog() }
+    const walDir = { dir, dataDir, openDisk: this.openDisk, log: simLog() }
     return openStored(this.openDisk(dataDir), seed++, { walDir })
   }
 
   repair(walDir: string, withoutWal: boolean, accepts: boolean = true): Promise<boolean> {
-    const ports = { clock: manualClock(), random: seededRandom(seed++), log: keptLog() }
+    const ports = { clock: manualClock(), random: seededRandom(seed++), log: simLog() }
     return repairDataDir({
       ports: { ...ports, disk: this.openDisk('data'), openDisk: this.openDisk },
       settings: {
@@ -342,10 +344,7 @@ test('a full WAL device refuses writes until a flush frees a file, and loses non
   const running = await host.start('a')
   const topicId = await makeTopic(running, 'orders', { partitions: 1 })
   const codes: string[] = []
-  let resume = (): void => {}
-  const resumed = new Promise<void>((resolve) => {
-    resume = resolve
-  })
+  const [resumed, resume] = deferred()
   host.sim.before = ({ path }) => (path.endsWith('.log') ? resumed : undefined)
   for (let i = 0; i < 60; i++) {
     const sent = produce(running, topicId, 0, plainBatch(2000, 1, 1000, i))

@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { PassThrough } from 'node:stream'
 import { test } from 'node:test'
-import { Output } from '../../../src/cli/output.ts'
 import { buildProgram } from '../../../src/cli/shell/program.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
+import { contextOf, outputTo } from '../../support/cli/rig.ts'
 
 /** Returns standard output. Interrupts the command after `maxWrites` writes. */
 async function cli(client: EastGuard, line: string, maxWrites: number = Infinity): Promise<string> {
@@ -16,23 +16,8 @@ async function cli(client: EastGuard, line: string, maxWrites: number = Infinity
   const stdout = new PassThrough().on('data', (chunk: Buffer) => {
     if (writes.push(chunk.toString()) >= maxWrites) interrupt.abort()
   })
-  const streams = {
-    stdout,
-    stderr: new PassThrough(),
-    stdoutIsTerminal: false,
-    stderrIsTerminal: false,
-  }
-  const out = new Output({ ...streams, json: line.includes('--json') })
-  const context = {
-    out,
-    client,
-    clientAt: () => client,
-    call: { signal },
-    signal,
-    stdin: undefined,
-    atPrompt: false,
-    confirm: undefined,
-  }
+  const out = outputTo(stdout, new PassThrough(), line.includes('--json'))
+  const context = contextOf({ out, client, clientAt: () => client, call: { signal }, signal })
   await buildProgram('0', () => context, assert.fail).parseAsync(line.split(' '), { from: 'user' })
   return writes.join('')
 }

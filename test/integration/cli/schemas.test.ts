@@ -1,8 +1,7 @@
 // `consume --schema-registry` against an embedded broker.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
@@ -12,14 +11,12 @@ import { startBroker } from '../../../src/testing.ts'
 import { Rig } from '../../support/cli/rig.ts'
 import { framed, orderJson, orderWriter } from '../../support/schema-records.ts'
 import { startSchemaRegistry } from '../../support/schema-registry.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 test('consume with a schema registry', async (t) => {
   const registry = await startSchemaRegistry({ login: 'ann:hunter2/@' })
-  const dir = mkdtempSync(join(tmpdir(), 'eastguard-schemas-'))
-  t.after(() => {
-    rmSync(dir, { recursive: true })
-    return registry.stop()
-  })
+  const dir = tempDir('schemas')
+  t.after(() => registry.stop())
   await using broker = await startBroker()
   await using client = new EastGuard({ seeds: [broker.address] })
   const rig = new Rig()

@@ -12,6 +12,7 @@ import { EastGuardClient } from '../../../src/client/client.ts'
 import { MIB } from '../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { addUser, groupGrant, login, topicGrant } from '../../support/access.ts'
+import { contextOf } from '../../support/cli/rig.ts'
 import { secured } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { onCluster, putPairs, TOPIC } from '../broker/maintenance/support.ts'
@@ -32,16 +33,12 @@ class Session {
     }
     const { ports } = cluster.world.process('cli')
     const streams = { stdout, stderr: stdout, stdoutIsTerminal: true, stderrIsTerminal: false }
-    this.context = {
+    this.context = contextOf({
       out: new Output({ ...streams, json: false }),
       client: cluster.client,
       clientAt: connect ?? ((address) => new EastGuardClient({ seeds: [address] }, ports)),
       call: { timeoutMs: 5000 },
-      signal: new AbortController().signal,
-      stdin: undefined,
-      atPrompt: false,
-      confirm: undefined,
-    }
+    })
   }
 
   /** Returns the output, with the cells of tables separated by single spaces. */

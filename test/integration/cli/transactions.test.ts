@@ -1,14 +1,14 @@
 // The commands for transactions and their grants, against an embedded broker.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import kafkajs from 'kafkajs'
 import { type ClientOptions, EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
 import { Rig } from '../../support/cli/rig.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 const { Kafka, Partitioners, logLevel } = kafkajs
 
@@ -130,8 +130,7 @@ test('abort-transaction takes an id, or a topic and a partition', async () => {
 })
 
 test('grants on transactional ids are given, listed, checked and revoked', async (t) => {
-  const dir = mkdtempSync(join(tmpdir(), 'eastguard-grants-'))
-  t.after(() => rmSync(dir, { recursive: true }))
+  const dir = tempDir('grants')
   const credentials = { user: 'admin', password: 'correct horse' }
   const file = join(dir, 'password')
   writeFileSync(file, credentials.password, { mode: 0o600 })

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { numbers, readText } from '../../support/groups/records.ts'
+import { joinedValues, numbers } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
 import { createFilled, ONE_BROKER, uncommittedOf } from '../groups/support.ts'
 
@@ -18,10 +18,6 @@ function slowSerde(c: Cluster) {
     serialize: (value: number | 'bad') => convert(String(value)),
     deserialize: async (bytes: Uint8Array) => Number(await convert(Buffer.from(bytes).toString())),
   }
-}
-
-async function values(c: Cluster, topic: string): Promise<string> {
-  return (await readText(c.client, topic)).map(({ value }) => value).join()
 }
 
 async function fill(c: Cluster, texts: string): Promise<void> {
@@ -67,7 +63,7 @@ test('a serializer that hangs or returns too much fails only its record', () =>
     await assert.rejects(producer.send({ topic: 't', value: 'x'.repeat(2 << 20) }), {
       code: 'RECORD_TOO_LARGE',
     })
-    assert.equal(await values(c, 't'), 'later')
+    assert.equal(await joinedValues(c, 't'), 'later')
   }))
 
 test('a transaction waits for the serializers of sends that it did not await', () =>
@@ -80,7 +76,7 @@ test('a transaction waits for the serializers of sends that it did not await', (
       })
     await assert.rejects(sending([7, 'bad']), { code: 'INVALID_ARGUMENT' })
     await sending(numbers(3))
-    assert.equal(await values(c, 't'), '0,1,2')
+    assert.equal(await joinedValues(c, 't'), '0,1,2')
   }))
 
 for (const group of [undefined, 'g'])
@@ -119,7 +115,7 @@ for (const handler of ['eachRecord', 'eachBatch'])
             : { eachBatch: ({ records }) => seen.push(...records.map(({ value }) => value)) }),
         })
       assert.deepEqual(seen, [0, 1, 3])
-      assert.equal(await values(c, 'dead'), 'bad')
+      assert.equal(await joinedValues(c, 'dead'), 'bad')
     }))
 
 test('a pipeline awaits its deserializer and its serializer', () =>
@@ -135,8 +131,8 @@ test('a pipeline awaits its deserializer and its serializer', () =>
           value === 3 ? { value: 'bad' as const } : [{ value }, { value: (value ?? 0) + 5 }],
       })
       .run()
-    assert.equal(await values(c, 'out'), '0,5,1,6,4,9')
-    assert.equal(await values(c, 'dead'), 'bad,3')
+    assert.equal(await joinedValues(c, 'out'), '0,5,1,6,4,9')
+    assert.equal(await joinedValues(c, 'dead'), 'bad,3')
   }))
 
 test("a table returns its deserializer's promises, and refuses an asynchronous key serializer", () =>
@@ -231,6 +227,6 @@ for (const kind of ['eachRecord', 'eachBatch', 'pipeline'])
           .pipeline({ input, output, ...failures, transform: ({ value }) => ({ value }) })
           .run()
       else await c.client.consumer(input).run({ ...failures, [kind]: () => {} })
-      assert.equal(await values(c, 'dead'), 'bad')
-      assert.equal(await values(c, 'out'), kind === 'pipeline' ? '1,2' : '')
+      assert.equal(await joinedValues(c, 'dead'), 'bad')
+      assert.equal(await joinedValues(c, 'out'), kind === 'pipeline' ? '1,2' : '')
     }))

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Producer } from '../../../src/client/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { readText } from '../../support/groups/records.ts'
+import { joinedValues } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
 import { crashBroker, createFilled, ONE_BROKER } from '../groups/support.ts'
 
@@ -14,10 +14,6 @@ const LONG_MS = 900_000
 
 function write(producer: Producer, value: string): Promise<unknown> {
   return producer.transaction((tx) => tx.send({ topic: 't', value }))
-}
-
-async function values(c: Cluster): Promise<string> {
-  return (await readText(c.client, 't')).map(({ value }) => value).join()
 }
 
 async function withShortestExpiry(c: Cluster): Promise<void> {
@@ -45,7 +41,7 @@ for (const a of ['has seen it', 'is idle', 'is cut off'])
       for (const _ of [1, 2, 3]) await assert.rejects(write(old, 'a'), FENCED)
       await write(c.client.producer(ID), 'c')
       await assert.rejects(write(old, 'a'), FENCED)
-      assert.equal(await values(c), 'a,b,c')
+      assert.equal(await joinedValues(c), 'a,b,c')
     }))
 
 for (const meanwhile of ['is idle', 'runs empty transactions'])
@@ -61,7 +57,7 @@ for (const meanwhile of ['is idle', 'runs empty transactions'])
       }
       await assert.rejects(write(old, 'a'), FENCED)
       await write(live, 'c')
-      assert.equal(await values(c), 'a,b,c')
+      assert.equal(await joinedValues(c), 'a,b,c')
       await live.close()
       await untilExpired(c)
     }))
@@ -78,7 +74,7 @@ test('init() takes the id, and creating a producer does not', () =>
     await assert.rejects(write(old, 'c'), FENCED)
     await assert.rejects(old.init(), FENCED)
     await write(next, 'd')
-    assert.equal(await values(c), 'a,b,d')
+    assert.equal(await joinedValues(c), 'a,b,d')
     await assert.rejects(c.client.producer().init(), { message: /needs a producer with a/ })
   }))
 
@@ -97,7 +93,7 @@ for (const lost of ['request', 'response'])
       await assert.rejects(unanswered, { detail: { maybeCommitted: true }, hint: /init\(\)/ })
       network.heal(String(from), String(to))
       await producer.init()
-      if ((await values(c)) === '') await write(producer, 'a')
+      if ((await joinedValues(c)) === '') await write(producer, 'a')
       await c.sleep(70_000)
-      assert.equal(await values(c), 'a')
+      assert.equal(await joinedValues(c), 'a')
     }))

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { Writable } from 'node:stream'
 import { test } from 'node:test'
-import { Output } from '../../../src/cli/output.ts'
 import { Clients, runCommand } from '../../../src/cli/shell/run.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { outputTo } from '../../support/cli/rig.ts'
 import { simulate } from '../../support/simulate.ts'
 import { createFilled, ONE_BROKER } from './support.ts'
 
@@ -17,13 +17,7 @@ async function consume(c: Cluster, ...words: string[]): Promise<string> {
       done()
     },
   })
-  const out = new Output({
-    stdout: sink,
-    stderr: sink,
-    stdoutIsTerminal: false,
-    stderrIsTerminal: false,
-    json: false,
-  })
+  const out = outputTo(sink, sink)
   const session = {
     version: '0',
     out,

@@ -6,7 +6,7 @@ import type { ConsumerRecord } from '../../../src/client/api.ts'
 import type { PipelineOptions } from '../../../src/client/pipeline/api.ts'
 import { jsonSerde } from '../../../src/client/serialization.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { numbers, readText } from '../../support/groups/records.ts'
+import { joinedValues, numbers, readText } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
 import { createFilled, ONE_BROKER, uncommittedOf, writeUndecodable } from './support.ts'
 
@@ -35,10 +35,6 @@ function runPipeline(
     .run()
 }
 
-async function values(c: Cluster, topic: string): Promise<string> {
-  return (await readText(c.client, topic)).map(({ value }) => value).join()
-}
-
 function added({ headers }: ConsumerRecord<unknown, unknown>): Record<string, string> {
   return Object.fromEntries(
     headers.map(({ key, value }) => [
@@ -52,10 +48,10 @@ test('a pipeline stores and commits the records before one that cannot be deseri
   simulate(ONE_BROKER, async (c) => {
     await setUp(c)
     await assert.rejects(runPipeline(c), { ...AT_OOPS, hint: /onFailure: 'skip'/ })
-    assert.equal(await values(c, 'out'), '1,2,3')
+    assert.equal(await joinedValues(c, 'out'), '1,2,3')
     assert.deepEqual(await uncommittedOf(c), ['t:0:3', 't:0:4'])
     await runPipeline(c, { onFailure: 'skip' })
-    assert.equal(await values(c, 'out'), '1,2,3,5')
+    assert.equal(await joinedValues(c, 'out'), '1,2,3,5')
     assert.deepEqual(await uncommittedOf(c), [])
   }))
 
@@ -70,7 +66,7 @@ test('a pipeline commits up to a failed transform, and onFailure can refuse to s
       }),
       error,
     )
-    assert.equal(await values(c, 'out'), '1')
+    assert.equal(await joinedValues(c, 'out'), '1')
     assert.deepEqual(await uncommittedOf(c), ['t:0:1', 't:0:2'])
   }))
 
@@ -94,8 +90,14 @@ test('a pipeline dead-letters every kind of failed record and outputs the others
       },
     }
     await runPipeline(c, { ...options, deadLetterTopic: 'dead' })
-    assert.deepEqual((await values(c, 'keyed')).split(',').sort(), ['1', '4', '6', '9'])
-    assert.deepEqual((await values(c, 'dead')).split(',').sort(), ['3', '5', '7', '8', 'oops'])
+    assert.deepEqual((await joinedValues(c, 'keyed')).split(',').sort(), ['1', '4', '6', '9'])
+    assert.deepEqual((await joinedValues(c, 'dead')).split(',').sort(), [
+      '3',
+      '5',
+      '7',
+      '8',
+      'oops',
+    ])
     assert.deepEqual(await uncommittedOf(c), [])
   }))
 
@@ -107,7 +109,10 @@ test("a pipeline dead-letters only the outputs that are outside the topic's time
       deadLetterTopic: 'dead',
       transform: ({ value }) => ({ value: String(value), ...(value === 3 && { timestamp: 1 }) }),
     })
-    assert.deepEqual([await values(c, 'out'), await values(c, 'dead')], ['1,2,4,5', '3'])
+    assert.deepEqual(
+      [await joinedValues(c, 'out'), await joinedValues(c, 'dead')],
+      ['1,2,4,5', '3'],
+    )
   }))
 
 test('a pipeline commits up to an oversized output, and continues once the limit is raised', () =>
@@ -137,7 +142,7 @@ test('a pipeline stores and commits the records before an unreadable batch', () 
       runPipeline(c, { transform: ({ key }) => c.sleep(100).then(() => ({ value: key })) }),
       { code: 'DECODE_FAILED', hint: /onUnreadable option to skip them$/ },
     )
-    assert.equal(await values(c, 'out'), '1,2')
+    assert.equal(await joinedValues(c, 'out'), '1,2')
     assert.equal((await c.admin.describeGroup('g')).partitions[0]?.committed, 2)
   }))
 

@@ -7,15 +7,11 @@ import type { GroupConsumer } from '../../../src/client/group/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { withLateAnswers } from '../../../src/sim/ports/late-answers.ts'
 import { OPERATION } from '../../../src/wire/native/operations.ts'
-import { readText } from '../../support/groups/records.ts'
+import { joinedValues } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
 import { createFilled, ONE_BROKER, uncommittedOf, writeEach } from './support.ts'
 
 const INPUT = { group: 'g', topic: 't', autoCommit: false }
-
-async function values(c: Cluster, topic: string): Promise<string> {
-  return (await readText(c.client, topic)).map(({ value }) => value).join()
-}
 
 function copy(
   producer: Producer,
@@ -76,7 +72,7 @@ test('a late answer to the commit past a marker repeats no record after an abort
     await c.until(() => state.isDelayed, 5000)
     for (const value of ['b', 'c']) await write(value)
     await c.sleep(10_000)
-    assert.equal(await values(c, 'out'), 'a,b,c')
+    assert.equal(await joinedValues(c, 'out'), 'a,b,c')
   }))
 
 test('a late answer to a commit does not undo a transaction that moved the offset back', () =>
@@ -96,7 +92,7 @@ test('a late answer to a commit does not undo a transaction that moved the offse
     await copy(producer, consumer, [await next()])
     await late
     await copy(producer, consumer, [await next()])
-    assert.equal(await values(c, 'out'), 'v0,v1')
+    assert.equal(await joinedValues(c, 'out'), 'v0,v1')
     await consumer.close()
     assert.deepEqual(await uncommittedOf(c), ['t:0:2', 't:0:3'])
   }))
@@ -125,7 +121,7 @@ test('a loop that calls init() commits within seconds of a restart with the same
     const startMs = c.now
     await loop(c.client)
     assert.ok(c.now - startMs < 6000)
-    assert.equal(await values(c, 'out'), 'v0')
+    assert.equal(await joinedValues(c, 'out'), 'v0')
   }))
 
 for (const handler of ['eachRecord', 'eachBatch'])
@@ -155,8 +151,8 @@ for (const handler of ['eachRecord', 'eachBatch'])
             })
           }
           const only = (pattern: RegExp): string => (input.match(pattern) ?? []).join()
-          assert.equal(await values(c, 'dead'), only(/poison/g))
-          assert.equal(await values(c, 'out'), only(/\d/g))
+          assert.equal(await joinedValues(c, 'dead'), only(/poison/g))
+          assert.equal(await joinedValues(c, 'out'), only(/\d/g))
           assert.equal((await c.admin.describeGroup('g')).lag, 0)
         }))
 
@@ -215,7 +211,7 @@ test('a dead letter that directly follows a seek is committed', () =>
       })
       await consumer.run({ deadLetterTopic: 'dead', eachRecord: () => assert.fail('poison') })
     }
-    assert.equal(await values(c, 'dead'), 'v0')
+    assert.equal(await joinedValues(c, 'dead'), 'v0')
   }))
 
 for (const [handler, abortedAt] of [
@@ -244,7 +240,7 @@ for (const [handler, abortedAt] of [
           : { eachRecord: (record) => handle([record]) },
       )
       assert.deepEqual(new Set(codes), new Set(['TRANSACTION_ABORTED']))
-      assert.equal(await values(c, 'out'), 'v0,v1,v2,v3')
+      assert.equal(await joinedValues(c, 'out'), 'v0,v1,v2,v3')
     }))
 
 test('transactions on a consumer that commits by itself end the run without dead letters', () =>
@@ -258,7 +254,7 @@ test('transactions on a consumer that commits by itself end the run without dead
       eachBatch: ({ records }) => copy(producer, consumer, records),
     })
     await assert.rejects(running, { code: 'INVALID_ARGUMENT' })
-    assert.deepEqual([await values(c, 'dead'), (await uncommittedOf(c)).length], ['', 2])
+    assert.deepEqual([await joinedValues(c, 'dead'), (await uncommittedOf(c)).length], ['', 2])
   }))
 
 test('a loop whose transactions all abort is stalled', () =>

@@ -1,9 +1,6 @@
 // Every row of the policy table through the SDK, the CLI, HTTP and Kafka, against one broker.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { EastGuard } from '../../../src/index.ts'
@@ -19,6 +16,7 @@ import { connectKafka } from '../../support/kafka/raw-client.ts'
 import { allowedValues, refusedValues, type Value } from '../../support/policy-samples.ts'
 import { KAFKA_CLUSTER } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { OBJECT_STORE } from '../tiering/support.ts'
 
 /** A value that a small cluster accepts. It is not the default, unless that is the minimum. */
@@ -37,7 +35,7 @@ describe('a policy key', () => {
   let broker: TestBroker
   let client: EastGuard
   const rig = new Rig()
-  const storeDir = mkdtempSync(join(tmpdir(), 'eastguard-store-'))
+  const storeDir = tempDir('store')
   before(async () => {
     broker = await startBroker({
       config: { http_api: true, object_store_url: pathToFileURL(storeDir).href },
@@ -48,7 +46,6 @@ describe('a policy key', () => {
   after(async () => {
     await client.close()
     await broker.stop()
-    rmSync(storeDir, { recursive: true })
   })
 
   for (const row of POLICY_ROWS) {

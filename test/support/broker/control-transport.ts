@@ -6,6 +6,9 @@ import {
   CONTROL_TRANSPORT_SETTINGS,
   type ControlTransportSettings,
 } from '../../../src/broker/transport/control/settings.ts'
+import { systemClock } from '../../../src/io/clock/system-clock.ts'
+import { systemRandom } from '../../../src/io/random/system-random.ts'
+import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
 import {
   STARTS_MAX,
   type Start,
@@ -15,6 +18,8 @@ import {
 import type { VersionRange } from '../../../src/model/cluster/versions.ts'
 import { type ClusterId, clusterId, type NodeId, nodeId } from '../../../src/model/ids.ts'
 import type { Address, Streams } from '../../../src/ports/streams.ts'
+import { simLog } from '../../../src/sim/ports/log.ts'
+import { simMetrics } from '../../../src/sim/ports/metrics.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
 import type { World } from '../../../src/sim/world.ts'
 import type { PeerMessage } from '../../../src/wire/peer/shards.ts'
@@ -80,7 +85,12 @@ interface Received {
   readonly number: number
 }
 
-interface NodeOptions {
+type TransportParts = Omit<
+  ConstructorParameters<typeof ControlTransport>[0],
+  'receive' | 'settings' | 'versions' | 'onWallClock'
+>
+
+export interface LinkOptions {
   readonly bootCount?: number
   /** Of a directory that did not come there by itself. */
   readonly starts?: Starts
@@ -88,49 +98,73 @@ interface NodeOptions {
   readonly memory?: Memory
   readonly clusterId?: ClusterId
   readonly nodeId?: NodeId
-  readonly versions?: VersionRange
-  readonly settings?: Partial<ControlTransportSettings>
-  readonly streams?: (real: Streams) => Streams
+  readonly streams?: (real: Streams, process: SimProcess) => Streams
 }
 
-export class Node {
+/** What the nodes of control links and of data links have in common. */
+export abstract class LinkNode {
   readonly name: string
   readonly id: NodeId
   readonly process: SimProcess
-  readonly peers: ControlTransport
   readonly memory: Memory
   /** The peers that rejected it as an outdated copy. */
   readonly refusedBy: NodeId[] = []
-  readonly received: Received[] = []
-  /** What came in one call. */
-  readonly together: number[] = []
   readonly events: string[] = []
-  /** What the wall clocks of others showed last. */
-  readonly clocks: Map<NodeId, number> = new Map()
   /** Where it takes others to be; by default where they are. */
   readonly addresses: Map<NodeId, Address | undefined> = new Map()
-  onReceive: (() => void) | undefined
 
-  constructor(world: World, name: string, options: NodeOptions) {
+  constructor(world: World, name: string, options: LinkOptions) {
     this.name = name
     this.id = options.nodeId ?? idOf(name)
     this.memory = options.memory ?? new Memory()
     this.process = world.process(name)
+  }
+
+  protected transportParts(options: LinkOptions): TransportParts {
     const { ports } = this.process
-    this.peers = new ControlTransport({
-      ports: { ...ports, streams: options.streams?.(ports.streams) ?? ports.streams },
+    return {
+      ports: { ...ports, streams: options.streams?.(ports.streams, this.process) ?? ports.streams },
       identity: {
         clusterId: options.clusterId ?? CLUSTER,
         nodeId: this.id,
         starts: options.starts ?? startsTo(options.bootCount ?? 1),
       },
-      directory: { addressOf: (node) => this.addresses.get(node) },
+      directory: { addressOf: (node: NodeId) => this.addresses.get(node) },
+      memory: this.memory,
+      onRefusedAsOld: (by: NodeId) => void this.refusedBy.push(by),
+    }
+  }
+
+  get log(): readonly string[] {
+    return this.process.ports.log.lines.map(({ level, message, fields }) => {
+      const why = fields['why']
+      return `${level}: ${message}${typeof why === 'string' ? `: ${why}` : ''}`
+    })
+  }
+}
+
+interface NodeOptions extends LinkOptions {
+  readonly versions?: VersionRange
+  readonly settings?: Partial<ControlTransportSettings>
+}
+
+export class Node extends LinkNode {
+  readonly peers: ControlTransport
+  readonly received: Received[] = []
+  /** What came in one call. */
+  readonly together: number[] = []
+  /** What the wall clocks of others showed last. */
+  readonly clocks: Map<NodeId, number> = new Map()
+  onReceive: (() => void) | undefined
+
+  constructor(world: World, name: string, options: NodeOptions) {
+    super(world, name, options)
+    this.peers = new ControlTransport({
+      ...this.transportParts(options),
       receive: (from, messages) => this.receive(from, messages),
       settings: { ...CONTROL_TRANSPORT_SETTINGS, ...options.settings },
-      memory: this.memory,
       versions: options.versions,
       onWallClock: (node, wallMs) => this.clocks.set(node, wallMs),
-      onRefusedAsOld: (by) => this.refusedBy.push(by),
     })
     this.peers.onLink((node, up) => {
       this.events.push(`${nameOf(node)} ${up ? 'up' : 'down'}`)
@@ -160,13 +194,6 @@ export class Node {
     )
   }
 
-  get log(): readonly string[] {
-    return this.process.ports.log.lines.map(({ level, message, fields }) => {
-      const why = fields['why']
-      return `${level}: ${message}${typeof why === 'string' ? `: ${why}` : ''}`
-    })
-  }
-
   /** The fields of the lines that say so. */
   lines(text: string): readonly Readonly<Record<string, unknown>>[] {
     const { lines } = this.process.ports.log
@@ -178,26 +205,61 @@ export class Node {
   }
 }
 
-function nameOf(node: NodeId): string {
+export function nameOf(node: NodeId): string {
   return String.fromCodePoint(Number.parseInt(node.slice(0, 2), 16))
 }
 
-export class Net extends SimNet {
-  readonly nodes: Node[] = []
+export abstract class LinkNet<N extends LinkNode, Options> extends SimNet {
+  readonly nodes: N[] = []
 
   constructor(seed: number) {
     super(seed, 1)
   }
 
+  protected abstract listen(address: Address, options?: Options): Promise<N>
+
   /** Started and listening; all others know where. A second one of a name takes the place of the first. */
-  async start(name: string, options: NodeOptions = {}): Promise<Node> {
-    const node = new Node(this.world, name, options)
-    await node.peers.listen({ host: name, port: PORT })
+  async start(name: string, options?: Options): Promise<N> {
+    const node = await this.listen({ host: name, port: PORT }, options)
     for (const other of this.nodes) {
       node.addresses.set(other.id, { host: other.name, port: PORT })
       other.addresses.set(node.id, { host: name, port: PORT })
     }
     this.nodes.push(node)
     return node
+  }
+
+  /** Starts `a` with the options, and `b` with the defaults. */
+  async withPair<Self extends LinkNet<N, Options>>(
+    this: Self,
+    options?: Options,
+  ): Promise<{ net: Self; a: N; b: N }> {
+    return { net: this, a: await this.start('a', options), b: await this.start('b') }
+  }
+}
+
+export class Net extends LinkNet<Node, NodeOptions> {
+  protected async listen(address: Address, options: NodeOptions = {}): Promise<Node> {
+    const node = new Node(this.world, address.host, options)
+    await node.peers.listen(address)
+    return node
+  }
+}
+
+/** For a transport over real sockets. */
+export function tcpParts(name: string, addresses: ReadonlyMap<NodeId, Address>): TransportParts {
+  const clock = systemClock({ keepAlive: true })
+  return {
+    ports: {
+      streams: nodeStreams,
+      clock,
+      random: systemRandom(),
+      log: simLog(),
+      metrics: simMetrics(),
+    },
+    identity: { clusterId: CLUSTER, nodeId: idOf(name), starts: startsTo(1) },
+    directory: { addressOf: (node) => addresses.get(node) },
+    memory: new Memory(),
+    onRefusedAsOld: (by) => assert.fail(by),
   }
 }

@@ -7,24 +7,19 @@ import { equalBytes } from '../../../src/base/bytes.ts'
 import { DataTransport } from '../../../src/broker/transport/data/data-transport.ts'
 import { DATA_SETTINGS, type DataSettings } from '../../../src/broker/transport/data/settings.ts'
 import type { Flow } from '../../../src/broker/transport/data/types.ts'
-import type { Starts } from '../../../src/model/cluster/boot-history.ts'
-import type { ClusterId, NodeId } from '../../../src/model/ids.ts'
+import type { NodeId } from '../../../src/model/ids.ts'
 import { topicId } from '../../../src/model/ids.ts'
 import { ENVELOPE_BYTES } from '../../../src/model/segment/entry.ts'
 import { type SegmentKey, segmentRefOf } from '../../../src/model/segment/key.ts'
-import type { Address, Streams } from '../../../src/ports/streams.ts'
-import type { SimProcess } from '../../../src/sim/process.ts'
+import type { Address } from '../../../src/ports/streams.ts'
 import type { World } from '../../../src/sim/world.ts'
 import { appendFrame } from '../../../src/wire/data/codec.ts'
 import { type EncodedEntries, encodeEntries } from '../../../src/wire/data/entries.ts'
 import type { DataMessage } from '../../../src/wire/data/messages.ts'
 import { batchOf, entryOf } from '../wire/data-arbitraries.ts'
-import { CLUSTER, idOf, Memory, startsTo } from './control-transport.ts'
-import { metricOf, SimNet } from './sim-net.ts'
+import { LinkNet, LinkNode, type LinkOptions, nameOf } from './control-transport.ts'
+import { metricOf } from './sim-net.ts'
 
-export { CLUSTER, idOf, Memory, startsTo }
-
-const PORT = 2923
 const TOPIC = topicId('7'.repeat(32))
 
 export function keyOf(segment: number): SegmentKey {
@@ -129,27 +124,15 @@ export class Sender {
   }
 }
 
-interface NodeOptions {
-  readonly bootCount?: number
-  readonly starts?: Starts
-  readonly memory?: Memory
-  readonly clusterId?: ClusterId
+interface NodeOptions extends LinkOptions {
   readonly settings?: Partial<DataSettings>
-  readonly streams?: (real: Streams, process: SimProcess) => Streams
 }
 
-export class DataNode {
-  readonly name: string
-  readonly id: NodeId
-  readonly process: SimProcess
+export class DataNode extends LinkNode {
   readonly links: DataTransport
-  readonly memory: Memory
-  readonly refusedBy: NodeId[] = []
-  readonly events: string[] = []
   readonly senders: Sender[] = []
   /** By leader and channel: entries that have come, of which each is the next. */
   readonly have: Map<string, number> = new Map()
-  readonly addresses: Map<NodeId, Address | undefined> = new Map()
   /** What came, entries left out. */
   readonly words: DataMessage['kind'][] = []
   spoil: (entries: EncodedEntries) => EncodedEntries = (entries) => entries
@@ -157,27 +140,12 @@ export class DataNode {
   private readonly world: World
 
   constructor(world: World, name: string, options: NodeOptions) {
+    super(world, name, options)
     this.world = world
-    this.name = name
-    this.id = idOf(name)
-    this.memory = options.memory ?? new Memory()
-    this.process = world.process(name)
-    const { ports } = this.process
     this.links = new DataTransport({
-      ports: {
-        ...ports,
-        streams: options.streams?.(ports.streams, this.process) ?? ports.streams,
-      },
-      identity: {
-        clusterId: options.clusterId ?? CLUSTER,
-        nodeId: this.id,
-        starts: options.starts ?? startsTo(options.bootCount ?? 1),
-      },
-      directory: { addressOf: (node) => this.addresses.get(node) },
+      ...this.transportParts(options),
       receive: (from, boot, message) => this.receive(from, boot, message),
       settings: { ...DATA_SETTINGS, ...options.settings },
-      memory: this.memory,
-      onRefusedAsOld: (by) => this.refusedBy.push(by),
     })
     this.links.onLink((node, way, up, boot) => {
       const which = `${node} ${way}`
@@ -251,39 +219,8 @@ export class DataNode {
     return this.have.get(`${leader.id} ${sender.channel}`) ?? 0
   }
 
-  get log(): readonly string[] {
-    return this.process.ports.log.lines.map(({ level, message, fields }) => {
-      const why = fields['why']
-      return `${level}: ${message}${typeof why === 'string' ? `: ${why}` : ''}`
-    })
-  }
-
   metric(name: string): Promise<number> {
     return metricOf(this.process, `eastguard_data_${name}`)
-  }
-}
-
-function nameOf(node: NodeId): string {
-  return String.fromCodePoint(Number.parseInt(node.slice(0, 2), 16))
-}
-
-export class DataNet extends SimNet {
-  readonly nodes: DataNode[] = []
-
-  constructor(seed: number) {
-    super(seed, 1)
-  }
-
-  /** Started and listening; all others know where. A second one of a name takes the place of the first. */
-  async start(name: string, options: NodeOptions = {}): Promise<DataNode> {
-    const node = new DataNode(this.world, name, options)
-    await node.links.listen({ host: name, port: PORT })
-    for (const other of this.nodes) {
-      node.addresses.set(other.id, { host: other.name, port: PORT })
-      other.addresses.set(node.id, { host: name, port: PORT })
-    }
-    this.nodes.push(node)
-    return node
   }
 }
 
@@ -292,4 +229,12 @@ export function quantile(values: readonly number[], share: number): number {
   assert.ok(values.length > 0)
   const sorted = [...values].sort((x, y) => x - y)
   return sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] as number
+}
+
+export class DataNet extends LinkNet<DataNode, NodeOptions> {
+  protected async listen(address: Address, options: NodeOptions = {}): Promise<DataNode> {
+    const node = new DataNode(this.world, address.host, options)
+    await node.links.listen(address)
+    return node
+  }
 }

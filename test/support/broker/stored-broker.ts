@@ -18,6 +18,7 @@ import { BATCH_HEADER_BYTES } from '../../../src/model/batch/header.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
 import { simCompute } from '../../../src/sim/ports/compute.ts'
+import { type SimLog, simLog } from '../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../src/sim/ports/metrics.ts'
 import { simCompactionWorker } from '../../../src/sim/ports/worker.ts'
 import { openDataDir } from '../../../src/storage/datadir/data-dir.ts'
@@ -25,7 +26,7 @@ import type { WalDirOptions } from '../../../src/storage/datadir/wal-location.ts
 import { JOURNAL_DIR, openJournal } from '../../../src/storage/journal/journal.ts'
 import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore, LogStoreOptions } from '../../../src/storage/types.ts'
-import { keptLog, type ManualClock, manualClock, seededRandom } from '../storage/ports.ts'
+import { type ManualClock, manualClock, seededRandom } from '../storage/ports.ts'
 import { defaultBudget } from './memory.ts'
 import { brokerOptions } from './parts.ts'
 import { produceRequest } from './produce-request.ts'
@@ -48,7 +49,7 @@ export interface StoredBroker {
   readonly store: LogStore
   readonly metadata: MetadataLog
   readonly clock: ManualClock
-  readonly log: ReturnType<typeof keptLog>
+  readonly log: SimLog
   /** Ends it in good order. */
   close(): Promise<void>
 }
@@ -69,7 +70,7 @@ export async function openStored(
 ): Promise<StoredBroker> {
   const clock = manualClock()
   const random = seededRandom(seed)
-  const log = keptLog()
+  const log = simLog()
   const ports = {
     clock,
     random,

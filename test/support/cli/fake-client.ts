@@ -26,6 +26,7 @@ import { unknownGroup } from '../../../src/core/offsets/rules.ts'
 import { type NodeId, topicId } from '../../../src/model/ids.ts'
 import type { TopicView } from '../../../src/model/topic/metadata.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../../src/model/topic/policy.ts'
+import { deferred } from '../time.ts'
 
 function unknown(name: string): EastGuardError {
   return new EastGuardError('UNKNOWN_TOPIC', `there is no topic ${name}`)
@@ -97,10 +98,7 @@ export class FakeClient implements Client {
     const options = given
     this.consumed.push(options)
     const records = this.records
-    let close = (): void => {}
-    const closed = new Promise<void>((resolve) => {
-      close = resolve
-    })
+    const [closed, close] = deferred()
     async function* batches(): AsyncGenerator<ConsumerBatch> {
       const list = records.get(options.topic)
       if (list === undefined) throw unknown(options.topic)

@@ -1,6 +1,8 @@
 // Runs commands against the fake client and captures their output.
 
+import assert from 'node:assert/strict'
 import { Readable, Writable } from 'node:stream'
+import { type CommandContext } from '../../../src/cli/context.ts'
 import { Output } from '../../../src/cli/output.ts'
 import { Clients, runCommand, type Shell } from '../../../src/cli/shell/run.ts'
 import { runScript } from '../../../src/cli/shell/script.ts'
@@ -78,5 +80,27 @@ class Sink extends Writable {
   override _write(chunk: Buffer, _encoding: string, done: () => void): void {
     this.text += chunk.toString('latin1')
     done()
+  }
+}
+
+/** Output to streams that are not terminals. */
+export function outputTo(stdout: Writable, stderr: Writable, json: boolean = false): Output {
+  return new Output({ stdout, stderr, stdoutIsTerminal: false, stderrIsTerminal: false, json })
+}
+
+/** The context of a command that has no input and cannot ask for confirmation. */
+export function contextOf(
+  parts: Pick<CommandContext, 'out' | 'client'> & Partial<CommandContext>,
+): CommandContext {
+  const { signal } = new AbortController()
+  const clientAt = () => assert.fail('the command needs no other client')
+  return {
+    clientAt,
+    call: {},
+    signal,
+    stdin: undefined,
+    confirm: undefined,
+    atPrompt: false,
+    ...parts,
   }
 }

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { toHex } from '../../../src/base/bytes.ts'
 import { EastGuardError, type ErrorCode } from '../../../src/base/errors.ts'
-import { readRecords, recordsSection } from '../../../src/model/batch/decode.ts'
+import { readRecords } from '../../../src/model/batch/decode.ts'
 import {
   baseSequence,
   batchCodec,
@@ -20,7 +20,6 @@ import type { RangeIssue } from '../../../src/model/topic/metadata.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../../src/model/topic/policy.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import type { Address, Connection, Listener, Streams } from '../../../src/ports/streams.ts'
-import { simCompute } from '../../../src/sim/ports/compute.ts'
 import { describeCluster } from '../../../src/wire/native/cluster.ts'
 import { consumeCredit } from '../../../src/wire/native/consume.ts'
 import { describeTopics } from '../../../src/wire/native/describe-topics.ts'
@@ -169,10 +168,6 @@ export class FakeBroker {
       }
     }
     return values
-  }
-
-  async decompressed(batch: Uint8Array): Promise<Uint8Array> {
-    return simCompute.decompress(batchCodec(batch) ?? 'none', recordsSection(batch), 2 ** 28)
   }
 
   private accept(connection: Connection): void {

@@ -8,6 +8,7 @@ import {
   type Listener,
   type Streams,
 } from '../../../src/ports/streams.ts'
+import { deferred } from '../time.ts'
 
 interface StreamsHarness {
   readonly streams: Streams
@@ -248,10 +249,7 @@ async function pair({ streams, anyPort }: StreamsHarness): Promise<{
   far: Side
   listener: Listener
 }> {
-  let accepted: (side: Side) => void
-  const far = new Promise<Side>((resolve) => {
-    accepted = resolve
-  })
+  const [far, accepted] = deferred<Side>()
   const listener = await streams.listen(anyPort, (connection) => accepted(new Side(connection)))
   const near = new Side(await streams.connect(listener.address, { timeoutMs: 5000 }))
   return { near, far: await far, listener }

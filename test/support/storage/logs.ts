@@ -2,11 +2,12 @@
 
 import { type Prng, prng } from '../../../src/base/prng.ts'
 import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
+import { simLog } from '../../../src/sim/ports/log.ts'
 import type { LogOptions } from '../../../src/storage/wal/files.ts'
 import { beginRecordLog } from '../../../src/storage/wal/record-log.ts'
 import { type RecoveredLog, recoverLog } from '../../../src/storage/wal/recover.ts'
 import type { RecordLog } from '../../../src/storage/wal/types.ts'
-import { keptLog, type ManualClock, manualClock, seededRandom } from './ports.ts'
+import { type ManualClock, manualClock, seededRandom } from './ports.ts'
 import { shuffled } from './shuffled.ts'
 
 export const DIR = 'wal'
@@ -36,7 +37,7 @@ export function beginOptions(w: World, fileBytes: number = 64 * 1024): LogOption
     disk: w.disk.mount(),
     clock: w.clock,
     random: seededRandom(w.boots * 7919),
-    log: keptLog(),
+    log: simLog(),
     dir: DIR,
     fileBytes,
     identity: { nodeIdBytes: new Uint8Array(16).fill(9), bootCount: w.boots },

@@ -6,10 +6,11 @@ import { topicId } from '../../../src/model/ids.ts'
 import type { Entry } from '../../../src/model/segment/entry.ts'
 import type { SegmentKey } from '../../../src/model/segment/key.ts'
 import type { SimDisk } from '../../../src/sim/ports/disk.ts'
-import { openLogStore } from '../../../src/storage/log-store.ts'
+import { simLog } from '../../../src/sim/ports/log.ts'
 import type { LogStore } from '../../../src/storage/types.ts'
-import { keptLog, type ManualClock, manualClock, seededRandom } from './ports.ts'
+import { type ManualClock, manualClock } from './ports.ts'
 import { batchOf, LISTENER, scanAll } from './segments.ts'
+import { openStore } from './store.ts'
 
 export const TOPICS = [topicId('66'.repeat(16)), topicId('77'.repeat(16))] as const
 
@@ -38,30 +39,19 @@ export interface Opened {
 /** The metadata lists `count` open, replicated segments. */
 export async function open(sim: SimDisk, count: number, level: number = 2): Promise<Opened> {
   const clock = manualClock()
-  const log = keptLog()
-  const store = await openLogStore({
-    disk: sim.mount(),
+  const lines: string[] = []
+  const log = simLog(({ message }) => lines.push(message))
+  const store = await openStore(sim, sim.crashes + 1, {
     clock,
-    random: seededRandom(sim.crashes + 1),
     log,
-    identity: { nodeIdBytes: new Uint8Array(16).fill(3), bootCount: sim.crashes + 1 },
     catalog: {
       topicName: () => 't',
       segments: () => upTo(count).map((n) => ({ key: keyOf(n), hasOtherReplicas: true })),
     },
-    options: {
-      walFileBytes: 256 * 1024,
-      cacheBytes: 1024 * 1024,
-      unflushedBytesMax: 512 * 1024,
-      blockBytes: 4 * 1024,
-      flushAgeMs: 60_000,
-      walFilesMax: 3,
-      reserveBytes: 0,
-    },
+    options: { cacheBytes: 1024 * 1024, unflushedBytesMax: 512 * 1024, flushAgeMs: 60_000 },
     featureLevel: () => level,
-    listener: { onCapacityAvailable: () => {}, failed: (error) => assert.fail(error) },
   })
-  return { store, clock, lines: log.lines }
+  return { store, clock, lines }
 }
 
 /** Creates the segments with two committed entries each, which are only in the WAL. */

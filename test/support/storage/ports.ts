@@ -1,9 +1,9 @@
-// Minimal fake ports for storage tests: a manual clock, seeded randomness and a recording logger.
+// Minimal fake ports for storage tests: a manual clock and seeded randomness.
 
 import { prng } from '../../../src/base/prng.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
-import type { Log } from '../../../src/ports/log.ts'
 import type { Random } from '../../../src/ports/random.ts'
+import { simRandom } from '../../../src/sim/ports/random.ts'
 
 export interface ManualClock extends Clock {
   advance(ms: number): void
@@ -41,21 +41,7 @@ export function manualClock(): ManualClock {
 }
 
 export function seededRandom(seed: number): Random {
-  const chance = prng(seed)
-  return { bytes: (length) => chance.bytes(length), float: () => chance.float() }
-}
-
-export function keptLog(): Log & { readonly lines: readonly string[] } {
-  const lines: string[] = []
-  const log = {
-    lines,
-    debug: (message: string) => void lines.push(message),
-    info: (message: string) => void lines.push(message),
-    warn: (message: string) => void lines.push(message),
-    error: (message: string) => void lines.push(message),
-    child: () => log,
-  }
-  return log
+  return simRandom(prng(seed))
 }
 
 /** Lets everything that is ready run: promises, and what they start. */

@@ -7,6 +7,7 @@ import { topicId } from '../../../src/model/ids.ts'
 import type { Entry } from '../../../src/model/segment/entry.ts'
 import type { SegmentKey } from '../../../src/model/segment/key.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
+import { simLog } from '../../../src/sim/ports/log.ts'
 import { DurableDirs } from '../../../src/storage/durable-dirs.ts'
 import { openSegmentEngine } from '../../../src/storage/flusher.ts'
 import { PackedDisk } from '../../../src/storage/pack/packed-disk.ts'
@@ -17,7 +18,7 @@ import type {
 } from '../../../src/storage/segment/types.ts'
 import type { LogStoreOptions, SegmentListener, SegmentLog } from '../../../src/storage/types.ts'
 import type { Wal, WalTarget } from '../../../src/storage/wal/types.ts'
-import { keptLog, type ManualClock, manualClock } from './ports.ts'
+import { type ManualClock, manualClock } from './ports.ts'
 
 export const KEY: SegmentKey = {
   topicId: topicId('00112233445566778899aabbccddeeff'),
@@ -96,7 +97,7 @@ export function rig(
     mayPack: () => false,
     budget,
     clock,
-    log: keptLog(),
+    log: simLog(),
     catalog: { topicName: () => 't', segments: () => [] },
     options: { ...OPTIONS, ...options },
     durableDirs: new DurableDirs(disk),

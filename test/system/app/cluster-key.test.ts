@@ -2,27 +2,21 @@
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { EastGuard } from '../../../src/index.ts'
 import { type BrokerProcess, freePort, spawnBroker } from '../../support/broker-process.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { within } from '../../support/time.ts'
 
 const PROGRAM = fileURLToPath(new URL('../../../bin/eastguard.js', import.meta.url))
 const KEY = 'kept for ourselves, all of us'
 const OTHER = 'kept for themselves, by others'
 
-async function scratch(t: TestContext): Promise<string> {
-  const dir = await mkdtemp(join(tmpdir(), 'eastguard-key-'))
-  t.after(() => rm(dir, { recursive: true, force: true }))
-  return dir
-}
-
 test('brokers with the same cluster key form a cluster; one with another key is refused and logs why', async (t) => {
-  const dir = await scratch(t)
+  const dir = tempDir('key')
   const brokers: BrokerProcess[] = []
   t.after(() => {
     for (const { child } of brokers) child.kill('SIGKILL')

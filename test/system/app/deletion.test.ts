@@ -2,12 +2,12 @@
 // killed right after it acknowledges the deletion.
 
 import assert from 'node:assert/strict'
-import { mkdtemp, readdir, rm, stat } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { EastGuard } from '../../../src/index.ts'
 import { spawnBroker } from '../../support/broker-process.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { within } from '../../support/time.ts'
 
 const RECORDS = 4000
@@ -51,13 +51,12 @@ async function assertGone(client: EastGuard, topic: string): Promise<void> {
 
 for (const killed of [false, true]) {
   test(`a deleted topic stays deleted and frees its disk space when the broker ${killed ? 'is killed at once' : 'keeps running'}`, async (t) => {
-    const dataDir = await mkdtemp(join(tmpdir(), 'eastguard-deletion-'))
+    const dataDir = tempDir('deletion')
     const flags = ['--block-bytes', '256KiB', '--flush-age-ms', '50']
     let broker = await spawnBroker({ dataDir, flags })
     t.after(async () => {
       broker.child.kill('SIGKILL')
       await broker.exited
-      await rm(dataDir, { recursive: true, force: true })
     })
     await broker.ready()
     await using client = new EastGuard({ seeds: [`127.0.0.1:${broker.port}`] })

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuard } from '../../../src/index.ts'
 import { type BrokerProcess, HERE, spawnBroker } from '../../support/broker-process.ts'
+import { readValues } from '../../support/client/read.ts'
 import { inTempDir } from '../../support/virtual-time.ts'
 
 const flags = ['--metadata-shards', '8', '--wal-file-bytes', '4MiB', '--default-partitions', '1']
@@ -48,10 +49,7 @@ test('a broker writes, recovers and reads more segments than it may open files',
       const producer = client.producer()
       await Promise.all(topics.map((topic) => producer.send({ topic, value: 'again' })))
       for (const topic of topics) {
-        const values: string[] = []
-        for await (const { value } of client.consumer({ topic, stopAtEnd: true })) {
-          values.push(Buffer.from(value ?? []).toString())
-        }
+        const values = await readValues(client, topic)
         assert.deepEqual(values, [topic, 'again'])
       }
     })

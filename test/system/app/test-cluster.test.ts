@@ -7,6 +7,7 @@ import { test } from 'node:test'
 import { EastGuard } from '../../../src/index.ts'
 import { startCluster, type TestClusterOptions } from '../../../src/testing.ts'
 import { statusOf } from '../../support/broker-process.ts'
+import { readValues } from '../../support/client/read.ts'
 import { within } from '../../support/time.ts'
 
 test('a new cluster survives a kill of its first broker, and restarts keep the data', async () => {
@@ -21,10 +22,7 @@ test('a new cluster survives a kill of its first broker, and restarts keep the d
   await Promise.all(cluster.brokers.map((broker) => broker.restart()))
   await cluster.healthy()
 
-  const values: string[] = []
-  for await (const { value } of client.consumer({ topic: 'orders', stopAtEnd: true })) {
-    values.push(Buffer.from(value ?? []).toString())
-  }
+  const values = await readValues(client, 'orders')
   assert.deepEqual(values, ['one'])
   await client.close()
   await cluster.stop()

@@ -2,12 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, readFileSync, statSync } from 'node:fs'
 import { get } from 'node:https'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { configOf, loadConfig } from '../../../src/app/config/load.ts'
@@ -19,10 +18,10 @@ import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
 import { startBroker } from '../../../src/testing.ts'
 import { issue, writeCertificate } from '../../support/certificates.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { within } from '../../support/time.ts'
 
-const dir = mkdtempSync(join(tmpdir(), 'eastguard-tls-'))
-after(() => rmSync(dir, { recursive: true, force: true }))
+const dir = tempDir('tls')
 const path = (name: string): string => join(dir, name)
 const read = (name: string): string => readFileSync(path(name), 'utf8')
 const node = (script: string, ...args: string[]) =>

@@ -3,8 +3,7 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { realpathSync } from 'node:fs'
-import { mkdir, mkdtemp, readdir, rename, rm, symlink } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { mkdir, readdir, rename, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -12,17 +11,17 @@ import { promisify } from 'node:util'
 import { EastGuard, stringSerde } from '../../../src/index.ts'
 import { type BrokerProcess, spawnBroker } from '../../support/broker-process.ts'
 import { SMALL_WAL } from '../../support/local-cluster.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 const PROGRAM = fileURLToPath(new URL('../../../bin/eastguard.js', import.meta.url))
 
 test('a killed broker keeps its records as wal_dir is set, changed and removed, and refuses a wrong one', async (t) => {
-  const root = await mkdtemp(join(tmpdir(), 'eastguard-wal-dir-'))
+  const root = tempDir('wal-dir')
   const [data, a, b] = [join(root, 'data'), join(root, 'a'), join(root, 'b')]
   const started: BrokerProcess[] = []
   t.after(async () => {
     for (const { child } of started) child.kill('SIGKILL')
     await Promise.all(started.map(({ exited }) => exited))
-    await rm(root, { recursive: true, force: true })
   })
   const spawn = async (walDir: string, dataDir: string = data): Promise<BrokerProcess> => {
     const flags = [SMALL_WAL, '--metadata-shards=4', ...(walDir ? [`--wal-dir=${walDir}`] : [])]

@@ -2,22 +2,21 @@
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdir, mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { spawnBroker } from '../../support/broker-process.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 async function start(t: TestContext, hasStore: boolean) {
-  const dir = await mkdtemp(join(tmpdir(), 'eastguard-backup-'))
+  const dir = tempDir('backup')
   await mkdir(join(dir, 'store'))
   const flags = hasStore ? ['--object-store-url', pathToFileURL(join(dir, 'store')).href] : []
   const broker = await spawnBroker({ dataDir: join(dir, 'data'), flags })
   t.after(async () => {
     broker.child.kill('SIGKILL')
     await broker.exited
-    await rm(dir, { recursive: true, force: true })
   })
   await broker.ready()
   const env = { ...process.env, EASTGUARD_SEEDS: `127.0.0.1:${broker.port}` }

@@ -3,43 +3,22 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { type BrokerProcess, spawnBroker } from '../../support/broker-process.ts'
+import { binPath, type Ended, runBin } from '../../support/programs.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
-const PROGRAMS = new URL('../../../bin/', import.meta.url)
 const LINES = 100_000
-
-interface Ended {
-  readonly code: number | null
-  readonly out: Buffer
-  readonly err: string
-}
 
 function run(
   program: 'eg-cli' | 'eastguard',
   words: readonly string[],
   options: { input?: string | Buffer; env?: Record<string, string>; cwd?: string } = {},
 ): Promise<Ended> {
-  const path = fileURLToPath(new URL(`${program}.js`, PROGRAMS))
-  const child = spawn(process.execPath, [path, ...words], {
-    env: { ...process.env, ...options.env },
-    cwd: options.cwd,
-  })
-  const out: Buffer[] = []
-  let err = ''
-  child.stdout.on('data', (chunk: Buffer) => out.push(chunk))
-  child.stderr.setEncoding('utf8').on('data', (chunk: string) => {
-    err += chunk
-  })
-  child.stdin.end(options.input ?? '')
-  return new Promise((resolve) => {
-    child.once('close', (code) => resolve({ code, out: Buffer.concat(out), err }))
-  })
+  return runBin(program, words, { ...options, env: { ...process.env, ...options.env } })
 }
 
 let dir = ''
@@ -51,7 +30,7 @@ const eg = (words: readonly string[], input?: string | Buffer): Promise<Ended> =
   })
 
 before(async () => {
-  dir = await mkdtemp(join(tmpdir(), 'eastguard-cli-'))
+  dir = tempDir('cli')
   broker = await spawnBroker({ dataDir: join(dir, 'data') })
   await broker.ready()
 })
@@ -59,7 +38,6 @@ before(async () => {
 after(async () => {
   broker.child.kill('SIGKILL')
   await broker.exited
-  await rm(dir, { recursive: true, force: true })
 })
 
 test('produce and consume round-trip binary lines byte for byte and in order', async () => {
@@ -70,10 +48,10 @@ test('produce and consume round-trip binary lines byte for byte and in order', a
   assert.equal((await eg(['create-topic', 'lines', '--partitions', '1'])).code, 0)
   const produced = await eg(['produce', 'lines', '--json'], input)
   assert.equal(produced.code, 0, produced.err)
-  assert.equal((JSON.parse(produced.out.toString()) as { records: number }).records, LINES)
+  assert.equal((JSON.parse(produced.out) as { records: number }).records, LINES)
   const consumed = await eg(['consume', 'lines', '--raw'])
   assert.equal(consumed.code, 0, consumed.err)
-  assert.ok(consumed.out.equals(input))
+  assert.ok(consumed.outBytes.equals(input))
 })
 
 test('consuming past the end fails with an error that gives the earliest and latest offsets', async () => {
@@ -92,7 +70,7 @@ test('eg-cli runs commands from standard input as a script', async () => {
   const script = `create-topic s --partitions 2\npublish s user123 "Hello EastGuard!"\nconsume s earliest 1 --raw\n`
   const { code, out, err } = await eg([], script)
   assert.equal(code, 0, err)
-  assert.match(out.toString(), /Hello EastGuard!\n$/)
+  assert.match(out, /Hello EastGuard!\n$/)
 })
 
 test('an unresponsive first seed does not keep eg-cli from succeeding and exiting', async (t) => {
@@ -121,7 +99,7 @@ test('create-topic fails for an existing topic, except with --if-not-exists and 
   assert.match(again.err, /TOPIC_EXISTS: the topic 'twice' exists\n.*--if-not-exists/)
   const equal = await eg(['create-topic', 'twice', '--partitions', '2', '--if-not-exists'])
   assert.equal(equal.code, 0)
-  assert.match(equal.out.toString(), /^twice exists already: /)
+  assert.match(equal.out, /^twice exists already: /)
   const other = await eg(['create-topic', 'twice', '--partitions', '3', '--if-not-exists'])
   assert.equal(other.code, 1)
   assert.match(other.err, /with another policy: partitions is 2, not 3\n/)
@@ -131,7 +109,7 @@ test('create-topic fails for an existing topic, except with --if-not-exists and 
 test('describe-topic and describe-cluster print the policy, offsets and brokers as JSON', async () => {
   await eg(['create-topic', 'd', '--partitions', '3', '--config', 'retention_ms=1h'])
   await eg(['publish', 'd', 'k', 'v'])
-  const topic = JSON.parse((await eg(['describe-topic', 'd', '--json'])).out.toString()) as {
+  const topic = JSON.parse((await eg(['describe-topic', 'd', '--json'])).out) as {
     policy: Record<string, unknown>
     offsets: { end: number }[]
   }
@@ -140,7 +118,7 @@ test('describe-topic and describe-cluster print the policy, offsets and brokers 
     topic.offsets.map(({ end }) => end).toSorted((a, b) => a - b),
     [0, 0, 1],
   )
-  const cluster = JSON.parse((await eg(['describe-cluster', '--json'])).out.toString()) as {
+  const cluster = JSON.parse((await eg(['describe-cluster', '--json'])).out) as {
     brokers: { state: string; client_port: number }[]
   }
   assert.deepEqual(
@@ -155,7 +133,7 @@ test('delete-records needs confirmation and an unambiguous position, and advance
   assert.equal((await eg(['delete-records', 'trim', 'latest'])).code, 2)
   assert.equal((await eg(['delete-records', 'trim', '@1800000000000000', '--yes'])).code, 2)
   const { out } = await eg(['delete-records', 'trim', '1', '--yes', '--json'])
-  assert.deepEqual(JSON.parse(out.toString()), {
+  assert.deepEqual(JSON.parse(out), {
     topic: 'trim',
     partitions: [{ partition: 0, log_start_offset: 1 }],
   })
@@ -165,11 +143,11 @@ test('split-range and merge-ranges print the new ranges, or say why they cannot'
   await eg(['create-topic', 'resize', '--partitions', '8'])
   const split = await eg(['split-range', 'resize', '0', '--at', '3'])
   assert.equal(
-    split.out.toString(),
+    split.out,
     'split range 0 of resize into\n  range 1: partitions 0-2\n  range 2: partitions 3-7\n',
   )
   const merged = await eg(['merge-ranges', 'resize', '1', '2', '--json'])
-  assert.deepEqual(JSON.parse(merged.out.toString()), {
+  assert.deepEqual(JSON.parse(merged.out), {
     topic: 'resize',
     parents: [1, 2],
     ranges: [{ range: 3, first_partition: 0, end_partition: 8 }],
@@ -199,9 +177,9 @@ test('eg-cli compact keeps the newest record of each key that no tombstone has d
   await eg(['publish', 'kv', 'c', '--tombstone'])
   // A tombstone would stay as the last record.
   await eg(['publish', 'kv', 'a', 'a\t4'])
-  assert.match((await eg(['compact', 'kv'])).out.toString(), /compacted topic kv/)
+  assert.match((await eg(['compact', 'kv'])).out, /compacted topic kv/)
   const { out } = await eg(['consume', 'kv', '--json'])
-  assert.match(out.toString(), /^[^\n]*"a\\t4"[^\n]*\n$/)
+  assert.match(out, /^[^\n]*"a\\t4"[^\n]*\n$/)
 })
 
 test('consuming a topic after delete-topic fails with UNKNOWN_TOPIC', async () => {
@@ -256,7 +234,7 @@ test('SIGTERM stops a broker with exit code 0, and stored records survive the re
   const { out } = await run('eg-cli', [...seeds, 'consume', 't', '--raw'])
   second.child.kill('SIGKILL')
   await second.exited
-  assert.equal(out.toString(), 'kept\n')
+  assert.equal(out, 'kept\n')
 })
 
 for (const [cause, ending] of [
@@ -268,7 +246,7 @@ for (const [cause, ending] of [
     await eg(['create-topic', name, '--partitions', '1'])
     // One record is more than a pipe holds, so the reader stops in the middle of the first.
     await eg(['produce', name], `${'x'.repeat(900_000)}\n`.repeat(2))
-    const path = fileURLToPath(new URL('eg-cli.js', PROGRAMS))
+    const path = binPath('eg-cli')
     const words = ['consume', name, '--group', name, '--seeds', `127.0.0.1:${broker.port}`]
     const child = spawn(process.execPath, [path, ...words])
     const errors = child.stderr.toArray()
@@ -279,6 +257,6 @@ for (const [cause, ending] of [
     child.stdout.destroy()
     assert.equal((await errors).join(''), '')
     const { out } = await eg(['describe-group', name])
-    assert.match(out.toString(), /empty, 0 members, lag 2\n/)
+    assert.match(out, /empty, 0 members, lag 2\n/)
   })
 }

@@ -2,25 +2,24 @@
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { PassThrough, Readable } from 'node:stream'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { authOptions } from '../../../src/app/config/auth.ts'
 import { configOf, loadConfig } from '../../../src/app/config/load.ts'
 import { mayHoldSecret, readCredentials } from '../../../src/cli/credentials.ts'
-import { Output } from '../../../src/cli/output.ts'
 import { Clients, runCommand } from '../../../src/cli/shell/run.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
 import { login, PASSWORD } from '../../support/access.ts'
 import { issue, writeCertificate } from '../../support/certificates.ts'
+import { outputTo } from '../../support/cli/rig.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
-const dir = mkdtempSync(join(tmpdir(), 'eastguard-auth-'))
-after(() => rmSync(dir, { recursive: true, force: true }))
+const dir = tempDir('auth')
 function file(name: string, text: string): string {
   writeFileSync(join(dir, name), text)
   return join(dir, name)
@@ -68,13 +67,7 @@ test('eg-cli manages users, grants and tokens', async (t) => {
   t.after(() => clients.close().then(() => broker.stop()))
   const run = async (line: string, exitCode: number = 0): Promise<string> => {
     const stdout = new PassThrough()
-    const out = new Output({
-      stdout,
-      stderr: stdout,
-      stdoutIsTerminal: false,
-      stderrIsTerminal: false,
-      json: false,
-    })
+    const out = outputTo(stdout, stdout)
     const session = { version: '', out, env: {}, seeds: undefined, connect, confirm: undefined }
     const stdin = Readable.from([Buffer.from(`${PASSWORD}\n`)])
     const code = await runCommand(session, clients, line.split(' '), { signal: t.signal, stdin })

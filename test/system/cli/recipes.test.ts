@@ -2,8 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { execFile, execFileSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { after, test } from 'node:test'
@@ -13,14 +12,12 @@ import { withProfile } from '../../../src/cli/profiles.ts'
 import { type ConsumerOptions, EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
 import { Rig } from '../../support/cli/rig.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { within } from '../../support/time.ts'
 
 const broker = await startBroker()
-const directory = mkdtempSync(join(tmpdir(), 'eg-recipes-'))
-after(async () => {
-  await broker[Symbol.asyncDispose]()
-  rmSync(directory, { recursive: true })
-})
+const directory = tempDir('recipes')
+after(() => broker[Symbol.asyncDispose]())
 const rig = new Rig()
 rig.connect = () => new EastGuard({ seeds: [broker.address] })
 

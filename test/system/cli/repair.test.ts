@@ -1,12 +1,9 @@
 // `eastguard repair` as an operator runs it: processes, exit codes, a real directory.
 
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
-import { mkdir, mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { mkdir, open, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { after, before, test } from 'node:test'
-import { fileURLToPath } from 'node:url'
+import { before, test } from 'node:test'
 import { topicId } from '../../../src/model/ids.ts'
 import { segmentRefOf } from '../../../src/model/segment/key.ts'
 import { encodePack, packPath } from '../../../src/storage/pack/format.ts'
@@ -14,43 +11,22 @@ import { buildBlock } from '../../../src/storage/segment/block.ts'
 import { segmentBase } from '../../../src/storage/segment/paths.ts'
 import { encodeStaged } from '../../../src/storage/staging/log-format.ts'
 import { spawnBroker } from '../../support/broker-process.ts'
+import { type Ended, runBin } from '../../support/programs.ts'
 import { entryOf, keyOf } from '../../support/storage/packs.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 const RECORDS = 3000
 
-interface Ended {
-  readonly code: number | null
-  readonly out: string
-  readonly err: string
-}
-
 function run(program: string, words: readonly string[], input: string = ''): Promise<Ended> {
-  const path = fileURLToPath(new URL(`../../../bin/${program}.js`, import.meta.url))
-  const child = spawn(process.execPath, [path, ...words])
-  let out = ''
-  let err = ''
-  child.stdout.setEncoding('utf8').on('data', (chunk: string) => {
-    out += chunk
-  })
-  child.stderr.setEncoding('utf8').on('data', (chunk: string) => {
-    err += chunk
-  })
-  child.stdin.end(input)
-  return new Promise((resolve) => {
-    child.once('close', (code) => resolve({ code, out, err }))
-  })
+  return runBin(program, words, { input })
 }
 
 let root = ''
 let dataDir = ''
 
 before(async () => {
-  root = await mkdtemp(join(tmpdir(), 'eastguard-repair-'))
+  root = tempDir('repair')
   dataDir = join(root, 'data')
-})
-
-after(async () => {
-  await rm(root, { recursive: true, force: true })
 })
 
 async function segmentFile(pattern: RegExp = /\.log$/): Promise<string> {

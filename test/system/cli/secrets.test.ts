@@ -1,12 +1,12 @@
 // However a secret is misplaced, the programs do not print it.
 
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { inspect } from 'node:util'
 import { type ConfigInputs, loadConfig } from '../../../src/app/config/load.ts'
+import { runProgram } from '../../support/programs.ts'
 
 const SECRET = 'hunter2hunter2hunter2'
 const PEM = `-----BEGIN PRIVATE KEY-----\n${SECRET}\n-----END PRIVATE KEY-----`
@@ -63,10 +63,7 @@ for (const [program, ...words] of [
   test(`${program} ${words.join(' ')} names an unknown flag without its value`, async () => {
     const script = fileURLToPath(new URL(`../../../src/cli/${program}.js`, import.meta.url))
     for (const flag of ['--admin-password=', '-Z']) {
-      const output = await new Promise<string>((resolve) => {
-        const args = [script, ...words, flag + SECRET]
-        execFile(process.execPath, args, (_error, out, err) => resolve(out + err))
-      })
+      const output = await outputOf([script, ...words, flag + SECRET])
       assert.ok(output.includes(`unknown option '${flag.replace('=', '')}'`), output)
       assert.ok(!output.includes(SECRET), output)
     }
@@ -89,11 +86,7 @@ test('eastguard config does not print a secret that is given in place of a file'
   ] as const) {
     const env = Object.fromEntries(Object.entries(variables).map(([k, v]) => [`EASTGUARD_${k}`, v]))
     for (const words of [['check'], ['show', '--json']]) {
-      const output = await new Promise<string>((resolve) => {
-        execFile(process.execPath, [script, 'config', ...words], { env }, (_error, out, err) =>
-          resolve(out + err),
-        )
-      })
+      const output = await outputOf([script, 'config', ...words], env)
       assert.match(output, /_file/)
       assert.ok(!output.includes('hunter2'), output)
     }
@@ -113,13 +106,16 @@ test('eg-cli does not print a secret that is given in place of a file, a user or
     [`--seeds a:${SECRET}@127.0.0.1:1 whoami`, /a seed is host:port/],
     [`egt_0123456789abcdef_${hex}`, /egt_0123456789abcdef_\.\.\./],
   ] as const) {
-    const output = await new Promise<string>((resolve) => {
-      const args = [script, ...line.split(' ')]
-      execFile(process.execPath, args, { env: { ...env } }, (_error, out, err) =>
-        resolve(out + err),
-      )
-    })
+    const output = await outputOf([script, ...line.split(' ')], { ...env })
     assert.match(output, expected)
     assert.ok(!output.includes(SECRET) && !output.includes(hex), output)
   }
 })
+
+async function outputOf(
+  args: readonly string[],
+  env: NodeJS.ProcessEnv = process.env,
+): Promise<string> {
+  const { out, err } = await runProgram(process.execPath, args, { env })
+  return out + err
+}

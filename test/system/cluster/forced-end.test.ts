@@ -7,6 +7,7 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import type { Admin, ForceableEnd } from '../../../src/client/api.ts'
 import { EastGuard } from '../../../src/index.ts'
+import { readValues } from '../../support/client/read.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../../support/local-cluster.ts'
 import { within } from '../../support/time.ts'
 
@@ -92,10 +93,7 @@ test('an operator can discard records lost by every replica while keeping all ea
     const place = await client.producer().send({ topic: 't', value: 'after' })
     assert.equal(place.offset, LOST)
 
-    const read: string[] = []
-    for await (const { value } of client.consumer({ topic: 't', stopAtEnd: true })) {
-      read.push(Buffer.from(value ?? []).toString())
-    }
+    const read = await readValues(client, 't')
     const kept = Array.from({ length: LOST }, (_, i) => valueOf(i))
     assert.deepEqual(read, [...kept, 'after'])
     await within(WITHIN_MS, 'all replicas agree', async () => {

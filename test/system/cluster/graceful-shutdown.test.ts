@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { EastGuard } from '../../../src/index.ts'
+import { readValues } from '../../support/client/read.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../../support/local-cluster.ts'
 import { pause, within } from '../../support/time.ts'
 
@@ -107,11 +108,7 @@ async function replicated(): Promise<void> {
 
 async function consumed(topic: string): Promise<readonly string[]> {
   await using client = new EastGuard({ seeds: cluster.seeds })
-  const values: string[] = []
-  for await (const record of client.consumer({ topic, stopAtEnd: true })) {
-    values.push(Buffer.from(record.value ?? []).toString())
-  }
-  return values
+  return await readValues(client, topic)
 }
 
 test('a graceful shutdown transfers all leadership, and no produce request fails', async () => {

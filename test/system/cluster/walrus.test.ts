@@ -5,6 +5,7 @@ import { spawnSync } from 'node:child_process'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
+import { readValues } from '../../support/client/read.ts'
 import { withNodes } from './walrus-nodes.ts'
 
 test('logs: the initial topic works through walrus-cli, a half-closed socket and the SDK', () =>
@@ -30,10 +31,7 @@ test('logs: the initial topic works through walrus-cli, a half-closed socket and
       const value = 'compressed'.repeat(500)
       await sdk.producer({ codec: 'gzip' }).send({ topic: 'logs', value })
       assert.deepEqual(await nodes.send(3, 'GET logs'), [`OK ${value}`])
-      const values: string[] = []
-      for await (const record of sdk.consumer({ topic: 'logs', stopAtEnd: true })) {
-        values.push(Buffer.from(record.value ?? []).toString())
-      }
+      const values = await readValues(sdk, 'logs')
       assert.deepEqual(values, ['hello world', 'x', value])
     } finally {
       await sdk.close()

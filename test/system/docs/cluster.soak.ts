@@ -1,12 +1,11 @@
 // Runs run_cluster.sh, changing only the ports and the directory.
 
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { type Ended, runProgram } from '../../support/programs.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { isFree } from './ports.ts'
 
 /** Broker N has these plus 10 for each before it. */
@@ -15,24 +14,15 @@ const BROKERS = 4
 const BASE_LEAST = 10_000
 const BASE_STEP = 100
 
-interface Ended {
-  readonly code: number
-  readonly out: string
-  readonly err: string
-}
-
 let dir = ''
 let shift = 0
 
 before(async () => {
-  dir = await mkdtemp(join(tmpdir(), 'eastguard-readme-cluster-'))
+  dir = tempDir('readme-cluster')
   shift = await freeShift()
 })
 
-after(async () => {
-  await script('clean')
-  await rm(dir, { recursive: true, force: true })
-})
+after(() => script('clean'))
 
 /** A port offset at which all needed ports are free, below the ephemeral range. */
 async function freeShift(): Promise<number> {
@@ -50,24 +40,19 @@ async function freeShift(): Promise<number> {
 
 function shell(text: string, env: Readonly<Record<string, string>> = {}): Promise<Ended> {
   const [client, cluster, data, http] = PORTS.map((port) => String(port + shift))
-  return new Promise((resolve) => {
-    const options = {
-      env: {
-        ...process.env,
-        EASTGUARD_TEST_CLUSTER: join(dir, 'cluster'),
-        EASTGUARD_CLIENT_PORT: client,
-        EASTGUARD_CLUSTER_PORT: cluster,
-        EASTGUARD_DATA_PORT: data,
-        EASTGUARD_HTTP_PORT: http,
-        EASTGUARD_WALRUS_PORT: '0',
-        // Few, so that nothing takes long.
-        EASTGUARD_METADATA_SHARDS: '16',
-        ...env,
-      },
-    }
-    const child = execFile('bash', ['-c', `set -eu; ${text}`], options, (_, out, err) =>
-      resolve({ code: child.exitCode ?? -1, out, err }),
-    )
+  return runProgram('bash', ['-c', `set -eu; ${text}`], {
+    env: {
+      ...process.env,
+      EASTGUARD_TEST_CLUSTER: join(dir, 'cluster'),
+      EASTGUARD_CLIENT_PORT: client,
+      EASTGUARD_CLUSTER_PORT: cluster,
+      EASTGUARD_DATA_PORT: data,
+      EASTGUARD_HTTP_PORT: http,
+      EASTGUARD_WALRUS_PORT: '0',
+      // Few, so that nothing takes long.
+      EASTGUARD_METADATA_SHARDS: '16',
+      ...env,
+    },
   })
 }
 

@@ -1,15 +1,14 @@
 // `make test-install` also installs and bundles the example.
 
 import assert from 'node:assert/strict'
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { test } from 'node:test'
 import { runNode } from '../../support/run-node.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 test('a copy of examples/orders compiles, and passes its own test', async (t) => {
-  const copy = mkdtempSync(join(tmpdir(), 'eg-orders-'))
-  t.after(() => rmSync(copy, { recursive: true }))
+  const copy = tempDir('orders')
   cpSync('examples/orders', copy, { recursive: true })
   const { dependencies } = JSON.parse(readFileSync(join(copy, 'package.json'), 'utf8'))
   for (const name of ['eastguard', '@types/node', ...Object.keys(dependencies)]) {

@@ -2,12 +2,12 @@
 // eg-cli.
 
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { type Ended, runProgram } from '../../support/programs.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 /** What the script says; here as many seconds as make a test short. */
 const LIMITS = [
@@ -38,17 +38,11 @@ if (process.argv.includes('--wait')) {
 }
 `
 
-interface Ended {
-  readonly code: number
-  readonly out: string
-  readonly err: string
-}
-
 let dir = ''
 let port = 0
 
 before(async () => {
-  dir = await mkdtemp(join(tmpdir(), 'eastguard-run-cluster-'))
+  dir = tempDir('run-cluster')
   port = await freePort()
   let text = await readFile('run_cluster.sh', 'utf8')
   for (const [usual, short] of LIMITS) {
@@ -67,10 +61,7 @@ before(async () => {
   await writeFile(join(programs, 'eg-cli.js'), CLI)
 })
 
-after(async () => {
-  await script('clean')
-  await rm(dir, { recursive: true, force: true })
-})
+after(() => script('clean'))
 
 /** The first of a row; that the others are free is likely. */
 function freePort(): Promise<number> {
@@ -85,22 +76,17 @@ function freePort(): Promise<number> {
 }
 
 function script(words: string, env: Readonly<Record<string, string>> = {}): Promise<Ended> {
-  return new Promise((resolve) => {
-    const options = {
-      env: {
-        ...process.env,
-        EASTGUARD_CLIENT_PORT: String(port),
-        EASTGUARD_CLUSTER_PORT: String(port + 1),
-        EASTGUARD_DATA_PORT: String(port + 2),
-        EASTGUARD_HTTP_PORT: String(port + 3),
-        EASTGUARD_WALRUS_PORT: '0',
-        ...env,
-      },
-    }
-    const all = [join(dir, 'run_cluster.sh'), ...words.split(' ')]
-    const child = execFile('bash', all, options, (_, out, err) =>
-      resolve({ code: child.exitCode ?? -1, out, err }),
-    )
+  const all = [join(dir, 'run_cluster.sh'), ...words.split(' ')]
+  return runProgram('bash', all, {
+    env: {
+      ...process.env,
+      EASTGUARD_CLIENT_PORT: String(port),
+      EASTGUARD_CLUSTER_PORT: String(port + 1),
+      EASTGUARD_DATA_PORT: String(port + 2),
+      EASTGUARD_HTTP_PORT: String(port + 3),
+      EASTGUARD_WALRUS_PORT: '0',
+      ...env,
+    },
   })
 }
 

@@ -2,16 +2,16 @@
 // not to restart it.
 
 import assert from 'node:assert/strict'
-import { cp, mkdtemp, readFile, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { cp, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { EXIT_DATA_DIR } from '../../../src/app/broker/exit-codes.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { type LocalBroker, LocalCluster } from '../../support/local-cluster.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 test('a broker restored from an outdated data directory exits with EXIT_DATA_DIR at every start', async () => {
-  const parent = await mkdtemp(join(tmpdir(), 'eastguard-restored-'))
+  const parent = tempDir('restored')
   const cluster = await LocalCluster.form({
     brokers: 3,
     parent,
@@ -42,7 +42,6 @@ test('a broker restored from an outdated data directory exits with EXIT_DATA_DIR
     await client.admin().createTopic('goes-on', { timeoutMs: 20_000 })
   } finally {
     await cluster.close()
-    await rm(parent, { recursive: true, force: true })
   }
 })
 

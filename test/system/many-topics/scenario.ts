@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import * as thisSdk from '../../../src/index.ts'
 import { load as loadModule, type Sdk } from '../../compat/checkout.ts'
 import { unpack } from '../../compat/fixtures.ts'
+import { readValues } from '../../support/client/read.ts'
 import { type LocalBroker, LocalCluster } from '../../support/local-cluster.ts'
 import { kill, rollingRestart, startAgain } from './events.ts'
 import { createTopics, forEachTopic, Load } from './load.ts'
@@ -71,10 +72,7 @@ async function writerOf(client: Client, cluster: LocalCluster): Promise<Writer> 
 
 function verify(client: thisSdk.EastGuard, { acknowledged, writer }: Load): Promise<void> {
   return forEachTopic([...acknowledged.keys()], async (topic) => {
-    const stored: string[] = []
-    for await (const { value } of client.consumer({ topic, stopAtEnd: true })) {
-      stored.push(Buffer.from(value ?? []).toString())
-    }
+    const stored = await readValues(client, topic)
     const values = writer.mayRepeat ? [...new Set(stored)] : stored
     assert.deepEqual(values, acknowledged.get(topic), `the records of ${topic}`)
   })

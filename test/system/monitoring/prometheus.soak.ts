@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { EastGuard } from '../../../src/index.ts'
 import { startCluster } from '../../../src/testing.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { within } from '../../support/time.ts'
 import { missing, projectFile } from './prometheus.ts'
 
@@ -20,7 +20,7 @@ async function startPrometheus(
   t: TestContext,
   targets: readonly string[],
 ): Promise<(query: string) => Promise<unknown>> {
-  const dir = mkdtempSync(join(tmpdir(), 'eastguard-prometheus-'))
+  const dir = tempDir('prometheus')
   const config = {
     global: { scrape_interval: '3s', evaluation_interval: '3s' },
     rule_files: [projectFile('deploy/prometheus/alerts.yml')],
@@ -37,7 +37,6 @@ async function startPrometheus(
   t.after(async () => {
     child.kill()
     await exited
-    rmSync(dir, { recursive: true })
   })
   let log = ''
   child.stderr.on('data', (chunk) => {

@@ -2,32 +2,12 @@ import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { EastGuardError, type ErrorCode } from '../../../src/base/errors.ts'
-import type { BrokerInfo } from '../../../src/client/api.ts'
 import type { Risk } from '../../../src/model/cluster/margin.ts'
 import { nodeId } from '../../../src/model/ids.ts'
 import { BATCH_BYTES_MAX } from '../../../src/model/limits.ts'
 import type { RangeView } from '../../../src/model/topic/metadata.ts'
 import { Rig } from '../../support/cli/rig.ts'
-
-function broker(nodeNumber: number, state: BrokerInfo['state'] = 'alive'): BrokerInfo {
-  return {
-    nodeId: nodeId(String(nodeNumber).padStart(32, '0')),
-    nodeNumber,
-    displayName: `broker-${nodeNumber}`,
-    host: '127.0.0.1',
-    clientPort: 2911 + 10 * nodeNumber,
-    state,
-    role: 'member',
-    hostLabel: '',
-    rackLabel: '',
-    shards: 1,
-    leads: 1,
-    version: '',
-    diskTotalBytes: 0,
-    diskFreeBytes: 0,
-    diskFull: false,
-  }
-}
+import { brokerInfo } from '../../support/cli/samples.ts'
 
 test('create-topic reads its number as the replication factor, and sends only the given settings', async () => {
   const rig = new Rig()
@@ -297,7 +277,7 @@ test('a missing or unknown command is a usage error that lists the available com
 test('remove-broker warns about records that are stored only on that broker', async () => {
   const rig = new Rig()
   const node = nodeId('ab'.repeat(16))
-  rig.client.brokers = [{ ...broker(7), nodeId: node }]
+  rig.client.brokers = [{ ...brokerInfo(7), nodeId: node }]
   await rig.run(['create-topic', 't'])
   const empty = await rig.run(['remove-broker', '7', '--yes'])
   assert.match(empty.err, /broker 7 is alive and was not drained/)
@@ -386,7 +366,7 @@ test('--config rejects a setting that has its own option, and names that option'
 test('eg-cli can-stop fails on any risk that the operator has not accepted, and other commands state the margin', async (t) => {
   const run = (kinds: readonly Risk['kind'][], ...words: string[]) => {
     const rig = new Rig()
-    rig.client.brokers = [broker(1)]
+    rig.client.brokers = [brokerInfo(1)]
     const admin = rig.client.admin()
     const risks = kinds.map((kind) => ({ kind, message: `${kind} at risk` }))
     const margin = {
@@ -431,7 +411,7 @@ test('eg-cli can-stop fails on any risk that the operator has not accepted, and 
 test('eg-cli describe-cluster and can-stop name a degraded broker', async (t) => {
   const run = (...words: string[]) => {
     const rig = new Rig()
-    rig.client.brokers = [broker(1), broker(2)]
+    rig.client.brokers = [brokerInfo(1), brokerInfo(2)]
     const admin = rig.client.admin()
     const message = 'broker 2 is degraded: slow syncs'
     t.mock.method(rig.client, 'admin', () => ({
@@ -483,8 +463,8 @@ test('eg-cli finalize-upgrade asks first, its dry run fails unless all brokers a
 
 test('eg-cli describe-cluster is not settled while two live brokers advertise one address', async () => {
   const rig = new Rig()
-  const { host, clientPort } = broker(1)
-  rig.client.brokers = [broker(1), broker(2), { ...broker(3), host, clientPort }]
+  const { host, clientPort } = brokerInfo(1)
+  rig.client.brokers = [brokerInfo(1), brokerInfo(2), { ...brokerInfo(3), host, clientPort }]
   assert.match(
     (await rig.run(['describe-cluster'])).out,
     /not settled: .*brokers 1, 3 all advertise/,

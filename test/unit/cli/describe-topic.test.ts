@@ -6,6 +6,7 @@ import type { MemberState } from '../../../src/model/cluster/swim.ts'
 import { nodeId } from '../../../src/model/ids.ts'
 import type { RangeView, SegmentView } from '../../../src/model/topic/metadata.ts'
 import { Rig } from '../../support/cli/rig.ts'
+import { brokerInfo } from '../../support/cli/samples.ts'
 
 const [ONE, TWO, THREE] = [node(1), node(2), node(3)]
 
@@ -14,23 +15,7 @@ function node(number: number) {
 }
 
 function broker(number: number, state: MemberState) {
-  return {
-    nodeId: node(number),
-    nodeNumber: number,
-    displayName: `b${number}`,
-    host: '127.0.0.1',
-    clientPort: 2921,
-    state,
-    role: 'member' as const,
-    hostLabel: '',
-    rackLabel: '',
-    shards: 1,
-    leads: 1,
-    version: '',
-    diskTotalBytes: 0,
-    diskFreeBytes: 0,
-    diskFull: false,
-  }
+  return brokerInfo(number, { displayName: `b${number}`, clientPort: 2921, state })
 }
 
 function segment(number: number, changes: Partial<SegmentView> = {}): SegmentView {

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { nodeId } from '../../../src/model/ids.ts'
 import { Rig } from '../../support/cli/rig.ts'
+import { brokerInfo } from '../../support/cli/samples.ts'
 
 const [ONE, TWO, THREE] = ['11', '22', '33'].map((byte) => nodeId(byte.repeat(16)))
 
@@ -24,23 +25,9 @@ async function stuck(): Promise<Rig> {
   const range = { range: 2, state: 'active', firstPartition: 6, endPartition: 8 } as const
   const ranges = [{ ...range, segments: [open], parents: [], children: [] }]
   rig.client.topics.set('t', { ...topic, ranges })
-  rig.client.brokers = replicas.map((id, i) => ({
-    nodeId: id,
-    nodeNumber: i + 1,
-    displayName: `b${i + 1}`,
-    host: '127.0.0.1',
-    clientPort: 2921,
-    state: 'alive',
-    role: 'member',
-    hostLabel: '',
-    rackLabel: '',
-    shards: 1,
-    leads: 1,
-    version: '',
-    diskTotalBytes: 0,
-    diskFreeBytes: 0,
-    diskFull: false,
-  }))
+  rig.client.brokers = replicas.map((id, i) =>
+    brokerInfo(i + 1, { nodeId: id, displayName: `b${i + 1}`, clientPort: 2921 }),
+  )
   rig.client.forceable = {
     segment: 4,
     highWatermark: 12,

@@ -6,9 +6,9 @@ import { test } from 'node:test'
 import { Command } from 'commander'
 import { addRecoveryCommands } from '../../../src/cli/commands/recovery.ts'
 import type { CommandContext } from '../../../src/cli/context.ts'
-import { Output } from '../../../src/cli/output.ts'
 import type { RecoveryReport } from '../../../src/model/cluster/recovery.ts'
 import { nodeId } from '../../../src/model/ids.ts'
+import { outputTo } from '../../support/cli/rig.ts'
 
 const LOST = nodeId('a'.repeat(32))
 const REPORT: RecoveryReport = {
@@ -44,13 +44,7 @@ async function run(line: string, answer?: boolean) {
     },
   }
   const text = new PassThrough()
-  const out = new Output({
-    stdout: text,
-    stderr: text,
-    stdoutIsTerminal: false,
-    stderrIsTerminal: false,
-    json: false,
-  })
+  const out = outputTo(text, text)
   const confirm = answer === undefined ? undefined : async () => answer
   const program = new Command()
   addRecoveryCommands(

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { unsettled } from '../../../src/cli/commands/settled.ts'
 import type { ClusterInfo } from '../../../src/client/api.ts'
 import { nodeId } from '../../../src/model/ids.ts'
+import { brokerInfo } from '../../support/cli/samples.ts'
 
 type Broker = ClusterInfo['brokers'][number]
 
@@ -12,24 +13,7 @@ function broker(
   leads: number,
   how: Partial<Broker> = {},
 ): Broker {
-  return {
-    nodeId: nodeId(String(nodeNumber).padStart(32, '0')),
-    nodeNumber,
-    displayName: `broker-${nodeNumber}`,
-    host: '127.0.0.1',
-    clientPort: 2911 + 10 * nodeNumber,
-    state: 'alive',
-    role: 'member',
-    hostLabel: '',
-    rackLabel: '',
-    version: '',
-    diskTotalBytes: 0,
-    diskFreeBytes: 0,
-    diskFull: false,
-    ...how,
-    shards,
-    leads,
-  }
+  return brokerInfo(nodeNumber, { ...how, shards, leads })
 }
 
 const WELL = { underReplicated: 0, unavailable: 0, issues: [] } as const

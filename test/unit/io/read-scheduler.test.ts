@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
 import { ReadScheduler } from '../../../src/io/tcp/read-scheduler.ts'
+import { deferred } from '../../support/time.ts'
 
 /**
  * Runs event loop turns over sockets that always have data, and returns the reads of each turn.
@@ -55,10 +56,7 @@ test("a throttled socket delivers every byte and respects its owner's pause", as
   const chunks: Uint8Array[] = []
   let paused = false
   let readsWhilePaused = 0
-  let onClose = (): void => {}
-  const closed = new Promise<void>((resolve) => {
-    onClose = resolve
-  })
+  const [closed, onClose] = deferred()
   const listener = await nodeStreams.listen({ host: '127.0.0.1', port: 0 }, (connection) => {
     const onData = (chunk: Uint8Array): void => {
       if (paused) readsWhilePaused++
@@ -72,7 +70,7 @@ test("a throttled socket delivers every byte and respects its owner's pause", as
         connection.resume()
       })
     }
-    connection.handle({ onData, onClose })
+    connection.handle({ onData, onClose: () => onClose() })
   })
   const client = await nodeStreams.connect(listener.address, { timeoutMs: 5000 })
   client.handle({ onData: () => {}, onClose: () => {} })

@@ -2,14 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { ServerCertificate } from '../../../src/io/tls/server-certificate.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
 import { type Issued, issue } from '../../support/certificates.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 const DAY_MS = 86_400_000
 const ca = await issue({ name: 'CA' })
@@ -20,8 +20,7 @@ const expiryOf = ({ cert }: Issued): number => Date.parse(new X509Certificate(ce
 type Files = Issued & { readonly ca?: string }
 
 function serve(t: TestContext, first: Files) {
-  const dir = mkdtempSync(join(tmpdir(), 'eastguard-certificate-'))
-  t.after(() => rmSync(dir, { recursive: true }))
+  const dir = tempDir('certificate')
   const paths = { cert: join(dir, 'crt'), key: join(dir, 'key'), ca: join(dir, 'ca') }
   const write = (files: Files): void => {
     writeFileSync(paths.cert, files.cert)

@@ -5,7 +5,8 @@ import { test } from 'node:test'
 import type { Address } from '../../../src/base/address.ts'
 import { DiskError, type DiskFault } from '../../../src/ports/disk.ts'
 import { PeerAddressStore } from '../../../src/server/startup/peer-address-store.ts'
-import { keptLog, manualClock, settle } from '../../support/storage/ports.ts'
+import { simLog } from '../../../src/sim/ports/log.ts'
+import { manualClock, settle } from '../../support/storage/ports.ts'
 
 const [A, B, C] = ['a', 'b', 'c'].map((host) => ({ host, port: 2922 })) as [
   Address,
@@ -15,7 +16,7 @@ const [A, B, C] = ['a', 'b', 'c'].map((host) => ({ host, port: 2922 })) as [
 
 function kept(before: readonly Address[]) {
   const clock = manualClock()
-  const log = keptLog()
+  const log = simLog()
   const told: (readonly Address[])[] = []
   const world = {
     clock,

@@ -5,10 +5,9 @@ import { test } from 'node:test'
 import { topicId } from '../../../src/model/ids.ts'
 import type { SegmentKey } from '../../../src/model/segment/key.ts'
 import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
-import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore } from '../../../src/storage/types.ts'
-import { keptLog, manualClock, seededRandom } from '../../support/storage/ports.ts'
 import { batchOf, LISTENER } from '../../support/storage/segments.ts'
+import { openStore } from '../../support/storage/store.ts'
 
 const RANGES = 5
 const KEYS: readonly SegmentKey[] = Array.from({ length: RANGES }, (_, range) => ({
@@ -18,26 +17,10 @@ const KEYS: readonly SegmentKey[] = Array.from({ length: RANGES }, (_, range) =>
 }))
 
 function open(disk: SimDisk, told: string[]): Promise<LogStore> {
-  return openLogStore({
-    disk: disk.mount(),
-    clock: manualClock(),
-    random: seededRandom(1),
-    log: keptLog(),
-    identity: { nodeIdBytes: new Uint8Array(16).fill(3), bootCount: 1 },
+  return openStore(disk, 1, {
     catalog: { topicName: () => 't', segments: () => KEYS.map((key) => ({ key })) },
-    options: {
-      walFileBytes: 256 * 1024,
-      cacheBytes: 512 * 1024,
-      unflushedBytesMax: 256 * 1024,
-      blockBytes: 4 * 1024,
-      flushAgeMs: 50,
-      walFilesMax: 3,
-      reserveBytes: 0,
-    },
     listener: {
-      onCapacityAvailable: () => {},
       recovering: (step, done, of) => told.push(`${step}, ${done} of ${of}`),
-      failed: (error) => assert.fail(error),
     },
   })
 }

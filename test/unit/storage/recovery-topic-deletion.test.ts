@@ -5,10 +5,9 @@ import { test } from 'node:test'
 import { placeBatch } from '../../../src/model/batch/header.ts'
 import { topicId } from '../../../src/model/ids.ts'
 import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
-import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore } from '../../../src/storage/types.ts'
-import { keptLog, manualClock, seededRandom } from '../../support/storage/ports.ts'
 import { batchOf, LISTENER } from '../../support/storage/segments.ts'
+import { openStore } from '../../support/storage/store.ts'
 
 const KEY = { topicId: topicId('66'.repeat(16)), range: 0, segment: 1 }
 
@@ -19,26 +18,11 @@ function open(disk: SimDisk, questions: number): Promise<LogStore> {
   boots++
   let asked = 0
   const there = (): boolean => asked++ < questions
-  return openLogStore({
-    disk: disk.mount(),
-    clock: manualClock(),
-    random: seededRandom(boots),
-    log: keptLog(),
-    identity: { nodeIdBytes: new Uint8Array(16).fill(3), bootCount: boots },
+  return openStore(disk, boots, {
     catalog: {
       topicName: () => (there() ? 't' : undefined),
       segments: () => (there() ? [{ key: KEY, hasOtherReplicas: true }] : []),
     },
-    options: {
-      walFileBytes: 256 * 1024,
-      cacheBytes: 512 * 1024,
-      unflushedBytesMax: 256 * 1024,
-      blockBytes: 4 * 1024,
-      flushAgeMs: 50,
-      walFilesMax: 3,
-      reserveBytes: 0,
-    },
-    listener: { onCapacityAvailable: () => {}, failed: (error) => assert.fail(error) },
   })
 }
 

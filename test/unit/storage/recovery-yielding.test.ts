@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { openLogStore } from '../../../src/storage/log-store.ts'
 import { beginOptions, KIND, openLog, world } from '../../support/storage/logs.ts'
-import { keptLog, manualClock, seededRandom } from '../../support/storage/ports.ts'
+import { manualClock } from '../../support/storage/ports.ts'
+import { openStore } from '../../support/storage/store.ts'
 
 const MIB = 1024 * 1024
 const FILE_BYTES = 4 * MIB
@@ -25,8 +25,7 @@ test('recovery of a long WAL yields to the event loop about once per MiB in each
   const clock = manualClock()
   let turns = 0
   const { identity } = beginOptions(w)
-  const store = await openLogStore({
-    disk: w.disk.mount(),
+  const store = await openStore(w.disk, 1, {
     clock: {
       ...clock,
       nextTurn: (run) => {
@@ -34,8 +33,6 @@ test('recovery of a long WAL yields to the event loop about once per MiB in each
         clock.nextTurn(run)
       },
     },
-    random: seededRandom(1),
-    log: keptLog(),
     identity,
     catalog: { topicName: () => undefined, segments: () => [] },
     options: {
@@ -43,15 +40,6 @@ test('recovery of a long WAL yields to the event loop about once per MiB in each
       cacheBytes: MIB,
       unflushedBytesMax: MIB,
       blockBytes: 8 * 1024,
-      flushAgeMs: 50,
-      walFilesMax: 3,
-      reserveBytes: 0,
-    },
-    listener: {
-      onCapacityAvailable: () => {},
-      failed: (error) => {
-        throw error
-      },
     },
   })
   await store.close()

@@ -9,17 +9,12 @@ import { topicId } from '../../../src/model/ids.ts'
 import type { Entry } from '../../../src/model/segment/entry.ts'
 import { keyText, type SegmentKey } from '../../../src/model/segment/key.ts'
 import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
-import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore, SegmentLog } from '../../../src/storage/types.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import {
-  keptLog,
-  type ManualClock,
-  manualClock,
-  seededRandom,
-} from '../../support/storage/ports.ts'
+import { type ManualClock, manualClock, seededRandom } from '../../support/storage/ports.ts'
 import { batchOf, plain, scanAll } from '../../support/storage/segments.ts'
 import { shuffled } from '../../support/storage/shuffled.ts'
+import { openStore } from '../../support/storage/store.ts'
 import { CUT, KILL, settleWhileAlive, untilCrash } from '../../support/storage/until-crash.ts'
 
 const TOPIC = topicId('44'.repeat(16))
@@ -84,11 +79,9 @@ class Replica {
     this.boots++
     this.clock = manualClock()
     this.settle = settleWhileAlive(this.disk)
-    return openLogStore({
-      disk: this.disk.mount(),
+    return openStore(this.disk, this.boots, {
       clock: this.clock,
       random: seededRandom(this.boots * 7919),
-      log: keptLog(),
       identity: { nodeIdBytes: new Uint8Array(16).fill(2), bootCount: this.boots },
       featureLevel: () => (this.boots >= this.upgradeBoot ? 2 : 1),
       catalog: {
@@ -106,12 +99,8 @@ class Replica {
         walFileBytes: 32 * 1024,
         cacheBytes: 96 * 1024,
         unflushedBytesMax: 64 * 1024,
-        blockBytes: 4 * 1024,
-        flushAgeMs: 50,
         walFilesMax: 2,
-        reserveBytes: 0,
       },
-      listener: { onCapacityAvailable: () => {}, failed: (error) => assert.fail(error) },
     })
   }
 

@@ -10,10 +10,10 @@ import type { Entry } from '../../../src/model/segment/entry.ts'
 import type { SegmentKey } from '../../../src/model/segment/key.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import { type DiskImage, type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
-import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore, SegmentLog } from '../../../src/storage/types.ts'
-import { keptLog, manualClock, seededRandom, settle } from '../../support/storage/ports.ts'
+import { manualClock, settle } from '../../support/storage/ports.ts'
 import { batchOf, LISTENER, plain, scanAll } from '../../support/storage/segments.ts'
+import { openStore } from '../../support/storage/store.ts'
 import { CUT, KILL, untilCrash } from '../../support/storage/until-crash.ts'
 
 const KEY: SegmentKey = { topicId: topicId('55'.repeat(16)), range: 0, segment: 1 }
@@ -31,23 +31,9 @@ let boots = 0
 
 function open(disk: SimDisk, known: Known, clock: Clock = manualClock()): Promise<LogStore> {
   boots++
-  return openLogStore({
-    disk: disk.mount(),
+  return openStore(disk, boots, {
     clock,
-    random: seededRandom(boots),
-    log: keptLog(),
-    identity: { nodeIdBytes: new Uint8Array(16).fill(3), bootCount: boots },
     catalog: { topicName: () => 't', segments: () => [{ key: KEY, ...known }] },
-    options: {
-      walFileBytes: 256 * 1024,
-      cacheBytes: 512 * 1024,
-      unflushedBytesMax: 256 * 1024,
-      blockBytes: 4 * 1024,
-      flushAgeMs: 50,
-      walFilesMax: 3,
-      reserveBytes: 0,
-    },
-    listener: { onCapacityAvailable: () => {}, failed: (error) => assert.fail(error) },
   })
 }
 

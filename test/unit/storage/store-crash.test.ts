@@ -11,17 +11,12 @@ import type { Entry } from '../../../src/model/segment/entry.ts'
 import { keyText, type SegmentKey } from '../../../src/model/segment/key.ts'
 import { DiskError } from '../../../src/ports/disk.ts'
 import { type Crash, type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
-import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore, SegmentLog } from '../../../src/storage/types.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import {
-  keptLog,
-  type ManualClock,
-  manualClock,
-  seededRandom,
-} from '../../support/storage/ports.ts'
+import { type ManualClock, manualClock, seededRandom } from '../../support/storage/ports.ts'
 import { batchOf, plain, scanAll } from '../../support/storage/segments.ts'
 import { shuffled } from '../../support/storage/shuffled.ts'
+import { openStore } from '../../support/storage/store.ts'
 import { CUT, KILL, settleWhileAlive, untilCrash } from '../../support/storage/until-crash.ts'
 
 const KEPT = topicId('11'.repeat(16))
@@ -63,11 +58,9 @@ class World {
     this.boots++
     this.clock = manualClock()
     this.settle = settleWhileAlive(this.disk)
-    return openLogStore({
-      disk: this.disk.mount(),
+    return openStore(this.disk, this.boots, {
       clock: this.clock,
       random: seededRandom(this.boots * 104_729),
-      log: keptLog(),
       identity: { nodeIdBytes: new Uint8Array(16).fill(1), bootCount: this.boots },
       catalog: {
         topicName: (id) => this.topics.get(id),
@@ -78,12 +71,8 @@ class World {
         cacheBytes: 256 * 1024,
         unflushedBytesMax: 128 * 1024,
         blockBytes: 8 * 1024,
-        flushAgeMs: 50,
-        walFilesMax: 3,
-        reserveBytes: 0,
       },
       listener: {
-        onCapacityAvailable: () => {},
         failed: (error) => {
           this.failures.push(error)
           this.failed()

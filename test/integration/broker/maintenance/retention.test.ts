@@ -6,7 +6,7 @@ import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { MetadataState, Segment, Topic } from '../../../../src/core/metadata/types.ts'
 import { nodeId, topicId } from '../../../../src/model/ids.ts'
 import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
-import { randomRun } from '../../../support/metadata.ts'
+import { createTopic, randomRun } from '../../../support/metadata.ts'
 import { A, B, C, Rig } from '../replication/rig.ts'
 
 const ID = topicId('11'.repeat(16))
@@ -17,8 +17,7 @@ function topicWith(openedAt: readonly number[], policy: Partial<TopicPolicy>): T
   const state: MetadataState = emptyState()
   apply(
     state,
-    {
-      kind: 'CreateTopic',
+    createTopic({
       name: 't',
       topicId: ID,
       policy: {
@@ -29,11 +28,8 @@ function topicWith(openedAt: readonly number[], policy: Partial<TopicPolicy>): T
         ...policy,
       },
       placement: [placement],
-      creationToken: '',
-      ifNotExists: false,
-      system: false,
       timeMs: openedAt[0] as number,
-    },
+    }),
     1,
   )
   for (const [i, timeMs] of openedAt.slice(1).entries()) {

@@ -4,8 +4,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SegmentSealer } from '../../../../src/broker/range/segment-sealer.ts'
 import { type SimDisk, simDisk } from '../../../../src/sim/ports/disk.ts'
+import { simLog } from '../../../../src/sim/ports/log.ts'
 import type { StoredSegment } from '../../../../src/storage/segment/types.ts'
-import { keptLog, settle } from '../../../support/storage/ports.ts'
+import { settle } from '../../../support/storage/ports.ts'
 import { KEY, LISTENER, Model, type Rig, rig } from '../../../support/storage/segments.ts'
 import { eventually } from '../../../support/virtual-time.ts'
 
@@ -28,7 +29,7 @@ async function stage(): Promise<Stage> {
   r.wal.sync()
   await segment.fence()
   await r.engine.flush()
-  const seals = new SegmentSealer(r.clock, keptLog())
+  const seals = new SegmentSealer(r.clock, simLog())
   const made: Stage = { disk, r, segment, seals, sealed: 0 }
   seals.onSealed = () => void made.sealed++
   return made

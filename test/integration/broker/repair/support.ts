@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict'
 import { PassThrough } from 'node:stream'
 import { compared } from '../../../../src/cli/commands/in-sync.ts'
-import { Output } from '../../../../src/cli/output.ts'
 import { buildProgram } from '../../../../src/cli/shell/program.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
 import type { Cluster, Settings } from '../../../../src/sim/cluster.ts'
 import type { Machine } from '../../../../src/sim/machine.ts'
 import { SMALL_FILES } from '../../../../src/sim/settings.ts'
+import { contextOf, outputTo } from '../../../support/cli/rig.ts'
 import { shutDown, simulate } from '../../../support/simulate.ts'
 
 export const VALUES: readonly string[] = Array.from({ length: 40 }, (_, i) => `${i}`.padEnd(4000))
@@ -31,25 +31,8 @@ export async function runCommand(
   const stdout = new PassThrough()
   const chunks: Buffer[] = []
   stdout.on('data', (chunk: Buffer) => chunks.push(chunk))
-  const json = words.includes('--json')
-  const out = new Output({
-    stdout,
-    stderr: new PassThrough(),
-    stdoutIsTerminal: false,
-    stderrIsTerminal: false,
-    json,
-  })
-  const { signal } = new AbortController()
-  const context = {
-    out,
-    client,
-    clientAt: () => assert.fail('a scrub needs no other client'),
-    call: { timeoutMs: 2000 },
-    signal,
-    stdin: undefined,
-    confirm: undefined,
-    atPrompt: false,
-  }
+  const out = outputTo(stdout, new PassThrough(), words.includes('--json'))
+  const context = contextOf({ out, client, call: { timeoutMs: 2000 } })
   const error = await buildProgram('0', () => context, assert.fail)
     .parseAsync(words, { from: 'user' })
     .then(

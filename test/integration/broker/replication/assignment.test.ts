@@ -1,11 +1,10 @@
 // Byte-exact transcripts of declarative assignment between the metadata log and three brokers.
 // REWRITE_TRANSCRIPTS=1 regenerates them.
 
-import assert from 'node:assert/strict'
-import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { RangeLeader } from '../../../../src/broker/range/leader.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
+import { assertTranscript } from '../../../support/transcripts.ts'
 import { A, B, C, Rig } from './rig.ts'
 
 const PATH = 'test/integration/broker/replication/assignment.txt'
@@ -57,6 +56,5 @@ test('brokers take their leader and follower roles from the metadata log, matchi
   })
   await tell('Who finds itself named for a sealed segment copies it, without an order.')
   const told = `${lines.join('\n')}\n`
-  if (process.env['REWRITE_TRANSCRIPTS'] === '1') writeFileSync(PATH, told)
-  assert.equal(told, readFileSync(PATH, 'utf8'), `${PATH}: REWRITE_TRANSCRIPTS=1 rewrites it`)
+  assertTranscript(PATH, told)
 })

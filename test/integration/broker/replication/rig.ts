@@ -2,6 +2,7 @@
 // A fake coordinator rolls a segment when the leader reports its end, or when the test asks. The
 // clock advances with event loop turns, so message latency does not depend on machine speed.
 
+import { setImmediate as turn } from 'node:timers/promises'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { Broker } from '../../../../src/broker/broker.ts'
 import { type PeerInfo, REPLICATION_DEFAULTS } from '../../../../src/broker/common/options.ts'
@@ -23,6 +24,7 @@ import { MemoryStore } from '../../../support/broker/memory-store.ts'
 import { baseParts, brokerOptions } from '../../../support/broker/parts.ts'
 import { produceRequest } from '../../../support/broker/produce-request.ts'
 import { batchOf } from '../../../support/broker/raw-client.ts'
+import { createTopic } from '../../../support/metadata.ts'
 import { type ManualClock, manualClock, seededRandom } from '../../../support/storage/ports.ts'
 import { MemoryNet } from './net.ts'
 
@@ -66,23 +68,21 @@ export class Rig {
     const rig = new Rig()
     void rig.passTime()
     for (const id of [A, B, C]) rig.start(id)
-    await rig.metadata.propose({
-      kind: 'CreateTopic',
-      name: 't',
-      topicId: TOPIC,
-      policy: {
-        ...POLICY_DEFAULTS,
-        partitions: 2,
-        replicationFactor: 3,
-        minInsyncReplicas: 2,
-        ...policy,
-      },
-      placement: [{ replicas: [A, B, C], token: '', stateDigest: '' }],
-      creationToken: '',
-      ifNotExists: false,
-      system: false,
-      timeMs: 1,
-    })
+    await rig.metadata.propose(
+      createTopic({
+        name: 't',
+        topicId: TOPIC,
+        policy: {
+          ...POLICY_DEFAULTS,
+          partitions: 2,
+          replicationFactor: 3,
+          minInsyncReplicas: 2,
+          ...policy,
+        },
+        placement: [{ replicas: [A, B, C], token: '', stateDigest: '' }],
+        timeMs: 1,
+      }),
+    )
     return rig
   }
 
@@ -276,8 +276,4 @@ function neighbour(id: NodeId): PeerInfo {
   const client = addressOf(id)
   const ports = { client, cluster: { ...client, port: 2922 }, data: { ...client, port: 2923 } }
   return { nodeId: id, ...labels, ...ports, state: 'alive', boot: 1 }
-}
-
-function turn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve))
 }

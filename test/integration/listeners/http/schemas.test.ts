@@ -1,8 +1,7 @@
 // Decoding and searching through the HTTP API, with real brokers and the real decoder.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { EastGuard } from '../../../../src/index.ts'
@@ -12,6 +11,7 @@ import { startBroker, startCluster } from '../../../../src/testing.ts'
 import { PASSWORD, topicGrant } from '../../../support/access.ts'
 import { framed, orderJson, orderWriter } from '../../../support/schema-records.ts'
 import { startSchemaRegistry } from '../../../support/schema-registry.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 import { within } from '../../../support/time.ts'
 
 const registry = await startSchemaRegistry({ login: 'ann:hunter2' })
@@ -203,8 +203,7 @@ test('a broker without the setting ignores decode', async () => {
 })
 
 test('only a user who may read the topic gets JSON, or causes a lookup', async (t) => {
-  const dir = mkdtempSync(join(tmpdir(), 'eastguard-schemas-'))
-  t.after(() => rmSync(dir, { recursive: true }))
+  const dir = tempDir('schemas')
   const file = join(dir, 'password')
   writeFileSync(file, PASSWORD)
   await using broker = await startBroker({

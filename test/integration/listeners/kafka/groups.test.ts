@@ -17,6 +17,7 @@ import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.t
 import { SYNC_GROUP } from '../../../../src/wire/kafka/messages/sync-group.ts'
 import type { ApiSchema } from '../../../../src/wire/kafka/schema.ts'
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
+import { coordinatorFor } from '../../../support/kafka/raw-consumer.ts'
 import { RawTransaction } from '../../../support/kafka/raw-transaction.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
@@ -36,12 +37,8 @@ function atMost(version: number, { versions: [min, max] }: ApiSchema): number {
   return Math.max(min, Math.min(version, max))
 }
 
-async function setUp(cluster: Cluster): Promise<RawClient> {
-  for (const name of ['t', 'other'])
-    await cluster.admin.createTopic(name, { policy: { partitions: 2 } })
-  const found = await (await connectKafka(cluster)).call(FIND_COORDINATOR, { key: groupId }, 0)
-  await cluster.sleep(1000)
-  return connectKafka(cluster, found)
+function setUp(cluster: Cluster): Promise<RawClient> {
+  return coordinatorFor(cluster, { t: 2, other: 2 })
 }
 
 async function join(client: RawClient, version: number = 9): Promise<Member> {

@@ -1,8 +1,7 @@
 // Follows "Move a running cluster to TLS and logins" of docs/operate/listeners.md under load.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { unsettled } from '../../../../src/cli/commands/settled.ts'
@@ -12,6 +11,7 @@ import { freePort } from '../../../support/broker-process.ts'
 import { issue, writeCertificate } from '../../../support/certificates.ts'
 import { LocalCluster, SMALL_WAL } from '../../../support/local-cluster.ts'
 import { PASSWORD } from '../../../support/secure-config.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 import { within } from '../../../support/time.ts'
 import { PARTITIONS, Service } from './service.ts'
 
@@ -19,7 +19,7 @@ const HOSTS = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
 const SETTLE_MS = 120_000
 
 test('a cluster moves to TLS and logins one service at a time, and loses no record', async (t) => {
-  const dir = mkdtempSync(join(tmpdir(), 'eastguard-move-'))
+  const dir = tempDir('move')
   const issuer = await issue({ name: 'CA' })
   const files = writeCertificate(dir, await issue({ name: 'broker', issuer, hosts: HOSTS }))
   const passwordFile = join(dir, 'admin.password')
@@ -42,7 +42,6 @@ test('a cluster moves to TLS and logins one service at a time, and loses no reco
   t.after(async () => {
     await Promise.allSettled([operator.close(), ...services.map(({ service }) => service.close())])
     await cluster.close()
-    rmSync(dir, { recursive: true })
   })
   const progress = async (step: string): Promise<void> => {
     const counts = await Promise.all(services.map(({ service }) => service.progress()))

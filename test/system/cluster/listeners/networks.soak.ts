@@ -1,11 +1,9 @@
 // Clients in two network namespaces use different listeners. Skipped where namespaces are unavailable.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { tempDir } from '../../../support/temp-dir.ts'
 import { runSandboxed, sandboxUnavailable } from '../../torture/netns/sandbox.ts'
 
 const PROGRAM = fileURLToPath(new URL('./networks.js', import.meta.url))
@@ -14,8 +12,7 @@ const skip = sandboxUnavailable() ?? false
 test('clients of two networks keep to their listeners through splits and a fail-over', {
   skip,
 }, async (t) => {
-  const dir = mkdtempSync(join(tmpdir(), 'eastguard-networks-'))
-  t.after(() => rmSync(dir, { recursive: true, force: true }))
+  const dir = tempDir('networks')
   let text = ''
   const code = await runSandboxed(PROGRAM, [dir], (more) => {
     text += more

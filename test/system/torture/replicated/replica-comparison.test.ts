@@ -1,16 +1,16 @@
 // Tests that replica comparison detects differences, using a data directory and a copy of it.
 
 import assert from 'node:assert/strict'
-import { cp, mkdtemp, open, rm, truncate } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { cp, open, rm, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
-import { after, before, test } from 'node:test'
+import { before, test } from 'node:test'
 import { inspectFile } from '../../../../src/app/offline/inspect.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import { nodeId } from '../../../../src/model/ids.ts'
 import type { SegmentView, TopicView } from '../../../../src/model/topic/metadata.ts'
 import { rangeDir } from '../../../../src/storage/segment/paths.ts'
 import { spawnBroker } from '../../../support/broker-process.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 import { compareCopies, type Known, logFile } from './replica-comparison.ts'
 
 const TOPIC = 'compared'
@@ -27,7 +27,7 @@ let path: string
 let stranger: string
 
 before(async () => {
-  dir = await mkdtemp(join(tmpdir(), 'eastguard-copies-'))
+  dir = tempDir('copies')
   const broker = await spawnBroker({ dataDir: join(dir, ONE) })
   await broker.ready()
   const client = new EastGuard({ seeds: [`127.0.0.1:${broker.port}`] })
@@ -61,8 +61,6 @@ async function firstFile({ name, topicId }: TopicView): Promise<string> {
   assert.ok(found !== undefined)
   return found
 }
-
-after(() => rm(dir, { recursive: true, force: true }))
 
 /** The violations reported after applying this change to the other broker's file. */
 async function judged(

@@ -1,16 +1,15 @@
 // The `listeners` key: its forms, its defaults and what it refuses.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { listenersOf } from '../../../../src/app/config/listeners.ts'
 import { configOf, loadConfig } from '../../../../src/app/config/load.ts'
 import { issue, writeCertificate } from '../../../support/certificates.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
-const dir = mkdtempSync(join(tmpdir(), 'eastguard-listeners-'))
-after(() => rmSync(dir, { recursive: true, force: true }))
+const dir = tempDir('listeners')
 const issuer = await issue({ name: 'CA' })
 const certificate = async (days = 365) =>
   writeCertificate(

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate as turn } from 'node:timers/promises'
 import { PrioritySemaphore } from '../../../../src/base/limits/priority-semaphore.ts'
 
 class Work {
@@ -20,8 +21,6 @@ class Work {
     await turn()
   }
 }
-
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 test('a priority semaphore limits concurrency and starts waiting tasks in arrival order', async () => {
   const lanes = new PrioritySemaphore(2)

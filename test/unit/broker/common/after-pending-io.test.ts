@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate as turn } from 'node:timers/promises'
 import { afterPendingIo } from '../../../../src/broker/common/after-pending-io.ts'
 import { manualClock } from '../../../support/storage/ports.ts'
-
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 test('a timer that fires on time runs at once, and a late timer runs after pending network input', async () => {
   const clock = manualClock()

@@ -15,10 +15,10 @@ import { MovePlanner } from '../../../../src/core/placement/move-planner.ts'
 import { RecentPlacements } from '../../../../src/core/placement/recent-placements.ts'
 import { newTopicId, shardOfTopic } from '../../../../src/model/cluster/shards.ts'
 import type { NodeId, TopicId } from '../../../../src/model/ids.ts'
+import { simLog } from '../../../../src/sim/ports/log.ts'
 import { writeMessage } from '../../../../src/wire/peer/codec.ts'
 import type { SegmentMessage } from '../../../../src/wire/peer/segments.ts'
 import { node, policy } from '../../../support/metadata.ts'
-import { keptLog } from '../../../support/storage/ports.ts'
 
 const SHARDS = 64
 const RATE = 100_000
@@ -78,7 +78,7 @@ class Cluster {
     }
     const options = {
       nodeId,
-      ports: { clock: { monotonic: () => this.nowMs, wall: () => this.nowMs }, log: keptLog() },
+      ports: { clock: { monotonic: () => this.nowMs, wall: () => this.nowMs }, log: simLog() },
       metadata: {
         state: { nodes, cluster },
         localTopics: () => topics,

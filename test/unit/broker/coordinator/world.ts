@@ -17,12 +17,12 @@ import type { EndReason } from '../../../../src/model/segment/ends.ts'
 import { keyText, type SegmentKey } from '../../../../src/model/segment/key.ts'
 import type { Clock } from '../../../../src/ports/clock.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
+import { type SimLog, simLog } from '../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import { simRandom } from '../../../../src/sim/ports/random.ts'
 import type { SegmentMessage, UnfitSegment } from '../../../../src/wire/peer/segments.ts'
 import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 import { createTopic, node, policy } from '../../../support/metadata.ts'
-import { keptLog } from '../../../support/storage/ports.ts'
 import { settle } from '../../../support/virtual-time.ts'
 
 const SHARDS = 4
@@ -32,7 +32,7 @@ const PROPOSE_MS = 5
 
 export class Machine {
   readonly node: NodeId
-  readonly log: ReturnType<typeof keptLog> = keptLog()
+  readonly log: SimLog = simLog()
   boot: number = 0
   control: ControlPlane | undefined
   oldestSyncMs: number = 0

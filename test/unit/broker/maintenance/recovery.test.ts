@@ -11,6 +11,7 @@ import { type NodeId, nodeId, topicId } from '../../../../src/model/ids.ts'
 import { POLICY_DEFAULTS } from '../../../../src/model/topic/policy.ts'
 import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 import { type MemoryLog, MemoryStore } from '../../../support/broker/memory-store.ts'
+import { createTopic } from '../../../support/metadata.ts'
 import { LISTENER } from '../../../support/storage/segments.ts'
 
 const NODES: readonly NodeId[] = ['a', 'b', 'c'].map((digit) => nodeId(digit.repeat(32)))
@@ -20,17 +21,14 @@ function topicOn(replicas: readonly NodeId[]): MetadataState {
   const state = emptyState()
   const { result } = apply(
     state,
-    {
-      kind: 'CreateTopic',
+    createTopic({
       topicId: TOPIC,
       name: 'orders',
       creationToken: '2'.repeat(32),
-      ifNotExists: false,
       policy: { ...POLICY_DEFAULTS, replicationFactor: replicas.length, minInsyncReplicas: 1 },
       placement: [{ replicas, token: '', stateDigest: '' }],
       timeMs: 1,
-      system: false,
-    },
+    }),
     1,
   )
   assert.ok(result.ok)

@@ -116,11 +116,6 @@ export class Broker {
     return this.members.view().stableSince !== undefined
   }
 
-  stateOf(other: string): string | undefined {
-    const { members } = this.members.view()
-    return members.find(({ member }) => member.node === idOf(other))?.member.state
-  }
-
   get log(): readonly string[] {
     return this.process.ports.log.lines.map(({ level, message, fields }) => {
       const about = fields['name'] ?? fields['seed']

@@ -4,6 +4,7 @@ import { catalogOf } from '../../../../src/broker/metadata/catalog.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import { nodeId, topicId } from '../../../../src/model/ids.ts'
 import { POLICY_DEFAULTS } from '../../../../src/model/topic/policy.ts'
+import { createTopic } from '../../../support/metadata.ts'
 
 test("a broker's catalog lists only the segments of which it is a replica", () => {
   const nodes = [nodeId('a'.repeat(32)), nodeId('b'.repeat(32)), nodeId('c'.repeat(32))] as const
@@ -11,17 +12,14 @@ test("a broker's catalog lists only the segments of which it is a replica", () =
   const state = emptyState()
   const { result } = apply(
     state,
-    {
-      kind: 'CreateTopic',
+    createTopic({
       topicId: id,
       name: 'orders',
       creationToken: '2'.repeat(32),
-      ifNotExists: false,
       policy: { ...POLICY_DEFAULTS, replicationFactor: 2, minInsyncReplicas: 1 },
       placement: [{ replicas: [nodes[0], nodes[1]], token: '', stateDigest: '' }],
       timeMs: 1,
-      system: false,
-    },
+    }),
     1,
   )
   assert.ok(result.ok)

@@ -9,10 +9,11 @@ import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../../../src/model/cluster
 import { nodeId, type TopicId } from '../../../../src/model/ids.ts'
 import type { Disk } from '../../../../src/ports/disk.ts'
 import { simDisk } from '../../../../src/sim/ports/disk.ts'
+import { simLog } from '../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import { type Journal, openJournal } from '../../../../src/storage/journal/journal.ts'
 import { createTopic, given, placement } from '../../../support/metadata.ts'
-import { keptLog, manualClock, seededRandom } from '../../../support/storage/ports.ts'
+import { manualClock, seededRandom } from '../../../support/storage/ports.ts'
 import { untilCrash } from '../../../support/storage/until-crash.ts'
 
 const SHARDS = 4
@@ -30,14 +31,14 @@ async function open(disk: Disk, boot: number = 1, snapshotBytes: number = 1e6): 
     disk,
     clock: manualClock(),
     random: seededRandom(boot),
-    log: keptLog(),
+    log: simLog(),
     fileBytes: 64 * 1024,
     identity: { nodeIdBytes: new Uint8Array(16).fill(3), bootCount: boot },
     onFailed: () => {},
   })
   const clock = manualClock()
   const log = openShardedLog({
-    ports: { clock, random: seededRandom(boot), log: keptLog(), metrics: simMetrics() },
+    ports: { clock, random: seededRandom(boot), log: simLog(), metrics: simMetrics() },
     journal,
     nodeId: nodeId('03'.repeat(16)),
     founder: true,

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeCommand, encodeCommand } from '../../../../src/core/metadata/command-codec.ts'
-import type { Command, ResultOf } from '../../../../src/core/metadata/commands.ts'
 import {
   activeRange,
   isObsolete,
@@ -13,15 +12,17 @@ import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import type { MetadataState, Range, Topic } from '../../../../src/core/metadata/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
-import { createTopic, given, node, placement, policy, topic } from '../../../support/metadata.ts'
-
-function run<C extends Command>(state: MetadataState, command: C): ResultOf<C['kind']> {
-  return apply(state, command, state.appliedIndex + 1).result as ResultOf<C['kind']>
-}
-
-function refused(result: { readonly ok: boolean }, code: string): void {
-  assert.equal(result.ok ? 'ok' : (result as { code?: string }).code, code)
-}
+import {
+  createTopic,
+  given,
+  node,
+  placement,
+  policy,
+  refused,
+  rollAt,
+  run,
+  topic,
+} from '../../../support/metadata.ts'
 
 function withTopic(partitions: number = 8): MetadataState {
   const state = emptyState()
@@ -43,14 +44,7 @@ function rangeOf(state: MetadataState, number: number): Range {
 
 function roll(state: MetadataState, range: number, entries: number, token: string = 'next') {
   const end = given(rangeOf(state, range), entries)
-  return run(state, {
-    kind: 'RollSegment',
-    topicId: topic(1),
-    ...end,
-    tailFrom: entries,
-    placement: placement(token),
-    timeMs: 5,
-  })
+  return run(state, rollAt(end, token))
 }
 
 function split(state: MetadataState, range: number, at: number, entries: number = 3) {
@@ -177,14 +171,7 @@ test('added partitions form a range of their own; the old range is untouched', (
 test('a roll seals the segment and opens its successor, and a retry gets the first result', () => {
   const state = withTopic()
   const end = given(rangeOf(state, 0), 4)
-  const command = {
-    kind: 'RollSegment',
-    topicId: topic(1),
-    ...end,
-    tailFrom: 4,
-    placement: placement('first'),
-    timeMs: 5,
-  } as const
+  const command = rollAt(end, 'first')
   const first = run(state, command)
   assert.ok(first.ok)
   assert.deepEqual([first.answer.segment, first.answer.token], [2, 'first'])
@@ -202,33 +189,21 @@ test('a cancelled roll attempt cannot commit, but the next attempt can', () => {
   const cancel = { kind: 'CancelEnd', topicId: topic(1), range: 0, segment: 1, attempt: 0 } as const
   const cancelled = run(state, cancel)
   assert.ok(cancelled.ok && cancelled.answer.attempt === 1)
-  const late = {
-    kind: 'RollSegment',
-    topicId: topic(1),
-    tailFrom: 4,
-    placement: placement(),
-    timeMs: 5,
-  } as const
-  refused(run(state, { ...late, ...end }), 'METADATA_CONFLICT')
+  const late = rollAt(end)
+  refused(run(state, late), 'METADATA_CONFLICT')
   const retry = run(state, cancel)
   assert.ok(retry.ok && retry.answer.attempt === 1, 'cancelling twice cancels once')
-  assert.ok(run(state, { ...late, ...end, attempt: 1 }).ok)
+  assert.ok(run(state, { ...late, attempt: 1 }).ok)
   refused(run(state, { ...cancel, attempt: 1 }), 'METADATA_CONFLICT')
 })
 
 test('a roll may seal an empty segment, but not with offsets that contradict its entry count', () => {
   const state = withTopic()
   const end = given(rangeOf(state, 0), 0)
-  const command = {
-    kind: 'RollSegment',
-    topicId: topic(1),
-    tailFrom: 0,
-    placement: placement(),
-    timeMs: 5,
-  } as const
-  refused(run(state, { ...command, ...end, endEntry: 1 }), 'INTERNAL')
-  refused(run(state, { ...command, ...end, nextOffsets: [1] }), 'INTERNAL')
-  assert.ok(run(state, { ...command, ...end }).ok)
+  const command = rollAt(end)
+  refused(run(state, { ...command, endEntry: 1 }), 'INTERNAL')
+  refused(run(state, { ...command, nextOffsets: [1] }), 'INTERNAL')
+  assert.ok(run(state, command).ok)
 })
 
 test('a split passes offsets and segment numbers to both children, and a retry returns them', () => {
@@ -382,14 +357,7 @@ test('producer ids are allocated in blocks that do not overlap', () => {
 test('applying a metadata command reports only the topics that changed', () => {
   const state = withTopic()
   const end = given(rangeOf(state, 0), 1)
-  const command = {
-    kind: 'RollSegment',
-    topicId: topic(1),
-    ...end,
-    tailFrom: 1,
-    placement: placement(),
-    timeMs: 5,
-  } as const
+  const command = rollAt(end)
   assert.deepEqual(apply(state, command, 10).changed, [topic(1)])
   assert.deepEqual(apply(state, command, 11).changed, [], 'a retry changes nothing')
 })

@@ -4,20 +4,20 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeCommand, encodeCommand } from '../../../../src/core/metadata/command-codec.ts'
-import type { Command, ResultOf } from '../../../../src/core/metadata/commands.ts'
 import { openOf } from '../../../../src/core/metadata/lookup.ts'
-import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
+import { emptyState } from '../../../../src/core/metadata/machine.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import type { MetadataState, Range, Segment } from '../../../../src/core/metadata/types.ts'
-import { createTopic, given, node, placement, policy, topic } from '../../../support/metadata.ts'
-
-function run<C extends Command>(state: MetadataState, command: C): ResultOf<C['kind']> {
-  return apply(state, command, state.appliedIndex + 1).result as ResultOf<C['kind']>
-}
-
-function refused(result: { readonly ok: boolean }, code: string): void {
-  assert.equal(result.ok ? 'ok' : (result as { code?: string }).code, code)
-}
+import {
+  createTopic,
+  given,
+  node,
+  placement,
+  policy,
+  refused,
+  run,
+  topic,
+} from '../../../support/metadata.ts'
 
 function withTopic(): MetadataState {
   const state = emptyState()

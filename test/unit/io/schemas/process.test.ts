@@ -1,21 +1,18 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { DecoderChild, nodeFlags } from '../../../../src/io/schemas/child.ts'
 import { framed, orderJson, orderWriter } from '../../../support/schema-records.ts'
 import { startSchemaRegistry } from '../../../support/schema-registry.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 import { Decoding, PROGRAM } from './rig.ts'
 
 const registry = await startSchemaRegistry()
 const order = orderWriter(registry)
-const dir = realpathSync(mkdtempSync(join(tmpdir(), 'eastguard-decoder-')))
-after(() => {
-  rmSync(dir, { recursive: true })
-  return registry.stop()
-})
+const dir = realpathSync(tempDir('decoder'))
+after(() => registry.stop())
 
 /** A program that starts as the decoder does, and runs `onBatch` for each batch. */
 function standIn(name: string, onBatch: string): string {

@@ -13,11 +13,12 @@ import {
 import { clusterId, type NodeId, nodeId } from '../../../../src/model/ids.ts'
 import { type Disk, DiskError } from '../../../../src/ports/disk.ts'
 import { type Crash, simDisk } from '../../../../src/sim/ports/disk.ts'
+import { simLog } from '../../../../src/sim/ports/log.ts'
 import { readWhole } from '../../../../src/storage/checked-file.ts'
 import { type DataDir, lockDataDir, openDataDir } from '../../../../src/storage/datadir/data-dir.ts'
 import { beginRecordLog } from '../../../../src/storage/wal/record-log.ts'
 import { recoverLog } from '../../../../src/storage/wal/recover.ts'
-import { keptLog, manualClock, seededRandom } from '../../../support/storage/ports.ts'
+import { manualClock, seededRandom } from '../../../support/storage/ports.ts'
 import { untilCrash } from '../../../support/storage/until-crash.ts'
 
 let seed = 1
@@ -40,7 +41,7 @@ async function start(disk: Disk): Promise<DataDir> {
       disk,
       clock: manualClock(),
       random: seededRandom(seed++),
-      log: keptLog(),
+      log: simLog(),
       dir: part,
       fileBytes: 32 * 1024,
       identity: dir.identity,

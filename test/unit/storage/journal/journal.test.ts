@@ -5,10 +5,11 @@ import { EastGuardError } from '../../../../src/base/errors.ts'
 import { type Prng, prng } from '../../../../src/base/prng.ts'
 import type { Disk } from '../../../../src/ports/disk.ts'
 import { type Crash, simDisk } from '../../../../src/sim/ports/disk.ts'
+import { simLog } from '../../../../src/sim/ports/log.ts'
 import { readWhole } from '../../../../src/storage/checked-file.ts'
 import { type Journal, openJournal } from '../../../../src/storage/journal/journal.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { keptLog, manualClock, seededRandom } from '../../../support/storage/ports.ts'
+import { manualClock, seededRandom } from '../../../support/storage/ports.ts'
 import { untilCrash } from '../../../support/storage/until-crash.ts'
 
 const FILE_BYTES = 32 * 1024
@@ -19,7 +20,7 @@ function open(disk: Disk, boot: number, mayBeEmpty: boolean = false): Promise<Jo
     disk,
     clock: manualClock(),
     random: seededRandom(boot),
-    log: keptLog(),
+    log: simLog(),
     fileBytes: FILE_BYTES,
     mayBeEmpty,
     identity: { nodeIdBytes: new Uint8Array(16).fill(3), bootCount: boot },

@@ -6,6 +6,7 @@ import { topicId } from '../../../../src/model/ids.ts'
 import { SMALL_SNAPSHOT_BYTES_MAX } from '../../../../src/model/limits.ts'
 import { type Disk, DiskError } from '../../../../src/ports/disk.ts'
 import { type SimDisk, simDisk } from '../../../../src/sim/ports/disk.ts'
+import { simLog } from '../../../../src/sim/ports/log.ts'
 import { StagedLog } from '../../../../src/storage/staging/log.ts'
 import {
   decodeStagedLog,
@@ -14,7 +15,6 @@ import {
   type StagedId,
 } from '../../../../src/storage/staging/log-format.ts'
 import {
-  keptLog,
   type ManualClock,
   manualClock,
   seededRandom,
@@ -48,7 +48,7 @@ async function open(sim: SimDisk): Promise<Opened> {
     disk: sim.mount(),
     clock,
     random: seededRandom(sim.crashes + 1),
-    log: keptLog(),
+    log: simLog(),
     isEnabled: () => true,
     failed: (error) => failures.push(error),
   })

@@ -12,6 +12,7 @@ import {
   world,
 } from '../../../support/storage/logs.ts'
 import { settle } from '../../../support/storage/ports.ts'
+import { deferred } from '../../../support/time.ts'
 
 /** Writes of groups: marks are smaller than any of the payloads here. */
 function groupWrites(w: World): Operation[] {
@@ -22,10 +23,7 @@ test('WAL records appended during a write are written together in the next commi
   const w = world()
   const log = await openLog(w)
   await settle()
-  let release = (): void => {}
-  const held = new Promise<void>((resolve) => {
-    release = resolve
-  })
+  const [held, release] = deferred()
   w.disk.before = ({ kind }) => (kind === 'write' ? held : undefined)
   w.disk.forgetTrace()
   log.append(KIND, payloadOf(1))
@@ -171,10 +169,7 @@ test('a WAL commit group waits for the write of the sync mark that it overwrites
   log.append(KIND, payloadOf(1))
   await log.sync()
   await settle()
-  let release = (): void => {}
-  const slow = new Promise<void>((resolve) => {
-    release = resolve
-  })
+  const [slow, release] = deferred()
   w.disk.before = ({ kind }) => (kind === 'write' ? slow : undefined)
   w.clock.advance(20)
   await settle()

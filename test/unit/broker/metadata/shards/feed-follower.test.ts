@@ -9,15 +9,11 @@ import { apply, emptyState } from '../../../../../src/core/metadata/machine.ts'
 import { encodeSnapshot } from '../../../../../src/core/metadata/snapshot.ts'
 import type { NodeId } from '../../../../../src/model/ids.ts'
 import { simDisk } from '../../../../../src/sim/ports/disk.ts'
+import { simLog } from '../../../../../src/sim/ports/log.ts'
 import { openJournal } from '../../../../../src/storage/journal/journal.ts'
 import type { PeerMessage } from '../../../../../src/wire/peer/shards.ts'
 import { createTopic, node, topic } from '../../../../support/metadata.ts'
-import {
-  keptLog,
-  type ManualClock,
-  manualClock,
-  seededRandom,
-} from '../../../../support/storage/ports.ts'
+import { type ManualClock, manualClock, seededRandom } from '../../../../support/storage/ports.ts'
 
 const SHARD = 0
 const TOPICS = 4000
@@ -35,7 +31,7 @@ async function member(clock: ManualClock): Promise<{ replica: RaftReplica; data:
   const data = encodeSnapshot(state)
   const members = { voters: [SOURCE], learners: [] }
   const snapshot = { index: TOPICS, term: 1, members, data }
-  const log = keptLog()
+  const log = simLog()
   const journal = await openJournal({
     disk: simDisk().mount(),
     clock,

@@ -84,7 +84,7 @@ test('a broker that needs absent peers to catch up logs that once and continues 
     })
   await world.run(5000)
   assert.equal(fresh, false)
-  const said = late.logged.lines.filter((line) => line.includes('waiting for metadata'))
+  const said = late.logged.lines.filter(({ message }) => message.includes('waiting for metadata'))
   assert.equal(said.length, 1)
   world.start(founder)
   assert.ok(await world.runUntil(() => fresh, 3000))
@@ -107,12 +107,12 @@ test('an isolated shard member reports a leaderless shard once, and a removed me
   assert.equal(await withoutLeader(leader), 0)
   world.heal()
   await world.run(5000)
-  const said = cutOff.logged.lines.filter((line) => line.includes('leader'))
+  const said = cutOff.logged.lines.filter(({ message }) => message.includes('leader'))
   assert.deepEqual(said, [
     'metadata shards have no leader: a quorum of their replicas is unreachable',
     'all metadata shards on this broker have a leader again',
   ])
-  assert.ok(!removed.logged.lines.some((line) => line.includes('leader')))
+  assert.ok(!removed.logged.lines.some(({ message }) => message.includes('leader')))
 })
 
 test('shard leadership is never transferred to a lagging member, and proposals continue', async () => {

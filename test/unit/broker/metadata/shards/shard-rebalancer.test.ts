@@ -8,8 +8,9 @@ import {
 import type { ShardView } from '../../../../../src/broker/metadata/shards/types.ts'
 import { shardPlan } from '../../../../../src/model/cluster/ring.ts'
 import type { NodeId } from '../../../../../src/model/ids.ts'
+import { simLog } from '../../../../../src/sim/ports/log.ts'
 import { node } from '../../../../support/metadata.ts'
-import { keptLog, type ManualClock, manualClock } from '../../../../support/storage/ports.ts'
+import { type ManualClock, manualClock } from '../../../../support/storage/ports.ts'
 
 const VNODES = 8
 
@@ -42,7 +43,7 @@ function rebalancerOf(
   const brokers = there.map((node) => ({ node, hostLabel: node, rackLabel: '' }))
   return new ShardRebalancer({
     clock,
-    log: keptLog(),
+    log: simLog(),
     shards: { count, view: () => view, change, transferLeadership, readBarrier: async () => {} },
     nodeId,
     replicationFactor: 3,

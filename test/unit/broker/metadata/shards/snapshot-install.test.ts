@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ShardedLog } from '../../../../../src/broker/metadata/sharded-log.ts'
+import { deferred } from '../../../../support/time.ts'
 import { create } from './random-events.ts'
 import { type Broker, World } from './world.ts'
 
@@ -44,10 +45,7 @@ function noRoom({ disk }: Broker): () => void {
 test('closing the metadata log waits for a snapshot that is being installed', async () => {
   const { world, joining, log, join } = await behind()
   let writing = false
-  let release: () => void = () => {}
-  const held = new Promise<void>((resolve) => {
-    release = resolve
-  })
+  const [held, release] = deferred()
   joining.disk.before = async ({ kind, path }) => {
     if (kind !== 'rename' || !path.startsWith(SNAPSHOT_FILE)) return
     writing = true

@@ -13,11 +13,11 @@ import type { Clock } from '../../../../../src/ports/clock.ts'
 import type { Metrics } from '../../../../../src/ports/metrics.ts'
 import { SimClock } from '../../../../../src/sim/ports/clock.ts'
 import { type SimDisk, simDisk } from '../../../../../src/sim/ports/disk.ts'
+import { type SimLog, simLog } from '../../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../../src/sim/ports/metrics.ts'
 import { simRandom } from '../../../../../src/sim/ports/random.ts'
 import { type Journal, openJournal } from '../../../../../src/storage/journal/journal.ts'
 import type { PeerMessage } from '../../../../../src/wire/peer/shards.ts'
-import { keptLog } from '../../../../support/storage/ports.ts'
 import { settling } from '../../../../support/virtual-time.ts'
 import { InvariantChecker } from './invariant-checker.ts'
 
@@ -37,7 +37,7 @@ export interface Broker {
   journal?: Journal
   metrics: Metrics
   /** Lines of the log, of every start. */
-  readonly logged: ReturnType<typeof keptLog>
+  readonly logged: SimLog
 }
 
 export class World {
@@ -69,7 +69,7 @@ export class World {
       running: false,
       log: undefined,
       metrics: simMetrics(),
-      logged: keptLog(),
+      logged: simLog(),
     }))
   }
 
@@ -117,7 +117,7 @@ export class World {
       disk: disk.mount(),
       clock,
       random,
-      log: keptLog(),
+      log: simLog(),
       fileBytes: JOURNAL_FILE_BYTES,
       identity: { nodeIdBytes: new Uint8Array(16), bootCount: boot },
       onFailed,

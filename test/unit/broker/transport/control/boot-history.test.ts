@@ -149,9 +149,7 @@ describe('a broker restored from an older data directory', () => {
 
 describe('a handshake refused because the address belongs to another broker', () => {
   it('does not make any broker stop sending', async () => {
-    const net = new Net(8)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(8).withPair()
     const c = await net.start('c')
     a.addresses.set(b.id, { host: 'c', port: 2923 })
     a.send(b, 1)

@@ -10,9 +10,7 @@ const KIB = 1024
 
 describe('the queue for a peer that does not read', () => {
   it('is bounded; the excess is dropped, counted and logged once, and other peers are unaffected', async () => {
-    const net = new Net(1)
-    const a = await net.start('a', { settings: { outboxBytesMax: 3 * KIB * KIB } })
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(1).withPair({ settings: { outboxBytesMax: 3 * KIB * KIB } })
     const c = await net.start('c')
     a.send(b, 0)
     a.send(c, 0)
@@ -41,9 +39,7 @@ describe('the queue for a peer that does not read', () => {
   })
 
   it('is counted as dropped when the link is lost', async () => {
-    const net = new Net(2)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(2).withPair()
     a.send(b, 0)
     await net.run(100)
     b.process.pause()
@@ -61,9 +57,7 @@ describe('the queue for a peer that does not read', () => {
 
 describe('a message sent while connecting', () => {
   it('is queued up to a limit and sent first once the link is up', async () => {
-    const net = new Net(3)
-    const a = await net.start('a', { settings: { dialBytesMax: 10 * KIB } })
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(3).withPair({ settings: { dialBytesMax: 10 * KIB } })
     net.world.network.change('a', 'b', { latencyMs: [50, 50] })
     const taken = [1, 2, 3, 4, 5].map((number) => a.peers.send(b.id, [numbered(number, 3 * KIB)]))
     assert.deepEqual(taken, [true, true, true, false, false])
@@ -74,9 +68,7 @@ describe('a message sent while connecting', () => {
   })
 
   it('is dropped if the connection attempt fails', async () => {
-    const net = new Net(4)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(4).withPair()
     net.world.network.cut('a', 'b')
     assert.equal(a.send(b, 1), true)
     await net.run(1010)
@@ -90,9 +82,7 @@ describe('a message sent while connecting', () => {
   })
 
   it('is dropped while the address is unknown', async () => {
-    const net = new Net(5)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(5).withPair()
     a.addresses.set(b.id, undefined)
     assert.equal(a.send(b, 1), false)
     await net.run(10)
@@ -103,9 +93,7 @@ describe('a message sent while connecting', () => {
 
 describe('a control message', () => {
   it('over the frame size limit is dropped and reported, while other messages arrive', async () => {
-    const net = new Net(6)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(6).withPair()
     a.send(b, 0)
     await net.run(100)
     const messages = [numbered(1), numbered(2, PEER_MESSAGE_BYTES_MAX), numbered(3)]
@@ -117,9 +105,7 @@ describe('a control message', () => {
   })
 
   it('just under the frame size limit is delivered', async () => {
-    const net = new Net(6)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(6).withPair()
     a.send(b, 0)
     await net.run(100)
     assert.ok(a.peers.send(b.id, [numbered(1, PEER_MESSAGE_BYTES_MAX - 100), numbered(2)]))
@@ -184,9 +170,7 @@ describe('connection attempts of a control link', () => {
   })
 
   it('fail after a second if the handshake gets no response', async () => {
-    const net = new Net(9)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(9).withPair()
     await net.world.network.streams('mute').listen({ host: 'mute', port: 1 }, (connection) => {
       connection.handle({ onData: () => {}, onClose: () => {} })
     })
@@ -247,9 +231,7 @@ describe('connection attempts of a control link', () => {
 
 describe('stopping the control transport', () => {
   it('flushes queued messages, closes all connections and receives nothing more', async () => {
-    const net = new Net(12)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(12).withPair()
     const c = await net.start('c')
     b.send(a, 0)
     a.send(b, 0)
@@ -279,9 +261,7 @@ describe('stopping the control transport', () => {
   })
 
   it('waits only about a second for a peer that does not read', async () => {
-    const net = new Net(13)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(13).withPair()
     a.send(b, 0)
     b.send(a, 0)
     await net.run(100)
@@ -300,9 +280,7 @@ describe('stopping the control transport', () => {
 
   it('cancels connection attempts and back-off in any state, and may be done twice', async () => {
     for (const afterMs of [0, 0.2, 1, 500, 1010, 1020]) {
-      const net = new Net(14)
-      const a = await net.start('a')
-      const b = await net.start('b')
+      const { net, a, b } = await new Net(14).withPair()
       if (afterMs >= 500) net.world.network.cut('a', 'b')
       a.send(b, 0)
       await net.run(afterMs)
@@ -320,9 +298,7 @@ describe('stopping the control transport', () => {
   })
 
   it('closes its listener', async () => {
-    const net = new Net(15)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(15).withPair()
     await a.peers.stop()
     b.send(a, 1)
     await net.run(100)
@@ -331,9 +307,7 @@ describe('stopping the control transport', () => {
   })
 
   it('is allowed from a receive handler', async () => {
-    const net = new Net(16)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(16).withPair()
     let stopping: Promise<void> | undefined
     b.onReceive = () => {
       stopping = b.peers.stop()
@@ -349,9 +323,7 @@ describe('stopping the control transport', () => {
 
 describe('an error thrown by a receive handler', () => {
   it('is rethrown and never blamed on the sender', async () => {
-    const net = new Net(17)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(17).withPair()
     b.onReceive = () => {
       throw new RangeError('a bug')
     }

@@ -44,9 +44,7 @@ describe('control links between brokers', () => {
   })
 
   it('report the wall clock of a peer before its first message and periodically afterwards', async () => {
-    const net = new Net(1)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(1).withPair()
     let known: number | undefined
     b.onReceive = () => {
       known ??= b.clocks.get(a.id)
@@ -80,9 +78,7 @@ describe('control links between brokers', () => {
   }
 
   it('carry messages that are sent together in one frame', async () => {
-    const net = new Net(1)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(1).withPair()
     a.peers.send(
       b.id,
       Array.from({ length: 256 }, (_, shard) => numbered(shard)),
@@ -92,9 +88,7 @@ describe('control links between brokers', () => {
   })
 
   it('are opened by the first send, and only in its direction', async () => {
-    const net = new Net(1)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(1).withPair()
     await net.run(5000)
     assert.equal(await b.metric('connections'), 0)
     assert.ok(a.send(b, 1))
@@ -107,9 +101,7 @@ describe('control links between brokers', () => {
   })
 
   it('stay up through an hour without messages', async () => {
-    const net = new Net(1)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(1).withPair()
     a.send(b, 1)
     await net.run(3_600_000)
     a.send(b, 2)
@@ -119,9 +111,7 @@ describe('control links between brokers', () => {
   })
 
   it('allow a reply from within a receive handler', async () => {
-    const net = new Net(1)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(1).withPair()
     b.onReceive = () => b.send(a, 7)
     a.send(b, 1)
     await net.run(100)

@@ -34,9 +34,7 @@ describe('a control link that is reset', () => {
     it(`${what} after any byte reconnects without duplicating or reordering messages`, async () => {
       // More than a hello and a frame are long.
       for (let bytes = 1; bytes <= 150; bytes++) {
-        const net = new Net(bytes)
-        const a = await net.start('a')
-        const b = await net.start('b')
+        const { net, a, b } = await new Net(bytes).withPair()
         const numbers = { next: 0 }
         const { resets } = net.world.network.counts
         net.world.network.resetAfter(from, to, bytes)
@@ -55,9 +53,7 @@ describe('a control link that is reset', () => {
   }
 
   it('reports that it went down and came back', async () => {
-    const net = new Net(5)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(5).withPair()
     a.send(b, 1)
     await net.run(100)
     net.world.network.resetConnections('b')
@@ -86,9 +82,7 @@ describe('a half-open connection', () => {
   })
 
   it('is detected although its dialer keeps sending', async () => {
-    const net = new Net(8)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(8).withPair()
     a.send(b, 0)
     await net.run(100)
     net.world.network.halfOpen('b', 'a')
@@ -97,9 +91,7 @@ describe('a half-open connection', () => {
   })
 
   it('from a released broker is closed by the accepting side when pings stop arriving', async () => {
-    const net = new Net(9)
-    const a = await net.start('a', { versions: RELEASED })
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(9).withPair({ versions: RELEASED })
     a.send(b, 1)
     await net.run(100)
     a.process.powerOff({ keepUnsynced: true })
@@ -112,9 +104,7 @@ describe('a half-open connection', () => {
 
 describe('an unreachable peer', () => {
   it('delays neither its senders nor other peers', async () => {
-    const net = new Net(10)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(10).withPair()
     const c = await net.start('c')
     net.world.network.cut('a', 'b')
     let number = 0
@@ -138,9 +128,7 @@ describe('an unreachable peer', () => {
   })
 
   it('that refuses connections causes one warning for each outage, however many attempts fail', async () => {
-    const net = new Net(11)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(11).withPair()
     b.process.kill()
     await keepSending(net, a, b, 10_000, { next: 0 })
     const told = (): number => a.log.filter((line) => /^warn.*cannot be reached/.test(line)).length
@@ -159,9 +147,7 @@ describe('an unreachable peer', () => {
 
 describe('a slow link', () => {
   it('is not considered dead while bytes arrive', async () => {
-    const net = new Net(12)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(12).withPair()
     a.send(b, 0)
     await net.run(100)
     net.world.network.change('a', 'b', { bytesPerMs: 20 })
@@ -178,9 +164,7 @@ describe('a slow link', () => {
 
 describe('a process that was paused', () => {
   it('does not mistake its own pause for a dead link', async () => {
-    const net = new Net(13)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(13).withPair()
     a.send(b, 1)
     await net.run(1500)
     a.process.pause()
@@ -193,9 +177,7 @@ describe('a process that was paused', () => {
 
 describe('a restarted broker', () => {
   it('is reconnected at once when it dials, despite any pending back-off', async () => {
-    const net = new Net(14)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(14).withPair()
     b.process.kill()
     // Long enough for the longest pauses.
     await keepSending(net, a, b, 20_000, { next: 0 })
@@ -206,9 +188,7 @@ describe('a restarted broker', () => {
   })
 
   it('is reconnected at once, even though its host went down unnoticed', async () => {
-    const net = new Net(15)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(15).withPair()
     a.send(b, 1)
     await net.run(100)
     b.process.powerOff({ keepUnsynced: true })

@@ -165,9 +165,7 @@ describe('an unused link', () => {
   }
 
   it('is reported as lost, not closed, if its last message may not have arrived', async () => {
-    const net = new Net(11)
-    const a = await net.start('a', { settings: { idleMs: 1000 } })
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(11).withPair({ settings: { idleMs: 1000 } })
     a.send(b, 0)
     await net.run(500)
     net.world.network.cut('a', 'b')

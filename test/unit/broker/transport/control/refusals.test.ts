@@ -122,9 +122,7 @@ describe('a broker refuses a control connection', () => {
   })
 
   it('from an earlier boot when it saw the later boot only on an outbound link', async () => {
-    const net = new Net(1)
-    const a = await net.start('a', { bootCount: 3 })
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(1).withPair({ bootCount: 3 })
     b.send(a, 1)
     await net.run(100)
     const old = await Stranger.dial(net, b)
@@ -162,9 +160,7 @@ describe('a broker refuses a control connection', () => {
 
 describe('a dialer that is refused', () => {
   it('logs the reason and retries with back-off', async () => {
-    const net = new Net(2)
-    const a = await net.start('a', { clusterId: clusterId('d'.repeat(32)) })
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(2).withPair({ clusterId: clusterId('d'.repeat(32)) })
     for (let number = 0; number < 100; number++) {
       a.send(b, number)
       await net.run(100)
@@ -191,9 +187,7 @@ describe('a dialer that is refused', () => {
   })
 
   it('sends no messages to a different broker at the address of its peer', async () => {
-    const net = new Net(3)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(3).withPair()
     const c = await net.start('c')
     c.send(b, 1)
     await net.run(100)
@@ -242,9 +236,7 @@ describe('a newer connection of a node', () => {
 
 describe('invalid frames on a control link', () => {
   it('close their connection at any stage, and affect no other connection', async () => {
-    const net = new Net(5)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(5).withPair()
     a.send(b, 0)
     await net.run(100)
     let number = 1
@@ -358,9 +350,7 @@ describe('invalid frames on a control link', () => {
       [[welcome], 'the address belongs to node'],
       [[refusal], 'refused by the peer: no (cluster)'],
     ] as const) {
-      const net = new Net(7)
-      const a = await net.start('a')
-      const b = await net.start('b')
+      const { net, a, b } = await new Net(7).withPair()
       const c = await net.start('c')
       await net.world.network.streams('fake').listen({ host: 'fake', port: 1 }, (connection) => {
         connection.handle({ onData: () => connection.write(answers), onClose: () => {} })
@@ -379,9 +369,7 @@ describe('invalid frames on a control link', () => {
 
   it('include a welcome that follows a refusal, which does not bring the link up', async () => {
     for (let seed = 1; seed <= 20; seed++) {
-      const net = new Net(seed)
-      const a = await net.start('a')
-      const b = await net.start('b')
+      const { net, a, b } = await new Net(seed).withPair()
       const refusal = refusalFrame({ reason: 'cluster', text: 'no' })
       const welcomeOfB = welcomeFrame({
         version: PEER_VERSION,
@@ -401,9 +389,7 @@ describe('invalid frames on a control link', () => {
   })
 
   it('include a second welcome from the dialled peer, which closes the link', async () => {
-    const net = new Net(8)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new Net(8).withPair()
     const welcomeOfB = welcomeFrame({
       version: PEER_VERSION,
       clusterId: CLUSTER,

@@ -4,21 +4,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ControlTransport } from '../../../../../src/broker/transport/control/control-transport.ts'
 import { CONTROL_TRANSPORT_SETTINGS } from '../../../../../src/broker/transport/control/settings.ts'
-import { systemClock } from '../../../../../src/io/clock/system-clock.ts'
-import { systemRandom } from '../../../../../src/io/random/system-random.ts'
-import { nodeStreams } from '../../../../../src/io/tcp/node-streams.ts'
 import type { NodeId } from '../../../../../src/model/ids.ts'
 import type { Address } from '../../../../../src/ports/streams.ts'
-import { simLog } from '../../../../../src/sim/ports/log.ts'
-import { simMetrics } from '../../../../../src/sim/ports/metrics.ts'
 import type { PeerMessage } from '../../../../../src/wire/peer/shards.ts'
-import {
-  CLUSTER,
-  idOf,
-  Memory,
-  numbered,
-  startsTo,
-} from '../../../../support/broker/control-transport.ts'
+import { idOf, numbered, tcpParts } from '../../../../support/broker/control-transport.ts'
+import { deferred } from '../../../../support/time.ts'
 
 function peersOf(
   name: string,
@@ -26,19 +16,9 @@ function peersOf(
   receive: (messages: readonly PeerMessage[]) => void,
 ): ControlTransport {
   return new ControlTransport({
-    ports: {
-      streams: nodeStreams,
-      clock: systemClock({ keepAlive: true }),
-      random: systemRandom(),
-      log: simLog(),
-      metrics: simMetrics(),
-    },
-    identity: { clusterId: CLUSTER, nodeId: idOf(name), starts: startsTo(1) },
-    directory: { addressOf: (node) => addresses.get(node) },
+    ...tcpParts(name, addresses),
     receive: (_from, messages) => receive(messages),
     settings: CONTROL_TRANSPORT_SETTINGS,
-    memory: new Memory(),
-    onRefusedAsOld: (by) => assert.fail(by),
   })
 }
 
@@ -46,10 +26,7 @@ test('control links carry small and large frames both ways over sockets, and clo
   const addresses = new Map<NodeId, Address>()
   const sizes = Array.from({ length: 300 }, (_, i) => (i % 50 === 49 ? 900_000 : i * 7))
   const got: number[] = []
-  let answered = (): void => {}
-  const answer = new Promise<void>((resolve) => {
-    answered = resolve
-  })
+  const [answer, answered] = deferred()
   const a = peersOf('a', addresses, () => answered())
   const b = peersOf('b', addresses, (messages) => {
     for (const message of messages) {

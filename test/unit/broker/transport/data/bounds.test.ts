@@ -9,9 +9,7 @@ const KIB = 1024
 
 describe('a data link to a peer that does not read', () => {
   it('holds no more memory than the connection limit, and does not delay other peers', async () => {
-    const net = new DataNet(1)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new DataNet(1).withPair()
     const c = await net.start('c')
     const deaf = [a.lead(b, { batchBytes: 20 * KIB }), a.lead(b, { bulk: true, batchBytes: 9000 })]
     const well = a.lead(c, { batchBytes: 20 * KIB })
@@ -31,9 +29,7 @@ describe('a data link to a peer that does not read', () => {
   })
 
   it('drops and counts control messages beyond the queue limit', async () => {
-    const net = new DataNet(2)
-    const a = await net.start('a', { settings: { controlBytesMax: 10 * KIB } })
-    const b = await net.start('b')
+    const { net, a, b } = await new DataNet(2).withPair({ settings: { controlBytesMax: 10 * KIB } })
     const sender = a.lead(b, { batchBytes: 20 * KIB })
     await net.run(100)
     b.process.pause()
@@ -50,9 +46,7 @@ describe('a data link to a peer that does not read', () => {
   })
 
   it('is detected as half-open by the dialer, which serves other peers meanwhile and reconnects', async () => {
-    const net = new DataNet(3)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new DataNet(3).withPair()
     const sender = a.lead(b)
     const other = a.lead(await net.start('c'))
     await net.run(100)
@@ -70,9 +64,7 @@ describe('a data link to a peer that does not read', () => {
 
 describe('a large entry on a slow link', () => {
   it('is not mistaken for an idle link in either direction', async () => {
-    const net = new DataNet(4)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new DataNet(4).withPair()
     const sender = a.lead(b, { batchBytes: 2000 * KIB })
     await net.run(100)
     net.world.network.change('a', 'b', { bytesPerMs: 100 })
@@ -111,9 +103,7 @@ describe('an unreachable peer on the data port', () => {
   })
 
   it('that keeps resetting connections is redialled at a limited rate, and no connection leaks', async () => {
-    const net = new DataNet(7)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new DataNet(7).withPair()
     const sender = a.lead(b)
     for (let i = 0; i < 400; i++) {
       sender.append(1)

@@ -64,9 +64,7 @@ describe('links on the data port', () => {
   })
 
   it('are opened by a control message, which is dropped until the link is up', async () => {
-    const net = new DataNet(1)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new DataNet(1).withPair()
     const open = { kind: 'watermarks', of: [] } as const
     assert.equal(a.links.send(b.id, open), false)
     assert.equal(await a.metric('dropped_messages_total'), 1)
@@ -79,9 +77,7 @@ describe('links on the data port', () => {
   })
 
   it('stay up through an hour without entries', async () => {
-    const net = new DataNet(1)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new DataNet(1).withPair()
     const sender = a.lead(b)
     await net.run(3_600_000)
     sender.append(3)
@@ -90,9 +86,7 @@ describe('links on the data port', () => {
   })
 
   it('stop polling a closed flow, and stop dialling when the last flow closes', async () => {
-    const net = new DataNet(1)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new DataNet(1).withPair()
     const [one, two] = [a.lead(b), a.lead(b)]
     await net.run(100)
     one.append(5)
@@ -110,9 +104,7 @@ describe('links on the data port', () => {
   })
 
   it('carry an entry of the maximum size', async () => {
-    const net = new DataNet(2)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new DataNet(2).withPair()
     a.lead(b, { batchBytes: 64 * 1024 * 1024 - 61 }).append(1)
     a.lead(b).append(10)
     await allArrive(net)
@@ -128,9 +120,7 @@ describe('a data connection that is reset', () => {
     it(`${what} after any byte reconnects and resumes at the next entry`, async () => {
       // More than a hello, the words and some frames are long.
       for (let bytes = 1; bytes <= 700; bytes += bytes < 150 ? 1 : 7) {
-        const net = new DataNet(bytes)
-        const a = await net.start('a')
-        const b = await net.start('b')
+        const { net, a, b } = await new DataNet(bytes).withPair()
         const senders = [a.lead(b), a.lead(b, { batchBytes: 10 })]
         net.world.network.resetAfter(from, to, bytes)
         for (let i = 0; i < 10; i++) {

@@ -10,21 +10,20 @@ import type { SimProcess } from '../../../../../src/sim/process.ts'
 import { controlFrame } from '../../../../../src/wire/data/codec.ts'
 import { DATA_MAGIC, DATA_VERSION } from '../../../../../src/wire/data/frame.ts'
 import { helloFrame } from '../../../../../src/wire/peer/hello.ts'
-import { Node, startNumber } from '../../../../support/broker/control-transport.ts'
 import {
   CLUSTER,
-  DataNet,
   idOf,
   Memory,
+  Node,
+  startNumber,
   startsTo,
-} from '../../../../support/broker/data-transport.ts'
+} from '../../../../support/broker/control-transport.ts'
+import { DataNet } from '../../../../support/broker/data-transport.ts'
 import { keysOf } from '../../membership/support.ts'
 
 describe('a damaged entry', () => {
   it('is not delivered: the connection closes, the error is counted, and the entry is resent', async () => {
-    const net = new DataNet(1)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new DataNet(1).withPair()
     const sender = a.lead(b, { batchBytes: 5000 })
     await net.run(100)
     let spoilt = 0
@@ -64,9 +63,7 @@ describe('a failed attempt to connect', () => {
 
 describe('a broker that connects to the data port', () => {
   it('is refused if it belongs to another cluster', async () => {
-    const net = new DataNet(2)
-    const a = await net.start('a', { clusterId: clusterId('d'.repeat(32)) })
-    const b = await net.start('b')
+    const { net, a, b } = await new DataNet(2).withPair({ clusterId: clusterId('d'.repeat(32)) })
     a.lead(b).append(1)
     await net.run(3000)
     assert.deepEqual([a.events, b.events], [[], []])
@@ -108,9 +105,7 @@ describe('a broker that connects to the data port', () => {
   })
 
   it('is accepted after a restart, and the links of its previous boot are reported as closed', async () => {
-    const net = new DataNet(5)
-    const a = await net.start('a')
-    const b = await net.start('b')
+    const { net, a, b } = await new DataNet(5).withPair()
     a.lead(b)
     b.lead(a)
     await net.run(100)

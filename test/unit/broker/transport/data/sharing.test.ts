@@ -50,9 +50,7 @@ function shape({ world }: DataNet, { bytesPerMs, latencyMs, syncMs }: Link): voi
 }
 
 async function pairOn(link: Link, bulk = false): Promise<Pair> {
-  const net = new DataNet(5)
-  const a = await net.start('a')
-  const b = await net.start('b')
+  const { net, a, b } = await new DataNet(5).withPair()
   shape(net, link)
   const small = a.lead(b)
   const large = a.lead(b, { bulk, batchBytes: link.entryBytes })

@@ -5,23 +5,14 @@ import { test } from 'node:test'
 import { DataTransport } from '../../../../../src/broker/transport/data/data-transport.ts'
 import { DATA_SETTINGS } from '../../../../../src/broker/transport/data/settings.ts'
 import type { DataReceiver } from '../../../../../src/broker/transport/data/types.ts'
-import { systemClock } from '../../../../../src/io/clock/system-clock.ts'
-import { systemRandom } from '../../../../../src/io/random/system-random.ts'
-import { nodeStreams } from '../../../../../src/io/tcp/node-streams.ts'
 import type { NodeId } from '../../../../../src/model/ids.ts'
 import { segmentRefOf } from '../../../../../src/model/segment/key.ts'
 import type { Address } from '../../../../../src/ports/streams.ts'
-import { simLog } from '../../../../../src/sim/ports/log.ts'
-import { simMetrics } from '../../../../../src/sim/ports/metrics.ts'
 import { appendFrame } from '../../../../../src/wire/data/codec.ts'
 import { encodeEntries } from '../../../../../src/wire/data/entries.ts'
-import {
-  CLUSTER,
-  idOf,
-  keyOf,
-  Memory,
-  startsTo,
-} from '../../../../support/broker/data-transport.ts'
+import { idOf, tcpParts } from '../../../../support/broker/control-transport.ts'
+import { keyOf } from '../../../../support/broker/data-transport.ts'
+import { deferred } from '../../../../support/time.ts'
 import { entryOf } from '../../../../support/wire/data-arbitraries.ts'
 
 function peersOf(
@@ -29,30 +20,13 @@ function peersOf(
   addresses: ReadonlyMap<NodeId, Address>,
   receive: DataReceiver,
 ): DataTransport {
-  return new DataTransport({
-    ports: {
-      streams: nodeStreams,
-      clock: systemClock({ keepAlive: true }),
-      random: systemRandom(),
-      log: simLog(),
-      metrics: simMetrics(),
-    },
-    identity: { clusterId: CLUSTER, nodeId: idOf(name), starts: startsTo(1) },
-    directory: { addressOf: (node) => addresses.get(node) },
-    receive,
-    settings: DATA_SETTINGS,
-    memory: new Memory(),
-    onRefusedAsOld: (by) => assert.fail(by),
-  })
+  return new DataTransport({ ...tcpParts(name, addresses), receive, settings: DATA_SETTINGS })
 }
 
 test('data links carry small and large entries and their responses over sockets, and close on request', async () => {
   const addresses = new Map<NodeId, Address>()
   const sizes = Array.from({ length: 200 }, (_, i) => (i % 50 === 49 ? 3_000_000 : i * 97))
-  let done = (): void => {}
-  const allAcked = new Promise<void>((resolve) => {
-    done = resolve
-  })
+  const [allAcked, done] = deferred()
   const a = peersOf('a', addresses, (_from, _boot, message) => {
     assert.ok(message.kind === 'acks')
     if (message.of[0]?.end === sizes.length) done()

@@ -31,10 +31,6 @@ export class Producers {
     return Math.min(...this.all.map(({ acked }) => acked))
   }
 
-  ackedOf(partition: number): number {
-    return this.all[partition]?.acked ?? 0
-  }
-
   tick(): void {
     const { chance, clock, calm, profile } = this.world
     const now = clock.monotonic()

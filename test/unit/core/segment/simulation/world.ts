@@ -11,6 +11,7 @@ import type { Candidates } from '../../../../../src/core/segment/reconciler-type
 import type { NodeId } from '../../../../../src/model/ids.ts'
 import { POLICY_DEFAULTS } from '../../../../../src/model/topic/policy.ts'
 import { SimClock } from '../../../../../src/sim/ports/clock.ts'
+import { createTopic } from '../../../../support/metadata.ts'
 import { memberId } from '../../raft/format-message.ts'
 import { Broker } from './broker.ts'
 import { RANGE, TOPIC } from './constants.ts'
@@ -101,17 +102,15 @@ export class World {
     const { partitions, replicationFactor, minInsyncReplicas } = this.profile
     const replicas = this.brokers.slice(0, replicationFactor).map(({ id }) => id)
     const sizes = { partitions, replicationFactor, minInsyncReplicas }
-    this.register.commit({
-      kind: 'CreateTopic',
-      name: 'orders',
-      topicId: TOPIC,
-      policy: { ...POLICY_DEFAULTS, ...sizes },
-      placement: [{ replicas, token: '', stateDigest: '' }],
-      creationToken: '',
-      ifNotExists: false,
-      system: false,
-      timeMs: 0,
-    })
+    this.register.commit(
+      createTopic({
+        name: 'orders',
+        topicId: TOPIC,
+        policy: { ...POLICY_DEFAULTS, ...sizes },
+        placement: [{ replicas, token: '', stateDigest: '' }],
+        timeMs: 0,
+      }),
+    )
     for (const broker of this.brokers) broker.start()
     this.clock.after(1, () => this.elect())
   }

@@ -1,0 +1,16 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+
+const made: string[] = []
+
+process.once('exit', () => {
+  for (const dir of made) rmSync(dir, { recursive: true, force: true, maxRetries: 3 })
+})
+
+/** A new directory, which is removed when the process exits. */
+export function tempDir(name: string): string {
+  const dir = mkdtempSync(join(tmpdir(), `eastguard-${name}-`))
+  made.push(dir)
+  return dir
+}
