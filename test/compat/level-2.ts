@@ -12,6 +12,7 @@ import { type BrokerProcess, freePort } from '../support/broker-process.ts'
 import { ConfigClient } from '../support/kafka/config-client.ts'
 import { commitAs, RawConsumer, settle } from '../support/kafka/raw-consumer.ts'
 import {
+  allVia,
   type ProducerIdentity,
   RawTransaction,
   type Connections as Via,
@@ -90,13 +91,7 @@ export async function withStoreBroker<T>(
         (await sockets.call(api, version ?? api.versions[1], request)) ??
         assert.fail(`${api.name} got no response`),
     }
-    const via = {
-      coordinator: kafka,
-      leader: kafka,
-      groupCoordinator: kafka,
-      topic: 'ledger',
-      sleep: pause,
-    }
+    const via = allVia(kafka, 'ledger', pause)
     return await body({ seeds, client, port, kafka, via, process }).finally(() => sockets.close())
   }
   return await withBroker(root, join(site.dir, 'data'), signal, run, flags, [shift])

@@ -4,9 +4,9 @@
 import assert from 'node:assert/strict'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { after, before, test } from 'node:test'
-import { EastGuardError } from '../../../src/base/errors.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { startBroker, type TestBroker } from '../../../src/testing.ts'
+import { isError } from '../../support/client/error-code.ts'
 
 let broker: TestBroker
 
@@ -54,10 +54,7 @@ test('a single seed that is not a broker is reported as such', async (t) => {
   await using client = new EastGuard({ seeds: [first] })
   await assert.rejects(
     client.admin().listTopics({ timeoutMs: 300 }),
-    (error) =>
-      error instanceof EastGuardError &&
-      error.code === 'CONNECTION_FAILED' &&
-      /not an EastGuard broker/.test(error.message),
+    isError('CONNECTION_FAILED', /not an EastGuard broker/),
   )
 })
 
@@ -66,10 +63,7 @@ test('when the only seed closes the connection, the error suggests checking the 
   await using client = new EastGuard({ seeds: [first] })
   await assert.rejects(
     client.admin().listTopics({ timeoutMs: 300 }),
-    (error) =>
-      error instanceof EastGuardError &&
-      error.code === 'CONNECTION_FAILED' &&
-      /starting or stopping, or the port is not its client_port/.test(error.message),
+    isError('CONNECTION_FAILED', /starting or stopping, or the port is not its client_port/),
   )
 })
 

@@ -23,6 +23,13 @@ export class Rig {
   /** Set it to use a real cluster. */
   connect: Shell['connect'] = () => this.client
 
+  /** A rig whose client has the topic `t`. */
+  static async withTopic(): Promise<Rig> {
+    const rig = new Rig()
+    await rig.run(['create-topic', 't'])
+    return rig
+  }
+
   async run(words: readonly string[], stdin?: Readable): Promise<Ran> {
     return this.with(false, (session, clients) =>
       runCommand(session, clients, words, { signal: this.signal, stdin }),

@@ -1,8 +1,9 @@
-// A matcher for assert.rejects that checks the code of an error and, optionally, its maybeStored flag.
+// Matchers for assert.rejects and assert.throws.
 
 import assert from 'node:assert/strict'
-import type { EastGuardError, ErrorCode } from '../../../src/base/errors.ts'
+import { EastGuardError, type ErrorCode } from '../../../src/base/errors.ts'
 
+/** Checks the code of an error and, optionally, its maybeStored flag. */
 export function code(
   expected: ErrorCode,
   maybeStored?: boolean,
@@ -13,5 +14,14 @@ export function code(
       assert.equal(error.detail['maybeStored'] === true, maybeStored, error.message)
     }
     return true
+  }
+}
+
+/** Checks the class of an error, its code and, optionally, its message. */
+export function isError(expected: ErrorCode, message: RegExp = /^/): (error: unknown) => boolean {
+  return (error) => {
+    assert.ok(error instanceof EastGuardError, String(error))
+    assert.match(error.message, message)
+    return code(expected)(error)
   }
 }

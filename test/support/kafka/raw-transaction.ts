@@ -42,6 +42,15 @@ export interface Connections {
   readonly sleep: (ms: number) => Promise<void>
 }
 
+/** For a broker that has all three roles. */
+export function allVia(
+  client: Connections['leader'],
+  topic: string,
+  sleep: Connections['sleep'],
+): Connections {
+  return { coordinator: client, leader: client, groupCoordinator: client, topic, sleep }
+}
+
 const TRANSIENT = /^(CONCURRENT_TRANSACTIONS|NOT_COORDINATOR|COORDINATOR_|NOT_ENOUGH_REPLICAS)/
 
 /** Each request resolves with the name of its error, after retries of transient ones. */

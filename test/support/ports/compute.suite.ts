@@ -5,6 +5,7 @@ import { CODECS, type Codec } from '../../../src/base/compression/codecs.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
 import type { Compute } from '../../../src/ports/compute.ts'
+import { isError } from '../client/error-code.ts'
 
 const REAL_CODECS: readonly Codec[] = CODECS.filter((codec) => codec !== 'none')
 const MIB = 1024 * 1024
@@ -88,8 +89,5 @@ export function computeSuite(name: string, compute: Compute): void {
 }
 
 export async function refused(work: Promise<unknown>): Promise<void> {
-  await assert.rejects(
-    work,
-    (error) => error instanceof EastGuardError && error.code === 'DECODE_FAILED',
-  )
+  await assert.rejects(work, isError('DECODE_FAILED'))
 }

@@ -7,7 +7,7 @@ import type { LogOptions } from '../../../src/storage/wal/files.ts'
 import { beginRecordLog } from '../../../src/storage/wal/record-log.ts'
 import { type RecoveredLog, recoverLog } from '../../../src/storage/wal/recover.ts'
 import type { RecordLog } from '../../../src/storage/wal/types.ts'
-import { type ManualClock, manualClock, seededRandom } from './ports.ts'
+import { type ManualClock, manualClock, seededRandom, settle } from './ports.ts'
 import { shuffled } from './shuffled.ts'
 
 export const DIR = 'wal'
@@ -68,4 +68,12 @@ export function payloadOf(lsn: number, chance: Prng = prng(lsn), most: number = 
   const bytes = chance.bytes(8 + chance.below(most))
   bytes.set(new TextEncoder().encode(String(lsn).padStart(8, '0')))
   return bytes
+}
+
+/** A new log that has finished preparing its files. */
+export async function idleLog(): Promise<{ w: World; log: RecordLog }> {
+  const w = world()
+  const log = await openLog(w)
+  await settle()
+  return { w, log }
 }

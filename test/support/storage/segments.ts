@@ -232,3 +232,13 @@ export function counted(disk: Disk): Disk & { readBytes: number; openFiles: numb
   }
   return counting
 }
+
+/** A rig with the empty segment `KEY`, and an empty model of it. */
+export function withSegment(...args: Parameters<typeof rig>): {
+  r: Rig
+  segment: ReturnType<SegmentEngine['create']>
+  model: Model
+} {
+  const r = rig(...args)
+  return { r, segment: r.engine.create(KEY, LISTENER), model: new Model() }
+}

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EXIT_DISK } from '../../../src/app/broker/exit-codes.ts'
-import { EastGuardError } from '../../../src/base/errors.ts'
+import { isError } from '../../support/client/error-code.ts'
 import { within } from '../../support/time.ts'
 import { TOPIC } from '../torture/round.ts'
 import { type Rig, startRig } from './harness.ts'
@@ -80,11 +80,7 @@ test('a failed read is reported to its reader; the broker and other readers cont
     (async () => {
       for await (const { records } of old.batches()) assert.ok(records.length > 0)
     })(),
-    (error: unknown) => {
-      assert.ok(error instanceof EastGuardError)
-      assert.equal(error.code, 'DAMAGED')
-      return true
-    },
+    isError('DAMAGED'),
   )
   let seen = 0
   const tail = rig.newClient().consumer({ topic: TOPIC, from: 'latest' })

@@ -90,8 +90,7 @@ test('the error for a malformed value or option shows the correct form', async (
 })
 
 test('the RECORD_TOO_LARGE hint names a CLI command, not an SDK option', async () => {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   await rig.run(['publish', 't', 'k', 'one'])
   await rig.run(['produce', 't'], Readable.from([Buffer.from('x')]))
   const most = rig.client.producers.map(({ maxBatchBytes }) => maxBatchBytes)
@@ -116,8 +115,7 @@ test('help create-topic explains that its number is the replicas, and that --par
 })
 
 test('published records are consumed; --raw writes only values and newlines', async () => {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   assert.match((await rig.run(['publish', 't', 'k', 'one'])).out, /partition 0 at offset 0/)
   await rig.run(['publish', 't', '', 'two'])
   assert.equal((await rig.run(['consume', 't', 'earliest', '--raw'])).out, 'one\ntwo\n')
@@ -127,8 +125,7 @@ test('published records are consumed; --raw writes only values and newlines', as
 })
 
 test('publish advises checking before a retry only when the record may have been stored', async () => {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   const told = async (
     code: ErrorCode,
     maybeStored: boolean,
@@ -147,8 +144,7 @@ test('publish advises checking before a retry only when the record may have been
 })
 
 test('consume prints non-UTF-8 bytes as base64 with --json, and no raw terminal escapes without it', async () => {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   await rig.run(['produce', 't'], Readable.from([Buffer.from([0xff, 10, 0x1b, 0x5b, 10])]))
   const lines = (await rig.run(['consume', 't', '--json'])).out.trim().split('\n')
   const values = lines.map((line) => JSON.parse(line) as Record<string, unknown>)
@@ -158,8 +154,7 @@ test('consume prints non-UTF-8 bytes as base64 with --json, and no raw terminal 
 })
 
 test('consume --json prints headers as a list of keys and values', async () => {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   await rig.run(['publish', 't', 'k', 'one'])
   const [record] = rig.client.records.get('t') ?? []
   assert.ok(record !== undefined)
@@ -170,8 +165,7 @@ test('consume --json prints headers as a list of keys and values', async () => {
 })
 
 test('consume with a count stops at that count, and fails if it times out first', async () => {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   await rig.run(['produce', 't'], Readable.from(['a\nb\nc\nd\ne\n'].map((s) => Buffer.from(s))))
   const some = await rig.run(['consume', 't', 'earliest', '3', '--raw'])
   assert.deepEqual([some.code, some.out], [0, 'a\nb\nc\n'])
@@ -188,8 +182,7 @@ test('consume with a count stops at that count, and fails if it times out first'
 })
 
 test('consume starts at an offset, a time or latest, and refuses any other start position', async () => {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   const begun = async (...words: string[]): Promise<unknown> => {
     assert.equal((await rig.run(['consume', 't', ...words])).code, 0)
     return rig.client.consumed.at(-1)?.from
@@ -204,8 +197,7 @@ test('consume starts at an offset, a time or latest, and refuses any other start
 })
 
 test('produce --key-field takes keys from a field, and names the line that lacks it', async () => {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   const input = Readable.from(['a,b,c\n', 'd,e\n', 'f\nlast,x'].map((text) => Buffer.from(text)))
   const failed = await rig.run(['produce', 't', '--key-field', '2', '--delimiter', ','], input)
   assert.equal(failed.code, 1)
@@ -217,8 +209,7 @@ test('produce --key-field takes keys from a field, and names the line that lacks
 })
 
 test('describe-topic prints the policy and fails when a leader is unreachable', async () => {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   rig.client.recordsAway = true
   const { code, out, err } = await rig.run(['describe-topic', 't'])
   assert.equal(code, 1)
@@ -240,8 +231,7 @@ test('CLI errors give the cause, subject and remedy, also as JSON, with distinct
 })
 
 test('with --json a failure prints one JSON document and no notices of retries', async () => {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   rig.client.refusal = new EastGuardError('TIMEOUT', 'no answer')
   const codeIn = (text: string): unknown =>
     (JSON.parse(text) as { error: { code: string } }).error.code
@@ -301,8 +291,7 @@ test('remove-broker warns about records that are stored only on that broker', as
 })
 
 test('delete-topic needs --yes when it cannot prompt', async () => {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   assert.equal((await rig.run(['delete-topic', 't'])).code, 2)
   assert.equal((await rig.run(['delete-topic', 't', '--yes'])).code, 0)
   assert.equal(rig.client.topics.size, 0)

@@ -10,8 +10,7 @@ import { brokerInfo } from '../../support/cli/samples.ts'
 const [ONE, TWO, THREE] = ['11', '22', '33'].map((byte) => nodeId(byte.repeat(16)))
 
 async function stuck(): Promise<Rig> {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   const topic = rig.client.topics.get('t')
   assert.ok(topic && ONE && TWO && THREE)
   const replicas = [ONE, TWO, THREE]

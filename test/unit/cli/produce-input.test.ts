@@ -16,8 +16,7 @@ function chunksOf(input: string | Buffer, size: number): Buffer[] {
 }
 
 async function produce(input: string | Buffer, options: string, chunkBytes = 65_536) {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   const words = `produce t ${options}`.trim().split(' ')
   const { code, err } = await rig.run(words, Readable.from(chunksOf(input, chunkBytes)))
   const records = (rig.client.records.get('t') ?? []).map(
@@ -230,8 +229,7 @@ test('plain input is stored byte for byte, with a warning if it looks like anoth
 })
 
 test('produce leaves no listener on the signal that the commands of a script share', async () => {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   for (const topic of ['t', 'missing']) {
     const input = Readable.from([Buffer.from('a\n')])
     await rig.run(['produce', topic], input)

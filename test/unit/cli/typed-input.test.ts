@@ -13,8 +13,7 @@ import { Rig } from '../../support/cli/rig.ts'
 const NOW = Date.UTC(2026, 5, 1)
 
 async function rigWithTopic(): Promise<Rig> {
-  const rig = new Rig()
-  await rig.run(['create-topic', 't'])
+  const rig = await Rig.withTopic()
   return rig
 }
 

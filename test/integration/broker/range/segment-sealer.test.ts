@@ -7,7 +7,7 @@ import { type SimDisk, simDisk } from '../../../../src/sim/ports/disk.ts'
 import { simLog } from '../../../../src/sim/ports/log.ts'
 import type { StoredSegment } from '../../../../src/storage/segment/types.ts'
 import { settle } from '../../../support/storage/ports.ts'
-import { KEY, LISTENER, Model, type Rig, rig } from '../../../support/storage/segments.ts'
+import { KEY, type Rig, withSegment } from '../../../support/storage/segments.ts'
 import { eventually } from '../../../support/virtual-time.ts'
 
 interface Stage {
@@ -22,9 +22,11 @@ interface Stage {
 /** A fenced segment of 25 entries, which are in its file only. */
 async function stage(): Promise<Stage> {
   const disk = simDisk()
-  const r = rig(disk.mount(), { blockBytes: 1500, cacheBytes: 0, unflushedBytesMax: 0 })
-  const segment = r.engine.create(KEY, LISTENER)
-  const model = new Model()
+  const { r, segment, model } = withSegment(disk.mount(), {
+    blockBytes: 1500,
+    cacheBytes: 0,
+    unflushedBytesMax: 0,
+  })
   for (let i = 0; i < 25; i++) segment.append(model.make(0, 300))
   r.wal.sync()
   await segment.fence()

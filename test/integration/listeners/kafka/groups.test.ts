@@ -18,7 +18,7 @@ import { SYNC_GROUP } from '../../../../src/wire/kafka/messages/sync-group.ts'
 import type { ApiSchema } from '../../../../src/wire/kafka/schema.ts'
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import { coordinatorFor } from '../../../support/kafka/raw-consumer.ts'
-import { RawTransaction } from '../../../support/kafka/raw-transaction.ts'
+import { allVia, RawTransaction } from '../../../support/kafka/raw-transaction.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
 
@@ -315,13 +315,7 @@ test('a drained coordinator serves its members on, unless they can look for the 
       assert.deepEqual(await committed(), [offset, 1])
       if ((await find()).nodeId !== former.nodeId) left--
     }
-    const via = {
-      coordinator: client,
-      leader: client,
-      groupCoordinator: client,
-      topic: 't',
-      sleep: cluster.sleep,
-    }
+    const via = allVia(client, 't', cluster.sleep)
     const producer = await RawTransaction.start(via, 'tx')
     assert.deepEqual(
       [await producer.commitOffset(groupId, 77, 5), await producer.end('commit', 5)],

@@ -19,6 +19,7 @@ import type { Encodable } from '../../../../src/wire/kafka/schema.ts'
 import { batchAt, first, poll, send, withTopic } from '../../../support/kafka/partition.ts'
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import {
+  allVia,
   type Connections,
   errorName,
   RawTransaction,
@@ -360,13 +361,7 @@ test('DescribeTransactions, ListTransactions and DescribeProducers show an open 
 test('below feature level 2, a transactional producer gets an error that clients do not retry', () =>
   simulate(KAFKA_CLUSTER, { settings: atLevel(1) }, async (cluster) => {
     const client = await connectKafka(cluster)
-    const via = {
-      coordinator: client,
-      leader: client,
-      groupCoordinator: client,
-      topic: 't',
-      sleep: async () => {},
-    }
+    const via = allVia(client, 't', async () => {})
     const found = await client.call(FIND_COORDINATOR, { keyType: 1, key: ID }, 3)
     const init = await new RawTransaction(via, { transactionalId: ID, ...FRESH }).init()
     for (const name of [errorName(found.errorCode), init])

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ConfigInputs, loadConfig } from '../../../../src/app/config/load.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
-import { EastGuardError } from '../../../../src/base/errors.ts'
+import { faultOf } from '../../../support/config-fault.ts'
 
 const KEY = 'kept for ourselves'
 const NEXT = 'what comes after it'
@@ -11,16 +11,6 @@ const SHORT = 'fifteen letters'
 /** A machine with one file, and with eastguard.yaml when that is it. */
 function holding(text: string, path: string = 'key'): Pick<ConfigInputs, 'readFile'> {
   return { readFile: (asked) => (asked === path ? text : undefined) }
-}
-
-function faultOf(inputs: ConfigInputs): string {
-  try {
-    loadConfig(inputs)
-  } catch (error) {
-    assert.ok(error instanceof EastGuardError && error.code === 'INVALID_CONFIG')
-    return error.message
-  }
-  throw new Error('it was taken')
 }
 
 const FILE = { cluster_key_file: 'key' }

@@ -11,17 +11,7 @@ import {
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { parseDuration, parseSize } from '../../../../src/base/units.ts'
 import { SHARDS_MAX } from '../../../../src/model/cluster/swim.ts'
-
-function faultOf(inputs: ConfigInputs): string {
-  try {
-    loadConfig(inputs)
-  } catch (error) {
-    assert.ok(error instanceof EastGuardError)
-    assert.equal(error.code, 'INVALID_CONFIG')
-    return error.message
-  }
-  assert.fail('the configuration was accepted')
-}
+import { faultOf } from '../../../support/config-fault.ts'
 
 const yaml = (text: string) => (path: string) => (path === 'eastguard.yaml' ? text : undefined)
 

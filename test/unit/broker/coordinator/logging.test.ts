@@ -6,7 +6,7 @@ import { node } from '../../../support/metadata.ts'
 import { World } from './world.ts'
 
 function logged(world: World, line: string): void {
-  const { lines } = world.machine(1).log
+  const lines = world.machine(1).log.lines.map(({ message }) => message)
   assert.ok(lines.includes(line), `'${line}' is not among:\n${lines.join('\n')}`)
 }
 

@@ -11,6 +11,7 @@ import type { ClusterIdentity } from '../../../../src/model/cluster/swim.ts'
 import type { Address } from '../../../../src/ports/streams.ts'
 import { simLog } from '../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
+import { profileAt } from '../../../support/swim-profile.ts'
 import { idOf, SHARDS } from './support.ts'
 
 const HOST = '127.0.0.1'
@@ -35,16 +36,7 @@ async function start(name: string): Promise<Started> {
     cluster: undefined,
     peers: [],
     metadataShards: SHARDS,
-    profile: {
-      name,
-      cluster: { host: HOST, port: 0 },
-      client: { host: HOST, port: 2921 },
-      data: { host: HOST, port: 2923 },
-      hostLabel: name,
-      rackLabel: '',
-      capacityBytes: 0,
-      loadBytes: 0,
-    },
+    profile: profileAt(HOST, { name, cluster: { host: HOST, port: 0 }, hostLabel: name }),
     hooks: { onCluster: async () => {}, onRefused: () => {}, onForeign: () => {} },
   })
   return { members, address: await members.listen({ host: HOST, port: 0 }) }

@@ -6,11 +6,12 @@ import { utf8 } from '../../../../src/base/bytes.ts'
 import { Members } from '../../../../src/broker/membership/members.ts'
 import { ClusterKeys } from '../../../../src/broker/transport/encryption/cluster-keys.ts'
 import type { SwimSettings, View } from '../../../../src/core/swim/types.ts'
-import type { ClusterIdentity, Profile } from '../../../../src/model/cluster/swim.ts'
+import type { ClusterIdentity } from '../../../../src/model/cluster/swim.ts'
 import { type NodeId, nodeId } from '../../../../src/model/ids.ts'
 import type { ProcessPorts, SimProcess } from '../../../../src/sim/process.ts'
 import type { World } from '../../../../src/sim/world.ts'
 import { metricOf, SimNet } from '../../../support/broker/sim-net.ts'
+import { profileAt } from '../../../support/swim-profile.ts'
 
 export const PORT = 2922
 export const SHARDS = 64
@@ -70,7 +71,7 @@ export class Broker {
       cluster: kept.cluster,
       peers: kept.peers,
       metadataShards: options.metadataShards ?? SHARDS,
-      profile: profileOf(name),
+      profile: profileAt(name, { cluster: addressOf(name), capacityBytes: 1e12 }),
       settings: options.settings ?? {},
       clusterKeys: options.clusterKeys && keysOf(ports, options.clusterKeys),
       hooks: {
@@ -133,19 +134,6 @@ export function keysOf(
   [first, ...others]: readonly [string, ...string[]],
 ): ClusterKeys {
   return new ClusterKeys(ports, [utf8(first), ...others.map(utf8)])
-}
-
-function profileOf(name: string): Profile {
-  return {
-    name,
-    cluster: addressOf(name),
-    client: { host: name, port: 2921 },
-    data: { host: name, port: 2923 },
-    hostLabel: name,
-    rackLabel: '',
-    capacityBytes: 1e12,
-    loadBytes: 0,
-  }
 }
 
 function nameOf(node: NodeId): string {

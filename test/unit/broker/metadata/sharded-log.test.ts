@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EastGuardError, type ErrorCode } from '../../../../src/base/errors.ts'
 import { openShardedLog, type ShardedLog } from '../../../../src/broker/metadata/sharded-log.ts'
 import type { CommandOf } from '../../../../src/core/metadata/commands.ts'
 import { emptyState } from '../../../../src/core/metadata/machine.ts'
@@ -12,6 +11,7 @@ import { simDisk } from '../../../../src/sim/ports/disk.ts'
 import { simLog } from '../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import { type Journal, openJournal } from '../../../../src/storage/journal/journal.ts'
+import { isError } from '../../../support/client/error-code.ts'
 import { createTopic, given, placement } from '../../../support/metadata.ts'
 import { manualClock, seededRandom } from '../../../support/storage/ports.ts'
 import { untilCrash } from '../../../support/storage/until-crash.ts'
@@ -63,10 +63,6 @@ function create(number: number): CommandOf<'CreateTopic'> {
 
 function idOf(number: number, fill: number = number): TopicId {
   return newTopicId(`topic-${number}`, new Uint8Array(TOPIC_ID_RANDOM_BYTES).fill(fill))
-}
-
-function isError(code: ErrorCode): (error: unknown) => boolean {
-  return (error) => error instanceof EastGuardError && error.code === code
 }
 
 test('concurrent metadata proposals are applied in order, and each gets its own result', async () => {

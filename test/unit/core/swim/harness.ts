@@ -20,6 +20,7 @@ import type {
   Update,
 } from '../../../../src/model/cluster/swim.ts'
 import { clusterId, type NodeId, nodeId } from '../../../../src/model/ids.ts'
+import { profileAt } from '../../../support/swim-profile.ts'
 import { SIZES } from './machine.ts'
 
 const CLUSTER: ClusterIdentity = {
@@ -42,17 +43,12 @@ export function at(n: number): Address {
   return { host: `h${n}`, port: 2922 }
 }
 export function profileOf(n: number, change: Partial<Profile> = {}): Profile {
-  return {
+  return profileAt(`h${n}`, {
     name: `m${n}`,
-    cluster: at(n),
-    client: { host: `h${n}`, port: 2921 },
-    data: { host: `h${n}`, port: 2923 },
     hostLabel: `host-${n}`,
-    rackLabel: '',
     capacityBytes: 1000,
-    loadBytes: 0,
     ...change,
-  }
+  })
 }
 export function memberOf(n: number, state: MemberState, change: Partial<Member> = {}): Member {
   return {
@@ -67,6 +63,12 @@ export function memberOf(n: number, state: MemberState, change: Partial<Member> 
 }
 export function news(member: Member, ...suspectedBy: readonly number[]): Update {
   return { member, suspectedBy: suspectedBy.map(idOf) }
+}
+
+/** An empty gossip packet from member n. */
+export function packetOf(n: number, change: Partial<Packet> = {}): Packet {
+  const content = { body: { kind: 'gossip' }, updates: [], hints: [] } as const
+  return { cluster: NAMED, from: idOf(n), boot: 1, nonce: n, ...content, ...change }
 }
 
 /** Member 0, which has founded a cluster, and what it did. */
@@ -117,7 +119,7 @@ export class Bench {
   }
 
   hear(n: number, updates: readonly Update[], body: PacketBody = { kind: 'gossip' }): void {
-    this.receive({ cluster: NAMED, from: idOf(n), boot: 1, nonce: n, body, updates, hints: [] })
+    this.receive(packetOf(n, { body, updates }))
   }
   receive(packet: Packet, from: Address = at(9)): void {
     this.swim.receive(packet, from, this.now)

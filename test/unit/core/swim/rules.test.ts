@@ -4,8 +4,18 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Swim } from '../../../../src/core/swim/swim.ts'
 import { SWIM_SETTINGS } from '../../../../src/core/swim/types.ts'
-import type { Packet, SyncRequest } from '../../../../src/model/cluster/swim.ts'
-import { at, Bench, idOf, memberOf, NAMED, news, OTHER_CLUSTER, profileOf } from './harness.ts'
+import type { SyncRequest } from '../../../../src/model/cluster/swim.ts'
+import {
+  at,
+  Bench,
+  idOf,
+  memberOf,
+  NAMED,
+  news,
+  OTHER_CLUSTER,
+  packetOf,
+  profileOf,
+} from './harness.ts'
 
 test('the SWIM view is unstable while a member is suspect, and its version changes on a death', () => {
   const bench = new Bench()
@@ -172,15 +182,7 @@ test('a SWIM member that is refused while leaving counts as departed', () => {
 
 test('a SWIM member ignores packets from itself', () => {
   const bench = new Bench()
-  bench.receive({
-    cluster: NAMED,
-    from: idOf(0),
-    boot: 1,
-    nonce: 0,
-    body: { kind: 'ping', sequence: 1, to: idOf(0) },
-    updates: [],
-    hints: [],
-  })
+  bench.receive(packetOf(0, { body: { kind: 'ping', sequence: 1, to: idOf(0) } }))
   assert.equal(bench.sent.length, 0)
 })
 
@@ -295,21 +297,12 @@ test('a SWIM state sync is served to members and new brokers, and otherwise refu
 
 test('a SWIM member requests a state sync from senders that stay unknown, up to a limit', () => {
   const bench = new Bench()
-  const stranger = (n: number): Packet => ({
-    cluster: NAMED,
-    from: idOf(n),
-    boot: 1,
-    nonce: n,
-    body: { kind: 'gossip' },
-    updates: [],
-    hints: [],
-  })
-  bench.receive(stranger(1), at(1))
-  bench.receive(stranger(2), at(2))
+  bench.receive(packetOf(1), at(1))
+  bench.receive(packetOf(2), at(2))
   bench.hear(9, [news(memberOf(2, 'alive'))])
   bench.pass(1500)
   assert.ok(bench.asked.some(({ host }) => host === 'h1'))
   assert.ok(bench.asked.every(({ host }) => host !== 'h2'))
-  for (let n = 10; n < 40; n++) bench.receive(stranger(n), at(n))
+  for (let n = 10; n < 40; n++) bench.receive(packetOf(n), at(n))
   assert.ok(bench.swim.counters.dropped >= 10)
 })

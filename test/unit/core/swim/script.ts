@@ -22,6 +22,7 @@ import type {
 } from '../../../../src/model/cluster/swim.ts'
 import { clusterId, type NodeId, nodeId } from '../../../../src/model/ids.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
+import { profileAt } from '../../../support/swim-profile.ts'
 import { SIZES } from './machine.ts'
 
 const DELAY_MS = 1
@@ -79,16 +80,7 @@ export class Script {
         nonce: this.chance.u32(),
         cluster,
         peers: [],
-        profile: {
-          name,
-          cluster: own,
-          client: { host: at, port: 2921 },
-          data: { host: at, port: 2923 },
-          hostLabel: '',
-          rackLabel: '',
-          capacityBytes: 0,
-          loadBytes: 0,
-        },
+        profile: profileAt(at, { name, cluster: own, hostLabel: '' }),
         settings: this.settings,
         sizes: SIZES,
         rng: () => this.chance.float(),

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromUtf8, utf8 } from '../../../../src/base/bytes.ts'
-import { EastGuardError, type ErrorCode } from '../../../../src/base/errors.ts'
+import { type ErrorCode } from '../../../../src/base/errors.ts'
 import { prng } from '../../../../src/base/prng.ts'
 import {
   isInBootHistory,
@@ -18,6 +18,7 @@ import { readWhole } from '../../../../src/storage/checked-file.ts'
 import { type DataDir, lockDataDir, openDataDir } from '../../../../src/storage/datadir/data-dir.ts'
 import { beginRecordLog } from '../../../../src/storage/wal/record-log.ts'
 import { recoverLog } from '../../../../src/storage/wal/recover.ts'
+import { isError } from '../../../support/client/error-code.ts'
 import { manualClock, seededRandom } from '../../../support/storage/ports.ts'
 import { untilCrash } from '../../../support/storage/until-crash.ts'
 
@@ -59,12 +60,7 @@ async function start(disk: Disk): Promise<DataDir> {
 }
 
 async function refuses(run: Promise<unknown>, code: ErrorCode, words: RegExp): Promise<void> {
-  await assert.rejects(run, (error: unknown) => {
-    assert.ok(error instanceof EastGuardError, String(error))
-    assert.equal(error.code, code)
-    assert.match(error.message, words)
-    return true
-  })
+  await assert.rejects(run, isError(code, words))
 }
 
 async function copyDir(disk: Disk, from: string, to: string): Promise<void> {

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromUtf8, utf8 } from '../../../../src/base/bytes.ts'
-import { EastGuardError } from '../../../../src/base/errors.ts'
 import { type Prng, prng } from '../../../../src/base/prng.ts'
 import type { Disk } from '../../../../src/ports/disk.ts'
 import { type Crash, simDisk } from '../../../../src/sim/ports/disk.ts'
 import { simLog } from '../../../../src/sim/ports/log.ts'
 import { readWhole } from '../../../../src/storage/checked-file.ts'
 import { type Journal, openJournal } from '../../../../src/storage/journal/journal.ts'
+import { isError } from '../../../support/client/error-code.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { manualClock, seededRandom } from '../../../support/storage/ports.ts'
 import { untilCrash } from '../../../support/storage/until-crash.ts'
@@ -186,7 +186,7 @@ test('the journal reports damage in a snapshot, the carried-over records or the 
     const good = (await readWhole(disk, path)).slice()
     const file = await disk.open(path, { mode: 'write' })
     await file.write([Uint8Array.of((good.at(-1) as number) ^ 1)], good.length - 1)
-    await assert.rejects(open(disk, 3), isDamage, name)
+    await assert.rejects(open(disk, 3), isError('DAMAGED'), name)
     await file.write([good], 0)
     await file.close()
   }
@@ -200,7 +200,7 @@ test('the journal reports damage in a snapshot, the carried-over records or the 
     .map((entry) => entry.name)
     .filter((n) => n.endsWith('.wal'))
   await spoil(disk, log)
-  await assert.rejects(open(disk, 4), isDamage)
+  await assert.rejects(open(disk, 4), isError('DAMAGED'))
 })
 
 /** Flips a bit in the first record after the header, in the file that has records. */
@@ -219,10 +219,6 @@ async function spoil(disk: Disk, names: readonly string[]): Promise<void> {
 
 function fromLatin(bytes: Uint8Array): string {
   return String.fromCharCode(...bytes)
-}
-
-function isDamage(error: unknown): boolean {
-  return error instanceof EastGuardError && error.code === 'DAMAGED'
 }
 
 test('an empty journal beside topic data is refused, unless other brokers may have the metadata', async () => {

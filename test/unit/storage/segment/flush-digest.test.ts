@@ -15,6 +15,7 @@ import {
   LISTENER,
   Model,
   rig,
+  withSegment,
 } from '../../../support/storage/segments.ts'
 
 /** The definition that all released versions use. */
@@ -40,9 +41,9 @@ test('a sealed segment has its digest without a read, through any flushes and a 
     const sim = simDisk({ seed })
     const disk = counted(sim.mount())
     const bytesMax = [900, 900, 900, 200_000][random.below(4)] as number
-    const r = rig(disk, { blockBytes: 300 + random.below(5 * bytesMax) })
-    const segment = r.engine.create(KEY, LISTENER)
-    const model = new Model()
+    const { r, segment, model } = withSegment(disk, {
+      blockBytes: 300 + random.below(5 * bytesMax),
+    })
     for (let round = random.below(12); round >= 0; round--) {
       const { highWatermark } = segment
       const bytes = (): number =>
@@ -80,8 +81,7 @@ test('a sealed segment has its digest without a read, through any flushes and a 
 test('a seal below the hashed entries makes the digest unknown until the file is read', async () => {
   for (const isWritten of [true, false]) {
     const sim = simDisk()
-    const r = rig(sim.mount(), { blockBytes: 1 << 15 })
-    const segment = r.engine.create(KEY, LISTENER)
+    const { r, segment } = withSegment(sim.mount(), { blockBytes: 1 << 15 })
     const entries = entriesOf(20)
     for (const entry of entries) segment.append(entry)
     r.wal.sync()
@@ -99,8 +99,7 @@ test('a seal below the hashed entries makes the digest unknown until the file is
 
 test('entries that a seal has dropped do not count when others take their place', async () => {
   const sim = simDisk()
-  const r = rig(sim.mount(), { blockBytes: 1 << 15 })
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(sim.mount(), { blockBytes: 1 << 15 })
   const entries = entriesOf(20)
   for (const entry of entries) segment.append(entry)
   r.wal.sync()
@@ -115,8 +114,7 @@ test('entries that a seal has dropped do not count when others take their place'
 
 test('a replica that copies its last entries after a fail-over needs no read', async () => {
   const disk = counted(simDisk().mount())
-  const r = rig(disk)
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(disk)
   const entries = entriesOf(200)
   appendAll(r, segment, entries.slice(0, 190))
   await segment.fence()

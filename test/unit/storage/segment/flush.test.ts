@@ -17,6 +17,7 @@ import {
   type Rig,
   rig,
   scanAll,
+  withSegment,
 } from '../../../support/storage/segments.ts'
 import { eventually } from '../../../support/virtual-time.ts'
 
@@ -24,8 +25,7 @@ const OTHER = { ...KEY, range: 1 }
 
 test('an empty segment has no file; the first flush makes it and syncs its directories', async () => {
   const disk = simDisk({ trace: true })
-  const r = rig(disk.mount())
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(disk.mount())
   await r.engine.flush()
   assert.deepEqual(disk.paths(), [])
   appendAll(r, segment, [new Model().make(0, 100)])
@@ -39,9 +39,7 @@ test('an empty segment has no file; the first flush makes it and syncs its direc
 })
 
 test('entries above the high watermark are not flushed, and pin the WAL', async () => {
-  const r = rig(simDisk().mount())
-  const segment = r.engine.create(KEY, LISTENER)
-  const model = new Model()
+  const { r, segment, model } = withSegment(simDisk().mount())
   for (let i = 0; i < 10; i++) segment.append(model.make(0, 2000))
   r.wal.sync()
   segment.advance(4)
@@ -54,9 +52,7 @@ test('entries above the high watermark are not flushed, and pin the WAL', async 
 })
 
 test('entries that stay uncommitted are flushed to release the WAL, but are not served', async () => {
-  const r = rig(simDisk().mount())
-  const segment = r.engine.create(KEY, LISTENER)
-  const model = new Model()
+  const { r, segment, model } = withSegment(simDisk().mount())
   for (let i = 0; i < 10; i++) segment.append(model.make(0, 2000))
   r.wal.sync()
   segment.advance(4)
@@ -96,9 +92,7 @@ test('at most 1024 segment files stay open, however many segments are written', 
 
 test('a segment is flushed automatically when an entry is old or a block is full', async () => {
   const disk = simDisk({ trace: true })
-  const r = rig(disk.mount())
-  const segment = r.engine.create(KEY, LISTENER)
-  const model = new Model()
+  const { r, segment, model } = withSegment(disk.mount())
   appendAll(r, segment, [model.make(0, 300)])
   await settle()
   assert.deepEqual(disk.paths(), [])
@@ -192,8 +186,7 @@ test('a flush that hits a full disk keeps entries readable, spares other segment
 test('a failed segment sync is fatal: it is not retried and the WAL is not released', async () => {
   for (const operation of ['sync', 'syncDir'] as const) {
     const disk = simDisk({ trace: true })
-    const r = rig(disk.mount())
-    const segment = r.engine.create(KEY, LISTENER)
+    const { r, segment } = withSegment(disk.mount())
     disk.fail({ operation, fault: 'io', times: Number.POSITIVE_INFINITY })
     appendAll(r, segment, [new Model().make(0, 100)])
     await assert.rejects(r.engine.flush(), { code: 'DISK_FAILED' })
@@ -230,9 +223,7 @@ test('a hanging write to one segment file does not block flushes of other segmen
 
 test('dropping a segment releases its memory and WAL, even during a write', async () => {
   const disk = simDisk({ trace: true })
-  const r = rig(disk.mount())
-  const segment = r.engine.create(KEY, LISTENER)
-  const model = new Model()
+  const { r, segment, model } = withSegment(disk.mount())
   appendAll(
     r,
     segment,
@@ -247,9 +238,7 @@ test('dropping a segment releases its memory and WAL, even during a write', asyn
 
 test('a seal drops later entries, flushes the rest and releases the WAL', async () => {
   const disk = simDisk({ trace: true })
-  const r = rig(disk.mount())
-  const segment = r.engine.create(KEY, LISTENER)
-  const model = new Model()
+  const { r, segment, model } = withSegment(disk.mount())
   for (let i = 0; i < 10; i++) segment.append(model.make(i % 2, 100))
   r.wal.sync()
   segment.advance(3)
@@ -298,8 +287,7 @@ for (const [cause, options] of [
   ['memory use', { blockBytes: 1 << 20, unflushedBytesMax: 8192 }],
 ] as const) {
   test(`a flush caused by ${cause} syncs the segment and releases the WAL`, async () => {
-    const r = rig(simDisk().mount(), { ...options, cacheBytes: 1 << 21 })
-    const segment = r.engine.create(KEY, LISTENER)
+    const { r, segment } = withSegment(simDisk().mount(), { ...options, cacheBytes: 1 << 21 })
     appendAll(r, segment, [new Model().make(0, 5000)])
     await eventually(() => r.wal.released === r.wal.nextLsn)
     assert.equal(segment.flushedEnd, 1)

@@ -13,6 +13,7 @@ import {
   Model,
   type Rig,
   rig,
+  withSegment,
 } from '../../../support/storage/segments.ts'
 
 /** Records `read` or `write` and the access of each call on a log file. */
@@ -76,8 +77,7 @@ test('blocks bypass the page cache, except in a range whose consumer lately read
 
 test('a digest reads past the page cache, and does not count as a consumer', async () => {
   const calls: string[] = []
-  const r = rig(recording(calls))
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(recording(calls))
   await fill(r, segment)
   await segment.seal(segment.end)
   await segment.digest(undefined, async () => {})

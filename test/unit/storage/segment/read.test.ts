@@ -14,6 +14,7 @@ import {
   plain,
   rig,
   scanAll,
+  withSegment,
 } from '../../../support/storage/segments.ts'
 import { eventually } from '../../../support/virtual-time.ts'
 
@@ -249,9 +250,11 @@ for (const perFlush of [64, 640, 6400]) {
 test('the cache stays within its budget, keeps unflushed entries, and evicted ones are read from the file', async () => {
   const sim = simDisk({ trace: true })
   const disk = sim.mount()
-  const r = rig(disk, { cacheBytes: 40_000, unflushedBytesMax: 30_000, blockBytes: 2000 })
-  const segment = r.engine.create(KEY, LISTENER)
-  const model = new Model()
+  const { r, segment, model } = withSegment(disk, {
+    cacheBytes: 40_000,
+    unflushedBytesMax: 30_000,
+    blockBytes: 2000,
+  })
   let stuck: (() => void) | undefined
   sim.before = ({ kind }) =>
     kind === 'write' ? new Promise<void>((resolve) => (stuck = resolve)) : undefined
@@ -280,9 +283,7 @@ test('the cache stays within its budget, keeps unflushed entries, and evicted on
 test('reading the newest entries of a segment does not read the disk', async () => {
   const sim = simDisk({ trace: true })
   const disk = sim.mount()
-  const r = rig(disk)
-  const segment = r.engine.create(KEY, LISTENER)
-  const model = new Model()
+  const { r, segment, model } = withSegment(disk)
   for (let i = 0; i < 50; i++) {
     appendAll(r, segment, [model.make(0, 300)])
     await settle()
@@ -323,9 +324,7 @@ test('recovered entries above the high watermark are not served', async () => {
 test('concurrent readers of one partition each get every entry in order', async () => {
   const sim = simDisk({ trace: true })
   const disk = sim.mount()
-  const r = rig(disk, { cacheBytes: 40_000, unflushedBytesMax: 30_000 })
-  const segment = r.engine.create(KEY, LISTENER)
-  const model = new Model()
+  const { r, segment, model } = withSegment(disk, { cacheBytes: 40_000, unflushedBytesMax: 30_000 })
   for (let i = 0; i < 500; i++) {
     appendAll(r, segment, [model.make(0, 8000)])
     if (i % 10 === 0) await r.engine.flush()

@@ -21,6 +21,7 @@ import {
   type Rig,
   rig,
   scanAll,
+  withSegment,
 } from '../../../support/storage/segments.ts'
 import { CUT, KILL, settleWhileAlive, untilCrash } from '../../../support/storage/until-crash.ts'
 
@@ -248,8 +249,7 @@ test('the digest of a segment does not depend on how its entries were grouped in
   for (const perFlush of [1, 7, 60]) {
     const sim = simDisk()
     const disk = sim.mount()
-    const r = rig(disk)
-    const segment = r.engine.create(KEY, LISTENER)
+    const { r, segment } = withSegment(disk)
     for (let i = 0; i < 60; i += perFlush) {
       appendAll(r, segment, entries.slice(i, i + perFlush))
       await r.engine.flush()

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { EastGuardError } from '../../../../src/base/errors.ts'
 import { prng } from '../../../../src/base/prng.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../../../src/model/segment/entry.ts'
 import { type SimDisk, simDisk } from '../../../../src/sim/ports/disk.ts'
@@ -9,6 +8,7 @@ import { inspectSegment } from '../../../../src/storage/segment/inspect.ts'
 import type { StoredSegment } from '../../../../src/storage/segment/types.ts'
 import type { Segment } from '../../../../src/storage/segment-log.ts'
 import { KIND_FENCE, KIND_SEAL } from '../../../../src/storage/wal/types.ts'
+import { isError } from '../../../support/client/error-code.ts'
 import { settle } from '../../../support/storage/ports.ts'
 import {
   appendAll,
@@ -20,6 +20,7 @@ import {
   type Rig,
   rig,
   scanAll,
+  withSegment,
 } from '../../../support/storage/segments.ts'
 import { shuffled } from '../../../support/storage/shuffled.ts'
 import { eventually } from '../../../support/virtual-time.ts'
@@ -39,8 +40,7 @@ function appendOnly(r: Rig, segment: StoredSegment, entries: readonly Entry[]): 
 }
 
 test("a fenced segment's uncommitted entries are flushed to release the WAL, but are not served", async () => {
-  const r = rig(simDisk().mount())
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(simDisk().mount())
   const model = filled(20)
   appendOnly(r, segment, model.entries)
   segment.advance(8)
@@ -56,8 +56,7 @@ test("a fenced segment's uncommitted entries are flushed to release the WAL, but
 
 test('a fenced segment is flushed whether its entries became durable before or after the fence', async () => {
   for (const durableBefore of [true, false]) {
-    const r = rig(simDisk().mount())
-    const segment = r.engine.create(KEY, LISTENER)
+    const { r, segment } = withSegment(simDisk().mount())
     for (const entry of filled(3).entries) segment.append(entry)
     if (durableBefore) r.wal.sync()
     await segment.fence()
@@ -91,8 +90,7 @@ test('a fence is written to the WAL immediately and once, and always returns the
 })
 
 test('a fence does not complete until it is synced', async () => {
-  const r = rig(simDisk().mount(), {}, () => new Promise(() => {}))
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(simDisk().mount(), {}, () => new Promise(() => {}))
   let answered = false
   void segment.fence().then(() => (answered = true))
   await settle()
@@ -105,8 +103,7 @@ test('a seal removes the entries above it even while they are being flushed', as
     fc.asyncProperty(fc.integer(), fc.boolean(), async (seed, reopen) => {
       const chance = prng(seed)
       const disk = simDisk({ seed, later: shuffled(seed) })
-      const r = rig(disk.mount(), { blockBytes: 700 })
-      const segment = r.engine.create(KEY, LISTENER)
+      const { r, segment } = withSegment(disk.mount(), { blockBytes: 700 })
       const model = filled(1 + chance.below(25))
       const { length } = model.entries
       appendOnly(r, segment, model.entries)
@@ -145,8 +142,7 @@ test('a segment that is dropped while its seal truncates the file leaves no file
       const chance = prng(seed)
       const disk = simDisk({ seed, later: shuffled(seed) })
       const mounted = disk.mount()
-      const r = rig(mounted, { blockBytes: 700 })
-      const segment = r.engine.create(KEY, LISTENER)
+      const { r, segment } = withSegment(mounted, { blockBytes: 700 })
       appendOnly(r, segment, filled(25).entries)
       await segment.fence()
       await r.engine.flush()
@@ -168,8 +164,11 @@ async function uncut(
   seed: number,
 ): Promise<{ disk: SimDisk; r: Rig; segment: StoredSegment; model: Model }> {
   const disk = simDisk({ seed })
-  const r = rig(disk.mount(), { blockBytes: 1500, cacheBytes: 0, unflushedBytesMax: 0 })
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(disk.mount(), {
+    blockBytes: 1500,
+    cacheBytes: 0,
+    unflushedBytesMax: 0,
+  })
   const model = filled(25)
   appendOnly(r, segment, model.entries)
   segment.advance(3)
@@ -207,8 +206,7 @@ test('an IO error while a seal truncates the file is fatal, and nothing is retri
 
 test('a seal that waits for a flush whose sync fails does not sync the file again', async () => {
   const disk = simDisk({ trace: true })
-  const r = rig(disk.mount())
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(disk.mount())
   appendOnly(r, segment, filled(20).entries)
   await segment.fence()
   disk.fail({ operation: 'sync', path: LOG, fault: 'io' })
@@ -279,8 +277,7 @@ test('a segment truncation interrupted by a full disk is completed after a resta
 test('a retried seal writes only one seal record to the WAL', async () => {
   const disk = simDisk()
   const written: number[] = []
-  const r = rig(disk.mount(), {}, async (kind) => void written.push(kind))
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(disk.mount(), {}, async (kind) => void written.push(kind))
   appendOnly(r, segment, filled(25).entries)
   await segment.fence()
   await r.engine.flush()
@@ -303,8 +300,7 @@ test('a read error during segment truncation is not fatal, and the seal can be r
 })
 
 test('a segment sealed past its local end is incomplete, serves its entries and accepts the missing ones', async () => {
-  const r = rig(simDisk().mount())
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(simDisk().mount())
   const model = filled(12)
   appendOnly(r, segment, model.entries.slice(0, 5))
   await segment.seal(10)
@@ -323,8 +319,7 @@ test('a segment sealed past its local end is incomplete, serves its entries and 
 })
 
 test('a segment refuses copied entries that have a gap, an overlap or a wrong offset', async () => {
-  const r = rig(simDisk().mount())
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(simDisk().mount())
   const model = filled(12)
   appendOnly(r, segment, model.entries.slice(0, 5))
   await segment.fence()
@@ -346,15 +341,16 @@ test('a segment refuses copied entries that have a gap, an overlap or a wrong of
 })
 
 test('an open segment that is not fenced refuses copied entries', async () => {
-  const r = rig(simDisk().mount())
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(simDisk().mount())
   await assert.rejects(segment.install(filled(1).entries), /has no leader/)
   await r.engine.close()
 })
 
 test('reads by entry number return as many cached entries as fit, durable or not, and no uncached ones', async () => {
-  const r = rig(simDisk().mount(), { cacheBytes: 8 * 1024, unflushedBytesMax: 6 * 1024 })
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(simDisk().mount(), {
+    cacheBytes: 8 * 1024,
+    unflushedBytesMax: 6 * 1024,
+  })
   const model = filled(40)
   const bytes = ENVELOPE_BYTES + 300
   appendAll(r, segment, model.entries.slice(0, 30))
@@ -376,8 +372,7 @@ test('reads by entry number return as many cached entries as fit, durable or not
 async function digestOf(entries: readonly Entry[], seed: number): Promise<string> {
   const chance = prng(seed)
   const disk = simDisk({ seed })
-  const r = rig(disk.mount(), { blockBytes: 300 + chance.below(3000) })
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(disk.mount(), { blockBytes: 300 + chance.below(3000) })
   let highWatermark = 0
   for (let at = 0; at < entries.length; ) {
     const some = entries.slice(at, at + 1 + chance.below(9))
@@ -428,8 +423,7 @@ test('a segment digest detects a flipped bit in the file even when all entries a
   const model = filled(8)
   for (let byte = 4096; ; byte += 97) {
     const disk = simDisk()
-    const r = rig(disk.mount())
-    const segment = r.engine.create(KEY, LISTENER)
+    const { r, segment } = withSegment(disk.mount())
     appendAll(r, segment, model.entries)
     await segment.seal(8)
     await r.engine.flush()
@@ -438,9 +432,7 @@ test('a segment digest detects a flipped bit in the file even when all entries a
     await file.close()
     if (byte >= size) break
     assert.equal(disk.flipBit(LOG, byte, byte % 8), undefined)
-    await assert.rejects(segment.digest(), (error) => {
-      return error instanceof EastGuardError && error.code === 'DAMAGED'
-    })
+    await assert.rejects(segment.digest(), isError('DAMAGED'))
     assert.ok(segment.damage !== undefined)
     await r.engine.close()
   }
@@ -448,8 +440,7 @@ test('a segment digest detects a flipped bit in the file even when all entries a
 
 test('flush waiters are released when a seal drops their entries', async () => {
   const disk = simDisk()
-  const r = rig(disk.mount())
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(disk.mount())
   appendOnly(r, segment, filled(10).entries)
   await segment.fence()
   let free = (): void => {}
@@ -472,8 +463,9 @@ test('dropping a segment during a fence, seal or repair finishes them and frees 
   await fc.assert(
     fc.asyncProperty(fc.integer(), async (seed) => {
       const chance = prng(seed)
-      const r = rig(simDisk({ seed, later: shuffled(seed) }).mount(), { blockBytes: 700 })
-      const segment = r.engine.create(KEY, LISTENER)
+      const { r, segment } = withSegment(simDisk({ seed, later: shuffled(seed) }).mount(), {
+        blockBytes: 700,
+      })
       const model = filled(20)
       appendOnly(r, segment, model.entries.slice(0, 12))
       const work: Promise<unknown>[] = [segment.fence(), r.engine.flush()]

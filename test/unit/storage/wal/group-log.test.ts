@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import type { Operation } from '../../../../src/sim/ports/disk-faults.ts'
 import {
+  idleLog,
   KIND,
   openLog,
   payloadOf,
@@ -20,9 +21,7 @@ function groupWrites(w: World): Operation[] {
 }
 
 test('WAL records appended during a write are written together in the next commit group', async () => {
-  const w = world()
-  const log = await openLog(w)
-  await settle()
+  const { w, log } = await idleLog()
   const [held, release] = deferred()
   w.disk.before = ({ kind }) => (kind === 'write' ? held : undefined)
   w.disk.forgetTrace()
@@ -40,9 +39,7 @@ test('WAL records appended during a write are written together in the next commi
 })
 
 test('the WAL writes no byte of a commit group before all earlier writes are durable', async () => {
-  const w = world()
-  const log = await openLog(w)
-  await settle()
+  const { w, log } = await idleLog()
   let running = 0
   w.disk.before = async ({ kind, path }) => {
     if (kind !== 'write') return
@@ -102,9 +99,7 @@ test('an idle WAL writes a sync mark, and the next commit group overwrites it', 
 })
 
 test('a busy WAL writes no sync mark', async () => {
-  const w = world()
-  const log = await openLog(w)
-  await settle()
+  const { w, log } = await idleLog()
   w.disk.forgetTrace()
   for (let i = 1; i <= 20; i++) {
     log.append(KIND, payloadOf(i))
@@ -117,9 +112,7 @@ test('a busy WAL writes no sync mark', async () => {
 })
 
 test('a sync mark makes damage to the last WAL write detectable, even after a power cut', async () => {
-  const w = world()
-  const log = await openLog(w)
-  await settle()
+  const { w, log } = await idleLog()
   w.disk.forgetTrace()
   log.append(KIND, payloadOf(1))
   await log.sync()
@@ -186,9 +179,7 @@ test('a WAL commit group waits for the write of the sync mark that it overwrites
 })
 
 test('a WAL record larger than the file size is written and recovered', async () => {
-  const w = world()
-  const log = await openLog(w)
-  await settle()
+  const { w, log } = await idleLog()
   const large = new Uint8Array(200_000).fill(3)
   assert.ok(log.hasCapacity(large.length))
   log.append(KIND, payloadOf(1))

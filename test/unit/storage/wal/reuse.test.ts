@@ -7,6 +7,7 @@ import type { RecordLog } from '../../../../src/storage/wal/types.ts'
 import {
   beginOptions,
   DIR,
+  idleLog,
   KIND,
   openLog,
   payloadOf,
@@ -22,6 +23,13 @@ async function fill(log: RecordLog, files: number): Promise<void> {
     log.append(KIND, payloadOf(log.nextLsn))
     await log.sync()
   }
+}
+
+async function logOfThreeFiles() {
+  const w = world()
+  const log = await openLog(w)
+  await fill(log, 3)
+  return { w, log }
 }
 
 test('a WAL file is reused only after all its records are released', async () => {
@@ -70,9 +78,7 @@ test('the next WAL file is preallocated in synced steps of at most 1 MiB', async
 })
 
 test('an idle WAL records its new start position in a mark before it recycles files', async () => {
-  const w = world()
-  const log = await openLog(w)
-  await fill(log, 3)
+  const { w, log } = await logOfThreeFiles()
   await settle()
   w.disk.forgetTrace()
   log.releaseBelow(log.nextLsn)
@@ -87,9 +93,7 @@ test('an idle WAL records its new start position in a mark before it recycles fi
 })
 
 test('the next WAL write does not overwrite the mark that records the start position', async () => {
-  const w = world()
-  const log = await openLog(w)
-  await fill(log, 3)
+  const { w, log } = await logOfThreeFiles()
   await settle()
   const firstWrite = async (action: () => unknown) => {
     w.disk.forgetTrace()
@@ -107,9 +111,7 @@ test('the next WAL write does not overwrite the mark that records the start posi
 })
 
 test('stale records in a recycled WAL file are never recovered', async () => {
-  const w = world()
-  const log = await openLog(w)
-  await fill(log, 3)
+  const { w, log } = await logOfThreeFiles()
   log.releaseBelow(log.nextLsn)
   await settle()
   await fill(log, 3)
@@ -126,9 +128,7 @@ test('stale records in a recycled WAL file are never recovered', async () => {
 })
 
 test('on a full disk, WAL records wait and are written once a file is released', async () => {
-  const w = world()
-  const log = await openLog(w)
-  await settle()
+  const { w, log } = await idleLog()
   w.disk.capacityBytes = 2 * 64 * 1024
   await fill(log, 2)
   await settle()
@@ -150,9 +150,7 @@ test('on a full disk, WAL records wait and are written once a file is released',
 })
 
 test('stopping the WAL on a full disk fails waiting syncs and keeps all synced records', async () => {
-  const w = world()
-  const log = await openLog(w)
-  await settle()
+  const { w, log } = await idleLog()
   w.disk.capacityBytes = 2 * 64 * 1024
   await fill(log, 2)
   await settle()
@@ -177,9 +175,7 @@ test('stopping the WAL on a full disk fails waiting syncs and keeps all synced r
 })
 
 test('the WAL retries allocating a file on a full disk and resumes when there is space', async () => {
-  const w = world()
-  const log = await openLog(w)
-  await settle()
+  const { w, log } = await idleLog()
   w.disk.capacityBytes = 2 * 64 * 1024
   await fill(log, 2)
   for (let i = 0; i < 300; i++) log.append(KIND, payloadOf(log.nextLsn))
@@ -192,9 +188,7 @@ test('the WAL retries allocating a file on a full disk and resumes when there is
 })
 
 test('reusing a spare WAL file with an old sequence number does not look like a missing file', async () => {
-  const w = world()
-  const log = await openLog(w)
-  await fill(log, 3)
+  const { w, log } = await logOfThreeFiles()
   log.releaseBelow(log.nextLsn)
   await settle()
   await log.close()

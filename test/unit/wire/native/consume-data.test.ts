@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import fc from 'fast-check'
-import { EastGuardError, ERRORS, type ErrorCode } from '../../../../src/base/errors.ts'
+import { ERRORS, type ErrorCode } from '../../../../src/base/errors.ts'
 import { LENGTH_BYTES } from '../../../../src/model/frame-reader.ts'
 import { redirects } from '../../../../src/model/topic/redirect.ts'
 import {
@@ -12,6 +12,7 @@ import {
 } from '../../../../src/wire/native/consume-data.ts'
 import { operationOf } from '../../../../src/wire/native/header.ts'
 import { OPERATION } from '../../../../src/wire/native/operations.ts'
+import { isError } from '../../../support/client/error-code.ts'
 import { plain, redirecting } from '../../../support/wire/native/messages.ts'
 
 const push = fc.record({
@@ -59,10 +60,7 @@ it('a CONSUME_DATA push with a truncated header is refused', () => {
     fc.property(push, (p) => {
       const payload = frameOf(p).subarray(LENGTH_BYTES)
       for (let length = 0; length < CONSUME_DATA_HEAD_BYTES - LENGTH_BYTES; length++) {
-        assert.throws(
-          () => readConsumeData(payload.subarray(0, length)),
-          (error) => error instanceof EastGuardError && error.code === 'DECODE_FAILED',
-        )
+        assert.throws(() => readConsumeData(payload.subarray(0, length)), isError('DECODE_FAILED'))
       }
     }),
     { numRuns: 20 },

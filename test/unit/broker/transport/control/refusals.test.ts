@@ -82,6 +82,10 @@ function messageFrame(number: number): Uint8Array {
   return frame
 }
 
+function welcomeOf(nodeId: Node['id']): Uint8Array {
+  return welcomeFrame({ version: PEER_VERSION, clusterId: CLUSTER, nodeId, starts: startsTo(1) })
+}
+
 describe('a broker refuses a control connection', () => {
   const cases: Readonly<Record<string, (to: Node) => Partial<Hello>>> = {
     'the connecting broker belongs to cluster dddd': () => ({
@@ -269,12 +273,7 @@ describe('invalid frames on a control link', () => {
     assert.equal(await b.metric('connections'), 1)
   })
 
-  const welcome = welcomeFrame({
-    version: PEER_VERSION,
-    clusterId: CLUSTER,
-    nodeId: idOf('x'),
-    starts: startsTo(1),
-  })
+  const welcome = welcomeOf(idOf('x'))
   const misplaced: Readonly<Record<string, readonly Uint8Array[]>> = {
     'expected a hello frame, got ping': [pingFrame({ number: 1, wallMs: 0 })],
     'unexpected messages before the handshake': [messageFrame(1)],
@@ -371,12 +370,7 @@ describe('invalid frames on a control link', () => {
     for (let seed = 1; seed <= 20; seed++) {
       const { net, a, b } = await new Net(seed).withPair()
       const refusal = refusalFrame({ reason: 'cluster', text: 'no' })
-      const welcomeOfB = welcomeFrame({
-        version: PEER_VERSION,
-        clusterId: CLUSTER,
-        nodeId: b.id,
-        starts: startsTo(1),
-      })
+      const welcomeOfB = welcomeOf(b.id)
       await net.world.network.streams('fake').listen({ host: 'fake', port: 1 }, (connection) => {
         const answer = Buffer.concat([refusal, welcomeOfB])
         connection.handle({ onData: () => connection.write([answer]), onClose: () => {} })
@@ -390,12 +384,7 @@ describe('invalid frames on a control link', () => {
 
   it('include a second welcome from the dialled peer, which closes the link', async () => {
     const { net, a, b } = await new Net(8).withPair()
-    const welcomeOfB = welcomeFrame({
-      version: PEER_VERSION,
-      clusterId: CLUSTER,
-      nodeId: b.id,
-      starts: startsTo(1),
-    })
+    const welcomeOfB = welcomeOf(b.id)
     await net.world.network.streams('fake').listen({ host: 'fake', port: 1 }, (connection) => {
       connection.handle({ onData: () => connection.write([welcomeOfB]), onClose: () => {} })
     })
