@@ -56,8 +56,8 @@ describe('brokers that shut down', () => {
     const first = world.machine(1)
     for (const key of first.led()) first.giveEnd(key, 0, 'drained')
     await world.run(5000)
-    const told =
-      first.log.lines.filter(({ message }) => message.startsWith('too few brokers')) ?? []
+    const messages = first.log.lines.map(({ message }) => message)
+    const told = messages.filter((line) => line.startsWith('too few brokers'))
     assert.deepEqual(told, [
       'too few brokers: 0 can hold a segment that needs 2, while 2 of its brokers are stopping or stopped',
     ])

@@ -107,7 +107,8 @@ test('an isolated shard member reports a leaderless shard once, and a removed me
   assert.equal(await withoutLeader(leader), 0)
   world.heal()
   await world.run(5000)
-  const said = cutOff.logged.lines.filter(({ message }) => message.includes('leader'))
+  const messages = cutOff.logged.lines.map(({ message }) => message)
+  const said = messages.filter((line) => line.includes('leader'))
   assert.deepEqual(said, [
     'metadata shards have no leader: a quorum of their replicas is unreachable',
     'all metadata shards on this broker have a leader again',
