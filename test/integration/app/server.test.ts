@@ -42,7 +42,7 @@ test('a test broker serves health checks, and removes its temporary directory wh
   await assert.rejects(fetch(`http://127.0.0.1:${broker.httpPort}/healthz`))
 })
 
-test('acknowledged records survive a restart at the same address, and writes continue', async (t) => {
+test('acknowledged records survive a restart at the same address, and writes continue', async () => {
   const dataDir = tempDir('test')
   let port = 0
   let topic = '' as TopicId
@@ -64,7 +64,7 @@ test('acknowledged records survive a restart at the same address, and writes con
   }
 })
 
-test("an idempotent producer's retry is deduplicated across a broker restart", async (t) => {
+test("an idempotent producer's retry is deduplicated across a broker restart", async () => {
   const dataDir = tempDir('test')
   const first = await startBroker({ dataDir })
   const before = await RawClient.ready(first.port)
@@ -85,7 +85,7 @@ test("an idempotent producer's retry is deduplicated across a broker restart", a
   client.close()
 })
 
-test('each kind of unusable data directory is refused with its own error', async (t) => {
+test('each kind of unusable data directory is refused with its own error', async () => {
   const dir = tempDir('test')
   const dataDir = join(dir, 'data')
   {
@@ -112,7 +112,7 @@ async function topicDirs(dataDir: string): Promise<string[]> {
   return await readdir(join(dataDir, 'topics'))
 }
 
-test('topic deletion removes the files, and is completed at the next start after a crash', async (t) => {
+test('topic deletion removes the files, and is completed at the next start after a crash', async () => {
   const dir = tempDir('test')
   const dataDir = join(dir, 'data')
   const config = { flush_age_ms: 10 }
@@ -184,7 +184,7 @@ async function onFaultyDisk(dataDir: string): Promise<Faulty> {
   return { server, faults, setNoSpace, fatal }
 }
 
-test('a failed write is fatal: the owner is notified, acknowledgements stop and the broker is not ready', async (t) => {
+test('a failed write is fatal: the owner is notified, acknowledgements stop and the broker is not ready', async () => {
   const { server, faults, fatal } = await onFaultyDisk(tempDir('test'))
   const client = await RawClient.ready(server.client.port)
   const topic = await client.createTopic('t')
@@ -209,7 +209,7 @@ test('a failed write is fatal: the owner is notified, acknowledgements stop and 
   assert.equal(answered, false)
 })
 
-test('a full disk refuses writes, serves reads, and takes writes again when there is space', async (t) => {
+test('a full disk refuses writes, serves reads, and takes writes again when there is space', async () => {
   const { server, setNoSpace } = await onFaultyDisk(tempDir('test'))
   const client = await RawClient.ready(server.client.port)
   const topic = await client.createTopic('t')

@@ -129,7 +129,7 @@ test('abort-transaction takes an id, or a topic and a partition', async () => {
     assert.match((await abort(words)).err, /give either a transactional id, or both/, words)
 })
 
-test('grants on transactional ids are given, listed, checked and revoked', async (t) => {
+test('grants on transactional ids are given, listed, checked and revoked', async () => {
   const dir = tempDir('grants')
   const credentials = { user: 'admin', password: 'correct horse' }
   const file = join(dir, 'password')

@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { runNode } from '../../support/run-node.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
-test('a copy of examples/orders compiles, and passes its own test', async (t) => {
+test('a copy of examples/orders compiles, and passes its own test', async () => {
   const copy = tempDir('orders')
   cpSync('examples/orders', copy, { recursive: true })
   const { dependencies } = JSON.parse(readFileSync(join(copy, 'package.json'), 'utf8'))

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { unsettled } from '../../../src/cli/commands/settled.ts'
 import type { ClusterInfo } from '../../../src/client/api.ts'
-import { nodeId } from '../../../src/model/ids.ts'
 import { brokerInfo } from '../../support/cli/samples.ts'
 
 type Broker = ClusterInfo['brokers'][number]

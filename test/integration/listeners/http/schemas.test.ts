@@ -202,7 +202,7 @@ test('a broker without the setting ignores decode', async () => {
   assert.deepEqual(await readAll(httpPort, 't', 'decode=true'), await readAll(httpPort, 't', ''))
 })
 
-test('only a user who may read the topic gets JSON, or causes a lookup', async (t) => {
+test('only a user who may read the topic gets JSON, or causes a lookup', async () => {
   const dir = tempDir('schemas')
   const file = join(dir, 'password')
   writeFileSync(file, PASSWORD)

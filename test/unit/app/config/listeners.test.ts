@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import { listenersOf } from '../../../../src/app/config/listeners.ts'
 import { configOf, loadConfig } from '../../../../src/app/config/load.ts'
 import { issue, writeCertificate } from '../../../support/certificates.ts'
