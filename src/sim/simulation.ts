@@ -21,7 +21,7 @@ export interface Loop {
 
 export class Simulation implements Watcher {
   readonly world: World
-  protected readonly story: string[] = []
+  protected readonly traceLines: string[] = []
   protected readonly violations: string[] = []
   /** Event limit, to detect livelock. */
   protected readonly eventsMax: number = 5_000_000
@@ -34,7 +34,7 @@ export class Simulation implements Watcher {
   }
 
   trace(line: string): void {
-    this.story.push(`${this.world.clock.monotonic().toFixed(3).padStart(10)} ${line}`)
+    this.traceLines.push(`${this.world.clock.monotonic().toFixed(3).padStart(10)} ${line}`)
   }
 
   violation(what: string): void {

@@ -48,7 +48,7 @@ export abstract class ScenarioRun<P extends Plan> extends Simulation implements 
       ...this.world.network.counts,
       'virtual seconds': this.nowMs() / 1000,
     }
-    return { violations: this.violations, trace: this.story, counts }
+    return { violations: this.violations, trace: this.traceLines, counts }
   }
 
   protected abstract execute(): Promise<void>

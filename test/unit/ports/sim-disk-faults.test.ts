@@ -128,17 +128,17 @@ test('simulated disk: random faults are deterministic for a seed, and stop when 
     const sim = simDisk({ seed, faults: { write: 0.2, read: 0.1 } })
     const disk = sim.mount()
     const file = await disk.open('a', { mode: 'create' })
-    let story = ''
+    let outcomes = ''
     for (let i = 0; i < 200; i++) {
       const work = i % 2 === 0 ? file.write([bytes(i)], 0) : file.read(new Uint8Array(1), 0)
-      story += await work.then(
+      outcomes += await work.then(
         () => '.',
         () => (i % 2 === 0 ? 'w' : 'r'),
       )
     }
     sim.faults = {}
     for (let i = 0; i < 50; i++) await file.write([bytes(i)], 0)
-    return story
+    return outcomes
   }
   const first = await run(1)
   assert.equal(await run(1), first)

@@ -27,7 +27,7 @@ import { SafetyChecker } from './safety-checker.ts'
 
 export interface RaftRun {
   readonly violations: readonly string[]
-  readonly story: readonly string[]
+  readonly traceLines: readonly string[]
   readonly acknowledged: number
   readonly readsAnswered: number
   readonly leaders: number
@@ -57,7 +57,7 @@ export class Group implements World {
   scriptUntil = 0
   /** Links that carry nothing: "from>to". */
   readonly cut: Set<string> = new Set()
-  private readonly story: string[] = []
+  private readonly traceLines: string[] = []
   private readonly tell: boolean
   private ids = 0
   private members = 0
@@ -107,10 +107,10 @@ export class Group implements World {
     })
     this.runFor(PEACE_SETTLES * electionTimeoutMs)
     this.peace(unheard)
-    const { truth, story } = this
+    const { truth, traceLines } = this
     return {
       violations: truth.violations,
-      story,
+      traceLines,
       acknowledged: truth.acknowledged,
       readsAnswered: truth.reads,
       leaders: truth.leaders.size,
@@ -151,7 +151,7 @@ export class Group implements World {
   }
 
   trace(line: string): void {
-    this.story.push(`${this.clock.monotonic().toFixed(2).padStart(9)} ${line}`)
+    this.traceLines.push(`${this.clock.monotonic().toFixed(2).padStart(9)} ${line}`)
   }
 
   // The network.

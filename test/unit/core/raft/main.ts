@@ -16,7 +16,7 @@ for (let seed = first; seed < first + count; seed++) {
   const run = runRaft(seed)
   if (run.violations.length > 0) {
     console.log(`seed ${seed}: ${run.violations[0]}`)
-    console.log(runRaft(seed, true).story.slice(-lines).join('\n'))
+    console.log(runRaft(seed, true).traceLines.slice(-lines).join('\n'))
     process.exit(1)
   }
   acknowledged += run.acknowledged

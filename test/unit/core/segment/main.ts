@@ -16,7 +16,7 @@ for (let seed = first; seed < first + count; seed++) {
   const run = runSegment(seed)
   if (run.violations.length > 0) {
     console.log(`seed ${seed}: ${run.violations[0]}`)
-    console.log(runSegment(seed, true).story.slice(-lines).join('\n'))
+    console.log(runSegment(seed, true).traceLines.slice(-lines).join('\n'))
     // Not process.exit: a pipe may not have taken all of it yet.
     process.exitCode = 1
     break

@@ -32,7 +32,7 @@ export class Cluster {
   readonly truth: MembershipChecker
   readonly network: Network
   readonly machines: Machine[]
-  readonly story: string[] = []
+  readonly traceLines: string[] = []
   readonly leaders: Map<number, { term: number; leader: string }> = new Map()
   /** Whether to encode and decode every message, which is slower. */
   private readonly inBytes: boolean
@@ -60,7 +60,7 @@ export class Cluster {
   }
 
   trace(line: string): void {
-    this.story.push(`${(this.now / 1000).toFixed(3).padStart(8)} ${line}`)
+    this.traceLines.push(`${(this.now / 1000).toFixed(3).padStart(8)} ${line}`)
   }
 
   after(ms: number, run: () => void): void {

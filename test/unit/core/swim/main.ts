@@ -17,7 +17,7 @@ for (let seed = first; seed < first + count; seed++) {
   const run = runOrTell(seed)
   if (run.violations.length > 0) {
     console.log(`seed ${seed}: ${run.violations[0]}`)
-    console.log(run.story.slice(-lines).join('\n'))
+    console.log(run.traceLines.slice(-lines).join('\n'))
     process.exit(1)
   }
   suspicions += run.suspicions

@@ -27,7 +27,7 @@ const PACKETS_IN_A_SECOND_EACH = 6
 
 export interface SwimRun {
   readonly violations: readonly string[]
-  readonly story: readonly string[]
+  readonly traceLines: readonly string[]
   readonly members: number
   readonly suspicions: number
   readonly deaths: number
@@ -116,7 +116,7 @@ class Run {
     }
     return {
       violations: cluster.truth.violations,
-      story: cluster.story,
+      traceLines: cluster.traceLines,
       members: this.size,
       suspicions: cluster.suspicions,
       deaths: cluster.deaths,

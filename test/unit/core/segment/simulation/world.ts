@@ -34,7 +34,7 @@ const DEAD_AFTER_MS = 900
 
 export interface SegmentRun {
   readonly violations: readonly string[]
-  readonly story: readonly string[]
+  readonly traceLines: readonly string[]
   readonly acknowledged: number
   readonly segments: number
   readonly peaceMs: number
@@ -57,7 +57,7 @@ export class World {
   readonly net: Net
   /** How many more disks may fail. */
   disksLeft: number
-  private readonly story: string[] = []
+  private readonly traceLines: string[] = []
   readonly tellsAll: boolean
 
   constructor(seed: number, tellsAll: boolean) {
@@ -92,10 +92,10 @@ export class World {
     this.clock.after(this.profile.startsAfterMs, trouble)
     this.runUntil(this.profile.startsAfterMs + TROUBLE_MS, () => false)
     const peaceMs = this.truth.violations.length === 0 ? this.peace() : 0
-    const { truth, story, register } = this
+    const { truth, traceLines, register } = this
     const segments = register.segments(register.index).length
     const { violations, acknowledgedCount: acknowledged } = truth
-    return { violations, story, acknowledged, segments, peaceMs }
+    return { violations, traceLines, acknowledged, segments, peaceMs }
   }
 
   private founds(): void {
@@ -179,7 +179,7 @@ export class World {
   }
 
   trace(line: string): void {
-    this.story.push(`${this.clock.monotonic().toFixed(1).padStart(8)} ${line}`)
+    this.traceLines.push(`${this.clock.monotonic().toFixed(1).padStart(8)} ${line}`)
   }
 
   brokerOf(id: NodeId): Broker {
