@@ -4,8 +4,8 @@
 import { availableParallelism } from 'node:os'
 import { Command } from 'commander'
 import { wholeNumber } from '../src/cli/commands/arguments.ts'
-import { LONG_FILES } from './support/long-tests.ts'
-import { printResult, type RunResult, runNode } from './support/run-node.ts'
+import { LONG_FILES, NOT_LONG } from './support/long-tests.ts'
+import { NODE_FLAGS, printResult, type RunResult, runNode } from './support/run-node.ts'
 import { SOAK } from './support/seed-count.ts'
 import { batchesOf, compiled, END_OF_FILE, filesMatching, isQuick } from './support/test-files.ts'
 import { secondsSince } from './support/time.ts'
@@ -61,7 +61,8 @@ async function run(batch: readonly string[]): Promise<void> {
   const [first = ''] = batch
   const program =
     batch.length === 1 ? [compiled(first)] : [compiled('support/run-files.ts'), ...batch]
-  const args = [...process.execArgv, '--test-reporter=spec', ...program]
+  const filter = options.short ? [`--test-name-pattern=${NOT_LONG}`] : []
+  const args = [...process.execArgv, ...NODE_FLAGS, ...filter, '--test-reporter=spec', ...program]
   let result = await runNode(args, options.timeout * 1000)
   results.push(result)
   if (batch.length === 1) secondsByFile.set(first, result.seconds)

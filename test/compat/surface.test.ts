@@ -4,14 +4,13 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { LONG } from '../support/long-tests.ts'
 import { FIXTURES, releases } from './fixtures.ts'
 import { surfaceOf } from './surface.ts'
 
 for (const release of releases()) {
   // The newest release has nearly all that the earlier ones had.
-  const options = release === releases().at(-1) ? {} : LONG
-  test(`nothing public in ${release} was removed or changed`, options, async () => {
+  const mark = release === releases().at(-1) ? '' : ' [long]'
+  test(`nothing public in ${release} was removed or changed${mark}`, async () => {
     const snapshot = readFileSync(join(FIXTURES, release, 'surface.txt'), 'utf8')
       .trim()
       .split('\n')

@@ -3,6 +3,7 @@
 
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
+import { NODE_FLAGS } from '../support/run-node.ts'
 
 interface Simulator {
   readonly name: string
@@ -51,8 +52,6 @@ export const SWIM: Judge = part('swim', 'core/swim')
 const UNCHANGED = 'build'
 const FAILED_SEED = /^seed (\d+): (?!0 violations).*\n/m
 const FAILED_TEST = /^ *not ok \d+ - (.*)\n/m
-/** Most runs are too short for inlining to repay its compile time. */
-const NODE_FLAGS = ['--no-turbo-inlining', '--max-semi-space-size=64']
 
 export interface Finding {
   readonly by: string

@@ -9,7 +9,6 @@ import type { Machine } from '../../src/sim/machine.ts'
 import { replicationPlan } from '../../src/sim/scenarios/replication/plan.ts'
 import { replicationSettings } from '../../src/sim/scenarios/replication/scenario.ts'
 import { readInventory, writeInventory } from '../../src/storage/inventory/file.ts'
-import { LONG } from '../support/long-tests.ts'
 import { driven } from '../support/virtual-time.ts'
 import type { TestContext } from './context.ts'
 import { testContext } from './context.ts'
@@ -72,19 +71,15 @@ async function loseAndRead(
 }
 
 for (const loss of FILE_LOSSES) {
-  test(
-    `a range waits for the intact replica and loses nothing (segment file: ${loss})`,
-    loss === 'deleted' ? {} : LONG,
-    async () => {
-      const { issues, values, quarantined } = await run((b) => assert.ok(loseFiles(b.disk, loss)))
-      assert.deepEqual(values, [...VALUES, 'afterwards'])
-      assert.deepEqual(
-        issues.map(({ kind }) => kind),
-        ['unavailable'],
-      )
-      assert.equal(quarantined.length, 0)
-    },
-  )
+  test(`a range waits for the intact replica and loses nothing (segment file: ${loss})${loss === 'deleted' ? '' : ' [long]'}`, async () => {
+    const { issues, values, quarantined } = await run((b) => assert.ok(loseFiles(b.disk, loss)))
+    assert.deepEqual(values, [...VALUES, 'afterwards'])
+    assert.deepEqual(
+      issues.map(({ kind }) => kind),
+      ['unavailable'],
+    )
+    assert.equal(quarantined.length, 0)
+  })
 }
 
 test('if one replica loses a file undetected, the intact replica quarantines the lost records', async () => {

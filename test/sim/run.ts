@@ -1,13 +1,8 @@
 // Runs simulations in this process. An uncaught error in a broker or client counts as a violation,
 // because it would end a real process.
 
-import { setFlagsFromString } from 'node:v8'
 import type { Loop } from '../../src/sim/simulation.ts'
-import { SHORT } from '../support/long-tests.ts'
 import { repeat } from '../support/virtual-time.ts'
-
-// A sample is too short for inlining to repay its compile time, which is a third of the run.
-if (SHORT) setFlagsFromString('--no-turbo-inlining')
 
 export async function watched<T>(body: (loop: Loop) => Promise<T>): Promise<T> {
   const uncaught: Error[] = []

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type TestOptions, test } from 'node:test'
+import { test } from 'node:test'
 import { OFFSETS_TOPIC } from '../../src/model/topic/system-topics.ts'
 import type { GroupPlan } from '../../src/sim/checkers/group-history.ts'
 import { combinedPlan, widePlan } from '../../src/sim/scenarios/combined/plan.ts'
@@ -12,7 +12,6 @@ import type { Plan } from '../../src/sim/scenarios/run.ts'
 import type { TimedStep } from '../../src/sim/scenarios/storage/plan.ts'
 import { zonesPlan } from '../../src/sim/scenarios/zones/plan.ts'
 import type { CombinedPlan } from '../../src/sim/workloads/plan.ts'
-import { LONG } from '../support/long-tests.ts'
 import { SOAK, seedCount } from '../support/seed-count.ts'
 import type { ScenarioName } from './scenarios.ts'
 import { SCENARIOS } from './scenarios.ts'
@@ -348,14 +347,9 @@ async function runAll(name: ScenarioName, runs: readonly (number | Plan)[]): Pro
 }
 
 /** The soak passes `--scenario=NAME`, because the whole file would take hours. */
-function testOf(
-  name: ScenarioName,
-  title: string,
-  options: TestOptions,
-  body: () => Promise<void>,
-): void {
+function testOf(name: ScenarioName, title: string, body: () => Promise<void>): void {
   const only = process.argv.find((word) => word.startsWith('--scenario='))
-  if (only === undefined || only === `--scenario=${name}`) test(`${name}: ${title}`, options, body)
+  if (only === undefined || only === `--scenario=${name}`) test(`${name}: ${title}`, body)
 }
 
 function counterOf({ counts }: SeedsResult): (event: string) => number {
@@ -365,7 +359,7 @@ function counterOf({ counts }: SeedsResult): (event: string) => number {
 for (const [name, search] of Object.entries(SEARCHES) as [ScenarioName, Search][]) {
   const { promise, seeds, sample, perRun, inSample = [], inSoak = [], check } = search
 
-  testOf(name, promise, {}, async () => {
+  testOf(name, promise, async () => {
     const runs = SOAK
       ? [...seedsUpTo(seeds), ...sample.filter((run) => typeof run !== 'number')]
       : sample
@@ -387,8 +381,7 @@ for (const [name, search] of Object.entries(SEARCHES) as [ScenarioName, Search][
   for (const file of existsSync(folder) ? readdirSync(folder) : []) {
     testOf(
       name,
-      `the regression plan ${file} causes no violation`,
-      name === 'storage' ? {} : LONG,
+      `the regression plan ${file} causes no violation${name === 'storage' ? '' : ' [long]'}`,
       async () => {
         await runAll(name, [readPlan(join(folder, file))])
       },
@@ -402,8 +395,7 @@ function readPlan(path: string): Plan {
 
 testOf(
   'combined',
-  'a lone broker that starts with its clock a year ahead deletes nothing early',
-  LONG,
+  'a lone broker that starts with its clock a year ahead deletes nothing early [long]',
   async () => {
     assert.ok(counterOf(await runAll('combined', [176]))('lone starts with a wrong clock') > 0)
   },
@@ -413,7 +405,6 @@ testOf(
 testOf(
   'storage',
   'a broker keeps its guarantees after a crash at any disk operation and again in recovery',
-  {},
   async () => {
     const plan = readPlan('test/sim/crash-workload.json')
     const total = counterOf(await runAll('storage', [plan]))('disk operations during faults')

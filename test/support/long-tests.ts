@@ -1,12 +1,10 @@
 // The tests that `make test` leaves to `make soak`, so that it ends within ten minutes. They run
-// in `make test-all`, and whenever `npm test` is given no `--short`.
-
-import type { TestOptions } from 'node:test'
+// in `make test-all`, and whenever `npm test` is given no `--short`. A long test's title ends in `[long]`.
 
 export const SHORT: boolean = process.env['EASTGUARD_SHORT'] === '1'
 
-/** Marks one long test: `test('…', LONG, async () => {})`. */
-export const LONG: TestOptions = SHORT ? { skip: 'long' } : {}
+/** Matches the title of every test that is not long. */
+export const NOT_LONG = '^(?!.* \\[long\\]$)'
 
 /** Files in which every test is long, or which share a long set-up. */
 export const LONG_FILES: readonly string[] = [

@@ -11,6 +11,8 @@ export interface RunResult {
   readonly seconds: number
 }
 
+/** Tests make much short-lived garbage, and most end before inlining repays its compile time. */
+export const NODE_FLAGS: readonly string[] = ['--no-turbo-inlining', '--max-semi-space-size=64']
 const OUTPUT_CHARS_MAX = 1_000_000
 const running = new Set<ChildProcess>()
 
@@ -57,7 +59,7 @@ export function runNode(args: readonly string[], timeoutMs: number): Promise<Run
 /** Prints one line, followed by the whole output of a failure or the skipped tests of a pass. */
 export function printResult(name: string, { failure, output, seconds }: RunResult): void {
   const line = `${seconds.toFixed(1).padStart(6)} s  ${name}`
-  const skipped = output.match(/^ *﹣ (?!.*# long$).*/gm) ?? []
+  const skipped = output.match(/^ *﹣ (?!.* \[long\] ).*/gm) ?? []
   if (failure === undefined) console.log([`ok   ${line}`, ...skipped].join('\n  skipped: '))
   else console.log(`FAIL ${line}: ${failure}\n${output}`)
 }

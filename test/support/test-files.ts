@@ -32,7 +32,7 @@ export function isQuick(name: string): boolean {
 
 /** Whether `make test` runs only a part of the file, or none of it. */
 export function isShortened(name: string): boolean {
-  return LONG_FILES.includes(name) || /\/(seed-count|long-tests)\.ts'/.test(source(name))
+  return LONG_FILES.includes(name) || /\/(seed-count|long-tests)\.ts'| \[long\]/.test(source(name))
 }
 
 /**

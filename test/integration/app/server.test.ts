@@ -209,7 +209,7 @@ test('a failed write is fatal: the owner is notified, acknowledgements stop and 
   assert.equal(answered, false)
 })
 
-test('a full disk refuses writes, serves reads, and takes writes again when there is space', async () => {
+test('a full disk refuses writes, serves reads, and takes writes again when there is space [long]', async () => {
   const { server, setNoSpace } = await onFaultyDisk(tempDir('test'))
   const client = await RawClient.ready(server.client.port)
   const topic = await client.createTopic('t')

@@ -107,7 +107,7 @@ test('frequent Kafka commits from outside a group are counted, and the last offs
     assert.match(JSON.stringify(lines.at(-1)), /"offset":50/)
   }))
 
-test('refused calls write a bounded number of bytes, are all counted, and hide no other record', () =>
+test('refused calls write a bounded number of bytes, are all counted, and hide no other record [long]', () =>
   simulate(securedKafka(), async (c) => {
     const quiet = await addUser(c, 'quiet')
     await addUser(c, 'loud', { operation: 'delete', resource: 'group', name: 'own', prefix: true })
@@ -141,7 +141,7 @@ test('a long list of grants is logged whole', () =>
     assert.match(JSON.stringify(records(c, 'change').at(-1)), /consume on topic 't999'/)
   }))
 
-test('every change has its line, but a flood of large ones has shorter lists', () =>
+test('every change has its line, but a flood of large ones has shorter lists [long]', () =>
   simulate(secured(1), async (c) => {
     await c.admin.createTopic('wide', { policy: { partitions: 1000 } })
     await c.admin.resetOffsets('g', 'earliest', { topic: 'wide' })

@@ -36,7 +36,7 @@ async function read(client: Client, count: number): Promise<string[]> {
   return values
 }
 
-test('a running cluster is secured by rolling restarts and keeps its data', () =>
+test('a running cluster is secured by rolling restarts and keeps its data [long]', () =>
   simulate(secured(0), async (c) => {
     await c.startAll(3, { auth: undefined })
     const anonymous = c.connect()

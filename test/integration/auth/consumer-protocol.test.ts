@@ -107,7 +107,7 @@ const withKafka: Adjust = (settings, broker) => ({
   kafka: kafkaListener(broker, { requestBytesMax: 2 ** 20 }),
 })
 
-test('a former coordinator forwards no heartbeat whose pattern grants must limit', () =>
+test('a former coordinator forwards no heartbeat whose pattern grants must limit [long]', () =>
   simulateZones({ zones: '    ', adjust: withKafka }, async (cluster) => {
     const { admin } = cluster
     await writePairs(cluster, 't', 1)

@@ -59,7 +59,7 @@ function fillOffsets(connection: BrokerConnection, topicId: TopicId): Promise<nu
   return fill((group) => outcomeOf(store(connection, topicId, group)), 'OFFSETS_TOO_LARGE')
 }
 
-test("a user's offsets stop at its share, also after fail-overs and restarts", () =>
+test("a user's offsets stop at its share, also after fail-overs and restarts [long]", () =>
   simulate(secured(3), async (c) => {
     const topicId = await setUp(c)
     const count = await fillOffsets(connectionOf(c, login('greedy')), topicId)
@@ -86,7 +86,7 @@ test('without authentication, only the size of the partition limits the offsets'
     assert.equal(await fillOffsets(connectionOf(c), topicId), 23)
   }))
 
-test('shares wait for feature level 2, and groups from before keep committing', () =>
+test('shares wait for feature level 2, and groups from before keep committing [long]', () =>
   simulate(secured(0), async (c) => {
     await c.start(0, { settings: atLevel(1) })
     const topicId = await setUp(c)

@@ -44,7 +44,7 @@ test('a timestamp lookup skips neither a batch with max timestamp -1 nor an unde
   })
 })
 
-test('a seek over 32 batches of 200 MiB stops at the decompression limit', async () => {
+test('a seek over 32 batches of 200 MiB stops at the decompression limit [long]', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t', { partitions: 32 })

@@ -176,7 +176,7 @@ function contentOf(sim: SimDisk): unknown {
   return sim.paths().map((path) => [path, Buffer.from(sim.bytesOf(path)).toString('base64')])
 }
 
-test('after any bit flip, repair reports the exact loss, the rest is served and writes continue', async (t) => {
+test('after any bit flip, repair reports the exact loss, the rest is served and writes continue [long]', async (t) => {
   const all = await written()
   const whole = simDisk({ image: all.image })
   const outcomes = new Map<string, number>()
@@ -364,7 +364,7 @@ async function servedBy(written: Written, disk: Disk): Promise<unknown> {
 }
 
 for (const [what, hurt] of Object.entries(HURTS)) {
-  test(`repairing damage to ${what} gives the same result when rerun after a crash at any operation`, async (t) => {
+  test(`repairing damage to ${what} gives the same result when rerun after a crash at any operation [long]`, async (t) => {
     const all = await written()
     const hurtDisk = (): SimDisk => {
       const sim = simDisk({ image: all.image, seed: 7 })
@@ -388,7 +388,7 @@ for (const [what, hurt] of Object.entries(HURTS)) {
   })
 }
 
-test('a crash during startup on a damaged WAL loses neither the record of the damage nor intact entries', async (t) => {
+test('a crash during startup on a damaged WAL loses neither the record of the damage nor intact entries [long]', async (t) => {
   const all = await written()
   const hurtDisk = (): SimDisk => {
     const sim = simDisk({ image: all.image, seed: 9 })

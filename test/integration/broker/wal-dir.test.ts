@@ -161,7 +161,7 @@ for (const [from, to] of [
   ['a', 'b'],
   ['a', NONE],
 ] as const) {
-  test(`wal_dir from '${from}' to '${to}' loses nothing with a crash at any step, whichever setting follows`, async () => {
+  test(`wal_dir from '${from}' to '${to}' loses nothing with a crash at any step, whichever setting follows [long]`, async () => {
     const { host: original, expected } = await killed(from)
     const image = original.sim.snapshot()
     let at = 1

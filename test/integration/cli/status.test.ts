@@ -51,7 +51,7 @@ class Session {
 }
 
 onCluster(
-  'list-topics shows the size of one copy, and a dash for what only a stopped broker knows',
+  'list-topics shows the size of one copy, and a dash for what only a stopped broker knows [long]',
   { brokers: 3 },
   async (cluster) => {
     const { admin, machines } = cluster
@@ -107,7 +107,7 @@ onCluster(
 )
 
 onCluster(
-  'a broker that cannot copy a segment is reported as copying, and scrub names its full disk',
+  'a broker that cannot copy a segment is reported as copying, and scrub names its full disk [long]',
   { brokers: 3, settings: { reserveBytes: 256 * MIB } },
   async (cluster) => {
     const session = new Session(cluster)

@@ -26,7 +26,7 @@ async function untilExpired(c: Cluster): Promise<void> {
 }
 
 for (const a of ['has seen it', 'is idle', 'is cut off'])
-  test(`a fenced producer that ${a} stays fenced after the id has expired`, () =>
+  test(`a fenced producer that ${a} stays fenced after the id has expired [long]`, () =>
     simulate(ONE_BROKER, { deadlineMs: LONG_MS }, async (c) => {
       await withShortestExpiry(c)
       const old = c.connect({}, c.clientPorts('app')).producer(ID)
@@ -45,7 +45,7 @@ for (const a of ['has seen it', 'is idle', 'is cut off'])
     }))
 
 for (const meanwhile of ['is idle', 'runs empty transactions'])
-  test(`the id of a live producer that ${meanwhile} does not expire`, () =>
+  test(`the id of a live producer that ${meanwhile} does not expire [long]`, () =>
     simulate(ONE_BROKER, { deadlineMs: LONG_MS }, async (c) => {
       await withShortestExpiry(c)
       const [old, live] = [c.client.producer(ID), c.client.producer(ID)]

@@ -112,7 +112,7 @@ test('a seek from onUnreadable takes precedence over skipping the unreadable rec
   assert.equal(first.value.offset, 0)
 })
 
-test('a batch above the decompression limit fails with an error that names the limit', async (t) => {
+test('a batch above the decompression limit fails with an error that names the limit [long]', async (t) => {
   const f = await fixture(t, expandingBatch(257))
   await assert.rejects(f.read(), /offsets 1 to 2 .* decompression limit of 256 MiB/)
 })

@@ -34,7 +34,7 @@ async function assertOnce(c: Cluster, partitions: number, records: number): Prom
   assert.deepEqual((await values(c, 'out')).sort(), expected.sort())
 }
 
-test('a pipeline outputs each record once across crashes, rolls, a split and added partitions', () =>
+test('a pipeline outputs each record once across crashes, rolls, a split and added partitions [long]', () =>
   simulate(ONE_BROKER, async (c) => {
     const admin = c.admin
     await createFilled(c, 't', 3)

@@ -88,7 +88,7 @@ test('merging stops before an undecodable batch, which is still reported', () =>
   }))
 
 for (const concurrency of [1, 4])
-  test(`with a concurrency of ${concurrency}, no handler of a paused partition starts, and the others go on`, () =>
+  test(`with a concurrency of ${concurrency}, no handler of a paused partition starts, and the others go on [long]`, () =>
     simulate(ONE_BROKER, async (c) => {
       await createFilled(c, 't', 2)
       const producer = c.client.producer()

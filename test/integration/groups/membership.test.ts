@@ -151,7 +151,7 @@ test('stopAtEnd waits for the partitions of a member that crashed earlier', () =
     assert.deepEqual(await uncommittedOf(c), ['t:0:0'])
   }))
 
-test('a consumer that closes while it joins leaves no member behind', () =>
+test('a consumer that closes while it joins leaves no member behind [long]', () =>
   simulate(ONE_BROKER, async (c) => {
     await createFilled(c, 't', 2)
     const other = startApp(c)

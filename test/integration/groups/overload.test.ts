@@ -68,7 +68,7 @@ async function commitThroughOverload(c: Cluster, producers: readonly Client[]): 
   await consumer.close()
 }
 
-test('a member keeps its partitions and commits while other clients overload the broker', () =>
+test('a member keeps its partitions and commits while other clients overload the broker [long]', () =>
   simulate(ONE_BROKER, (c) =>
     commitThroughOverload(
       c,

@@ -57,7 +57,7 @@ test('from: { timestampMs } does not skip older records in added partitions', ()
     assert.deepEqual(await readToEnd(c, { from }), ['t:1:0', 't:1:1'])
   }))
 
-test("members that start concurrently from 'latest' skip all older records and no newer ones", () =>
+test("members that start concurrently from 'latest' skip all older records and no newer ones [long]", () =>
   simulate(ONE_BROKER, async (c) => {
     for (const topic of ['t', 'tt']) await createFilled(c, topic, 8, 2)
     for (const round of numbers(24)) {

@@ -98,7 +98,7 @@ test('a member that joins after a stall of the broker does not evict a live memb
     assert.ok(!live.revoked.includes('lost 1'))
   }))
 
-test("a crashed member counts towards the group's partition limit only until its session expires", () =>
+test("a crashed member counts towards the group's partition limit only until its session expires [long]", () =>
   simulate(ONE_BROKER, async (c) => {
     await createFilled(c, 't', 1, 1)
     await createFilled(c, 'large', GROUP_PARTITIONS_MAX)

@@ -290,7 +290,7 @@ for (const code of ['PRODUCER_FENCED', 'INVALID_ARGUMENT'])
     }))
 
 for (const seed of numbers(seedCount(60, 4)))
-  test(`workers copy each record once through crashes, pauses, lost links and splits (seed ${seed})`, () =>
+  test(`workers copy each record once through crashes, pauses, lost links and splits (seed ${seed}) [long]`, () =>
     simulate(ONE_BROKER, async (c) => {
       const random = prng(seed)
       const pick = (count: number): number => Math.floor(random.float() * count)

@@ -63,7 +63,7 @@ function withOtherValues(rng: Prng, body: unknown): string {
   )
 }
 
-test('damaged queries, cursors and JSON bodies get typed errors and leave no memory charged', async () => {
+test('damaged queries, cursors and JSON bodies get typed errors and leave no memory charged [long]', async () => {
   const routes = ROUTES.filter(({ method }) => method !== 'DELETE')
   assert.ok(Object.keys(BODIES).every((id) => routes.some((route) => route.id === id)))
   for (let seed = 1; seed <= SEEDS; seed++) {

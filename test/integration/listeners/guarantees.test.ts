@@ -30,7 +30,7 @@ async function useGroup(client: Client): Promise<void> {
   await consumer.close()
 }
 
-test('every policy value is refused for the system topics, or leaves groups working', () =>
+test('every policy value is refused for the system topics, or leaves groups working [long]', () =>
   simulate(unsecured(1), async (c) => {
     const client = c.connect()
     const admin = client.admin()

@@ -56,7 +56,7 @@ async function topicsInMemory(cluster: Cluster, broker: number): Promise<number>
   return Number(/^eastguard_metadata_topics_in_memory\S* (\d+)/m.exec(text)?.[1])
 }
 
-test('every broker lists all topics in every way, without keeping them', () =>
+test('every broker lists all topics in every way, without keeping them [long]', () =>
   withTopics(async (cluster) => {
     const writer = new HttpClient(cluster)
     for (const name of NAMES)
@@ -109,7 +109,7 @@ test('a broker lists its own creations and deletions at once', () =>
     }
   }))
 
-test('a shard is listed while one member runs, and then every listing fails', () =>
+test('a shard is listed while one member runs, and then every listing fails [long]', () =>
   withTopics(async (cluster) => {
     const members =
       cluster.brokers
@@ -140,7 +140,7 @@ for (const [how, subscription] of [
   ['name', { subscribedTopicNames: [...NAMES, ...NAMES.map((name) => `${name}-new`)] }],
   ['pattern', { subscribedTopicNames: [], subscribedTopicRegex: 't.*' }],
 ] as const) {
-  test(`a consumer group by ${how} follows topics that its coordinator does not keep`, () =>
+  test(`a consumer group by ${how} follows topics that its coordinator does not keep [long]`, () =>
     withTopics(async (cluster) => {
       const admin = cluster.connect().admin()
       const first = await connectKafka(cluster, { host: brokerHost(0), port: KAFKA_PORT })

@@ -117,7 +117,7 @@ describe('a policy key', () => {
   }
 })
 
-it('every Kafka topic config is set, described, refused and reset', () =>
+it('every Kafka topic config is set, described, refused and reset [long]', () =>
   simulate(KAFKA_CLUSTER, { settings: { objectStore: OBJECT_STORE } }, async (cluster) => {
     const client = await connectKafka(cluster)
     for (const row of POLICY_ROWS) {

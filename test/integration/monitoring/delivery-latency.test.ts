@@ -86,7 +86,7 @@ test('a Kafka fetch is timed from the append of each batch, also once the consum
     await timed(1300, 1100)
   }))
 
-test('a replay is not timed until it has reached the end, even where its connection followed the log', () =>
+test('a replay is not timed until it has reached the end, even where its connection followed the log [long]', () =>
   withRig(async ({ cluster, kafka, leader, timed, write }) => {
     const [seeking, fresh] = [await kafka(await leader()), await kafka(await leader())]
     await write()
@@ -121,7 +121,7 @@ test('a native fetch is timed on the leader and on followers, whatever their wal
     }
   }))
 
-test("the SDK's stream is timed through a transaction, a split and a fail-over", () =>
+test("the SDK's stream is timed through a transaction, a split and a fail-over [long]", () =>
   withRig(async ({ cluster, leader, timed, write }) => {
     const client = cluster.connect()
     const records = client.consumer({ topic: 't', from: 'earliest' })[Symbol.asyncIterator]()

@@ -49,7 +49,7 @@ function withGroup(
 
 const LONG = { transactionalId: 'a', transactionTimeoutMs: 600_000 }
 
-test('held-back records are reported by every broker, after a split and a fail-over too', () =>
+test('held-back records are reported by every broker, after a split and a fail-over too [long]', () =>
   withGroup(2, async (cluster, figures) => {
     const client = cluster.connect()
     const record = { topic: 't', partition: 1, value: 'v' }
@@ -73,7 +73,7 @@ test('held-back records are reported by every broker, after a split and a fail-o
     assert.deepEqual(await figures(running), ['1003 + 0'])
   }))
 
-test('held-back records are reported for more partitions than one request takes', () =>
+test('held-back records are reported for more partitions than one request takes [long]', () =>
   withGroup(1200, async (cluster, figures) => {
     await cluster
       .connect()
@@ -89,7 +89,7 @@ test('held-back records are reported for more partitions than one request takes'
       })
   }))
 
-test('an aborted transaction at the end of a partition leaves no lag once the group has read it', () =>
+test('an aborted transaction at the end of a partition leaves no lag once the group has read it [long]', () =>
   withGroup(1, async (cluster, figures) => {
     const client = cluster.connect()
     const consumer = client.consumer({ group: 'g', topic: 't' })

@@ -98,7 +98,7 @@ test('the DamageFound alert fires when the only replica is corrupt', () =>
     assert.ok((await alerts(client)).includes('DamageFound firing'))
   }))
 
-test('any broker reports a filling disk, a lost broker and a blocked drain', () =>
+test('any broker reports a filling disk, a lost broker and a blocked drain [long]', () =>
   simulate(unsecured(3), { deadlineMs: 900_000 }, async (cluster) => {
     await cluster.sleep(5000)
     const client = cluster.connect()
@@ -151,7 +151,7 @@ test('any broker reports a filling disk, a lost broker and a blocked drain', () 
     assert.match(await cluster.machine(0).metrics.render(), /\{state="election"\} 1\n/)
   }))
 
-test('a stalled drain reports its causes and completes once they are resolved', () =>
+test('a stalled drain reports its causes and completes once they are resolved [long]', () =>
   simulate(unsecured(3), { deadlineMs: 900_000 }, async (cluster) => {
     await cluster.sleep(5000)
     const client = cluster.connect()

@@ -110,7 +110,7 @@ function clusterTest(
 // With seed 4, the ranges of a broker that has only its share roll before those of a busier one.
 for (let seed = 4; seed < 4 + seedCount(40, 3); seed++) {
   clusterTest(
-    `leaders are balanced within a minute of a rolling restart (seed ${seed})`,
+    `leaders are balanced within a minute of a rolling restart (seed ${seed}) [long]`,
     async (load) => {
       await load.create(12)
       await load.restartAll(() => load.writeFor(6000))
@@ -124,22 +124,25 @@ for (let seed = 4; seed < 4 + seedCount(40, 3); seed++) {
   )
 }
 
-clusterTest('leaders are rebalanced while one of three brokers is down', async (load, cluster) => {
-  await load.create(12)
-  await load.restartAll(() => load.writeFor(6000))
-  cluster.kill(1)
-  await load.writeFor(6000)
-  assert.notDeepEqual(await load.shares(1), [6, 0, 6])
-  await load.writeFor(40_000)
-  assert.deepEqual(await load.shares(1), [6, 0, 6])
-  await load.assertNoRolls()
-  await cluster.start(1)
-  await load.writeFor(50_000)
-  assert.deepEqual(await load.shares(1), [4, 4, 4])
-})
+clusterTest(
+  'leaders are rebalanced while one of three brokers is down [long]',
+  async (load, cluster) => {
+    await load.create(12)
+    await load.restartAll(() => load.writeFor(6000))
+    cluster.kill(1)
+    await load.writeFor(6000)
+    assert.notDeepEqual(await load.shares(1), [6, 0, 6])
+    await load.writeFor(40_000)
+    assert.deepEqual(await load.shares(1), [6, 0, 6])
+    await load.assertNoRolls()
+    await cluster.start(1)
+    await load.writeFor(50_000)
+    assert.deepEqual(await load.shares(1), [4, 4, 4])
+  },
+)
 
 clusterTest(
-  'a new broker gets its share of open segments within a minute, and no sealed data moves',
+  'a new broker gets its share of open segments within a minute, and no sealed data moves [long]',
   async (load, cluster) => {
     await load.create(12)
     await load.writeFor(2000)
@@ -165,7 +168,7 @@ clusterTest(
 )
 
 clusterTest(
-  'without the balancer, planned rolls move followers and keep leaders',
+  'without the balancer, planned rolls move followers and keep leaders [long]',
   async (load, cluster) => {
     await load.create(12, { segmentEntries: 3 })
     await cluster.start(3)
@@ -186,7 +189,7 @@ clusterTest('round-robin passes leadership to every broker in turn', async (load
   assert.deepEqual(leaders.slice(4), leaders.slice(0, 4))
 })
 
-clusterTest('an idle topic does not accumulate empty segments', async (load, cluster) => {
+clusterTest('an idle topic does not accumulate empty segments [long]', async (load, cluster) => {
   await load.create(1, { leaderRotation: 'round-robin', segmentMs: 1000 })
   await cluster.sleep(15_000)
   assert.equal((await load.segments()).length, 1)
@@ -199,14 +202,17 @@ clusterTest('an idle topic does not accumulate empty segments', async (load, clu
   await load.writeFor(2000)
 })
 
-clusterTest('concurrently created topics start with balanced leaders', async (load, cluster) => {
-  await load.create(3)
-  const admin = cluster.admin
-  const names = Array.from({ length: 90 }, (_, i) => `concurrent-${i}`)
-  await Promise.all(names.map((name) => admin.createTopic(name)))
-  const topics = await Promise.all(names.map((name) => admin.describeTopic(name)))
-  const leaders = topics.map(({ ranges }) => ranges[0]?.segments[0]?.replicas[0])
-  const led = cluster.brokers.map(({ nodeId }) => leaders.filter((one) => one === nodeId).length)
-  // Each of the three coordinators may be off by one.
-  assert.ok(Math.max(...led) - Math.min(...led) <= 3, led.join())
-})
+clusterTest(
+  'concurrently created topics start with balanced leaders [long]',
+  async (load, cluster) => {
+    await load.create(3)
+    const admin = cluster.admin
+    const names = Array.from({ length: 90 }, (_, i) => `concurrent-${i}`)
+    await Promise.all(names.map((name) => admin.createTopic(name)))
+    const topics = await Promise.all(names.map((name) => admin.describeTopic(name)))
+    const leaders = topics.map(({ ranges }) => ranges[0]?.segments[0]?.replicas[0])
+    const led = cluster.brokers.map(({ nodeId }) => leaders.filter((one) => one === nodeId).length)
+    // Each of the three coordinators may be off by one.
+    assert.ok(Math.max(...led) - Math.min(...led) <= 3, led.join())
+  },
+)

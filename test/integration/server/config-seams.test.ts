@@ -37,7 +37,7 @@ async function brokersWithClusterValue(cluster: Cluster, key: string): Promise<u
   return entries.find((entry) => entry.key === key && entry.source === 'cluster')?.brokers.length
 }
 
-test('transactions that are open at the finalization end as asked, after a split and a fail-over', () =>
+test('transactions that are open at the finalization end as asked, after a split and a fail-over [long]', () =>
   upgraded(5, { defaultReplicationFactor: 3 }, async (cluster) => {
     const admin = cluster.admin
     await admin.createTopic('t', { policy: POLICY })
@@ -68,7 +68,7 @@ test('transactions that are open at the finalization end as asked, after a split
     assert.deepEqual(await readValues(cluster.client, 't'), ['before', 'after'])
   }))
 
-test('compaction and retention work on segments from both sides of the finalization', () =>
+test('compaction and retention work on segments from both sides of the finalization [long]', () =>
   upgraded(3, {}, async (cluster) => {
     const admin = cluster.admin
     await admin.createTopic('t', { policy: { ...POLICY, cleanupPolicy: 'compact,delete' } })
@@ -88,7 +88,7 @@ test('compaction and retention work on segments from both sides of the finalizat
     assert.deepEqual(await readValues(cluster.client, 't'), ['a2', 'b2', 'c2'])
   }))
 
-test('an upgrade is finalized and a setting is changed while all disks are full', () =>
+test('an upgrade is finalized and a setting is changed while all disks are full [long]', () =>
   upgraded(3, WITH_RESERVE, async (cluster) => {
     const admin = cluster.admin
     await admin.createTopic('t', { policy: POLICY })
@@ -116,7 +116,7 @@ test('a setting reaches all of five brokers through a fail-over of the leader th
       assert.equal(await brokersWithClusterValue(cluster, key), 4)
   }))
 
-test('a new rate applies to a compaction that is running', () =>
+test('a new rate applies to a compaction that is running [long]', () =>
   simulate(secured(1), async (cluster) => {
     const admin = cluster.admin
     const policy = { partitions: 1, segmentEntries: 4, cleanupPolicy: 'compact' } as const

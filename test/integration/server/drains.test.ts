@@ -23,7 +23,7 @@ function drained(cluster: Cluster, broker: number): Promise<unknown> {
   )
 }
 
-test('with one of three brokers drained, writes go on when another is lost, crashes, stops or is full', () =>
+test('with one of three brokers drained, writes go on when another is lost, crashes, stops or is full [long]', () =>
   simulateZones({}, async (cluster) => {
     const { admin } = cluster
     await writePairs(cluster, 't', 3)

@@ -54,7 +54,7 @@ function brokerAt({ host, port }: Address): number {
   return FIVE.find((broker) => outside(broker) === host) ?? assert.fail(host)
 }
 
-test("a Kafka transaction stays on its listener through a split and its coordinator's fail-over", () =>
+test("a Kafka transaction stays on its listener through a split and its coordinator's fail-over [long]", () =>
   withFive(async (cluster, client) => {
     await client.admin().createTopic('t', { policy: { partitions: 2, replicationFactor: 3 } })
     let seed = 0
@@ -117,7 +117,7 @@ test("an SDK transaction stays on its listener through a split and its leader's 
     assert.deepEqual(await valuesOf(client, 't'), ['first', 'split', 'failed over'])
   }))
 
-test('a reader stays on its listener over moved segments, after compaction and retention', () =>
+test('a reader stays on its listener over moved segments, after compaction and retention [long]', () =>
   withFive(async (cluster, client) => {
     const admin = client.admin()
     const policy = { partitions: 1, replicationFactor: 2, segmentEntries: 2, retentionMs: 90_000 }

@@ -38,7 +38,7 @@ test('defaults that were lowered for lack of brokers rise when one joins, and ch
     assert.equal(ranges[0]?.segments[0]?.replicas.length, 3)
   }))
 
-test("a lone broker's topics get the default replication when two join, however they were made", () => {
+test("a lone broker's topics get the default replication when two join, however they were made [long]", () => {
   return simulate(withListeners(1), { warmUpMs: 3000 }, async (c) => {
     const admin = c.admin
     const client = await connectKafka(c)

@@ -30,7 +30,7 @@ const EAGER: Adjust = (settings) => ({
   membership: { ...(settings.membership ?? assert.fail()), stableMs: 100 },
 })
 
-test('empty brokers under the old names take over without the repair delay', () =>
+test('empty brokers under the old names take over without the repair delay [long]', () =>
   simulateZones({}, async (cluster) => {
     await replaceAll(cluster)
     const { brokers, voters } = await cluster.admin.describeMargin()
@@ -52,7 +52,7 @@ test('a broker that is replaced before gossip notices its death does not raise t
     assert.equal((await cluster.admin.describeMargin()).voters, 3)
   }))
 
-test('below feature level 3 the probe also paces a replacement', () =>
+test('below feature level 3 the probe also paces a replacement [long]', () =>
   simulateZones({ repairDelayMs: 10_000, adjust: atLevel(() => 2) }, replaceAll))
 
 test('an empty broker under another name waits for the repair, even if it restarts', () =>
@@ -91,7 +91,7 @@ test('a dead namesake is not replaced, and keeps no other broker from being caug
     },
   ))
 
-test('a new broker catches up while a zone is down, and the reduced margin raises an alert', () =>
+test('a new broker catches up while a zone is down, and the reduced margin raises an alert [long]', () =>
   simulateZones({ zones: 'aabc', repairDelayMs: 3000 }, async (cluster) => {
     const { admin } = cluster
     await writePairs(cluster, 't', 4)
@@ -109,7 +109,7 @@ test('a new broker catches up while a zone is down, and the reduced margin raise
     )
   }))
 
-test('segments return to a zone that was down for longer than the repair delay, two at a time', () =>
+test('segments return to a zone that was down for longer than the repair delay, two at a time [long]', () =>
   simulateZones(
     {
       zones: 'aabc',
@@ -158,7 +158,7 @@ test('the new placement begins when the last broker is upgraded', () => {
   )
 })
 
-test('a shard that has lost its quorum does not keep a restarted broker out of service', () =>
+test('a shard that has lost its quorum does not keep a restarted broker out of service [long]', () =>
   simulateZones({ zones: ' '.repeat(7) }, async (cluster) => {
     await cluster.until('the voters are placed', async () => {
       const { voters, movingShards } = await cluster.admin.describeMargin()

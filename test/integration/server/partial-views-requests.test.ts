@@ -158,7 +158,7 @@ test('a pattern selects exactly the permitted topics, although the coordinator k
     )
   }))
 
-test('DescribeTransactions names the permitted topics that the coordinator does not keep', () =>
+test('DescribeTransactions names the permitted topics that the coordinator does not keep [long]', () =>
   withListeners(async (c) => {
     await c.access.grant('admin', [idGrant('produce', 'id'), topicGrant('produce', 'pay-*')])
     const broker = await coordinatorOf(c, 'id', 'transaction')
@@ -189,7 +189,7 @@ test('DescribeTransactions names the permitted topics that the coordinator does 
     }
   }, 'optional'))
 
-test("the list of groups counts a group's lag on permitted topics that the broker does not keep", () =>
+test("the list of groups counts a group's lag on permitted topics that the broker does not keep [long]", () =>
   withListeners(async (c) => {
     const broker = brokerWithFewestTopics(c)
     const producer = c.client.producer()

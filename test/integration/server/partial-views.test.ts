@@ -48,7 +48,7 @@ test('a prefix grant cannot change a critical topic through a broker that does n
     await clientOf(c, login('app'), 4).admin().deleteTopic('pay-standard')
   }))
 
-test('a coordinator removes the offsets of deleted topics only, whether or not it keeps them', () =>
+test('a coordinator removes the offsets of deleted topics only, whether or not it keeps them [long]', () =>
   simulate(secured(0), async (c) => {
     await form(c)
     const admin = c.admin
@@ -64,7 +64,7 @@ test('a coordinator removes the offsets of deleted topics only, whether or not i
     }
   }))
 
-test('a restarted broker removes the topics that were deleted meanwhile, and keeps the others', () =>
+test('a restarted broker removes the topics that were deleted meanwhile, and keeps the others [long]', () =>
   simulate(secured(0), async (c) => {
     await form(c, { segmentEntries: 2, replicationFactor: 3 })
     const producer = c.client.producer()
@@ -91,7 +91,7 @@ test('a restarted broker removes the topics that were deleted meanwhile, and kee
     for (const topic of kept) assert.deepEqual(await readValues(client, topic), ['a', 'b', 'c'])
   }))
 
-test('brokers drop the topics of other shards after a rolling upgrade, unless they keep full feeds', () =>
+test('brokers drop the topics of other shards after a rolling upgrade, unless they keep full feeds [long]', () =>
   simulate(secured(0), async (c) => {
     await form(c, {}, () => ({ ...SETTINGS, ...atLevel(1) }))
     const producer = c.client.producer()

@@ -49,7 +49,7 @@ async function createLedger({ admin }: Cluster, debits: number, credits: number)
   }
 }
 
-test('an open transaction whose records survive commits after the recovery', () =>
+test('an open transaction whose records survive commits after the recovery [long]', () =>
   simulateZones({}, async (cluster) => {
     await createLedger(cluster, 3, 3)
     await transfer(cluster, () => recoverAndReplace(cluster, 1, 2))
@@ -76,7 +76,7 @@ test('an open transaction that has lost a record is aborted, and the next one co
     assert.equal((await readAll(cluster.client, 'debits')).length, 1)
   }))
 
-test('an open transaction that has lost its coordinator cannot commit, and an operator aborts it', () =>
+test('an open transaction that has lost its coordinator cannot commit, and an operator aborts it [long]', () =>
   simulateZones({ zones: '     ' }, async (cluster) => {
     await createLedger(cluster, 5, 5)
     await assert.rejects(
@@ -133,7 +133,7 @@ for (const survivorHas of ['an old', 'no'] as const) {
 
 const withShortExpiry: Adjust = (settings) => ({ ...settings, offsetsRetentionMs: 30_000 })
 
-test('the offsets of an idle group expire only once collection has resumed', () =>
+test('the offsets of an idle group expire only once collection has resumed [long]', () =>
   simulateZones({ adjust: withShortExpiry }, async (cluster) => {
     const { admin } = cluster
     await writePairs(cluster, 't', 1)
@@ -145,7 +145,7 @@ test('the offsets of an idle group expire only once collection has resumed', () 
     await cluster.until('they expire', async () => (await admin.listGroups()).length === 0, 90_000)
   }))
 
-test('a recovery fails on a full disk, and succeeds once there is room', () =>
+test('a recovery fails on a full disk, and succeeds once there is room [long]', () =>
   simulateZones({}, async (cluster) => {
     await writePairs(cluster, 't', 5)
     const lost = await lose(cluster, 1, 2)
@@ -175,7 +175,7 @@ test('shard 0 is recovered from a running broker that is none of its voters', ()
     assert.ok((await client.access().listUsers()).some(({ name }) => name === 'billing'))
   }))
 
-test('a recovery keeps every one of many topics', () =>
+test('a recovery keeps every one of many topics [long]', () =>
   simulateZones({}, async (cluster) => {
     const topics = Array.from({ length: seedCount(2000, 50) }, (_, i) => `t${i}`)
     await forEachConcurrently(topics, 50, (topic) => writePairs(cluster, topic, 1))

@@ -145,7 +145,7 @@ async function upgradeUnderLoad(cluster: Cluster, old: Capabilities): Promise<vo
 
 for (let seed = 1; seed <= seedCount(10, 2); seed++) {
   const level = 1 + (seed % (NEXT.featureLevel - 1))
-  test(`a rolling upgrade with a rollback fails no write and loses no record (from level ${level}, seed ${seed})`, () => {
+  test(`a rolling upgrade with a rollback fails no write and loses no record (from level ${level}, seed ${seed}) [long]`, () => {
     const setup = { seed, deadlineMs: 200_000 }
     return simulate(unsecured(0, { drainTimeoutMs: 3000 }), setup, async (cluster) => {
       await upgradeUnderLoad(cluster, { ...CAPABILITIES, featureLevel: level })

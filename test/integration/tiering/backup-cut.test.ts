@@ -20,7 +20,7 @@ function copying(c: Cluster, from: string, to: string) {
   return () => pipeline.close().then(() => running)
 }
 
-test('a slow backup has both halves of each transfer between a tiered topic and a plain one', async () => {
+test('a slow backup has both halves of each transfer between a tiered topic and a plain one [long]', async () => {
   let before: string[] = []
   await acrossClusters(
     async (c) => {
@@ -84,7 +84,7 @@ test('an open transaction neither delays a backup nor is restored, also if it co
   }))
 
 for (const order of [[['a', 'b', 'c']], [['c'], ['b'], ['a']]]) {
-  test(`chained pipelines store each output once after a restore of ${order.join(' then ')}`, async () => {
+  test(`chained pipelines store each output once after a restore of ${order.join(' then ')} [long]`, async () => {
     await acrossClusters(
       async (c) => {
         const admin = c.admin
@@ -153,7 +153,7 @@ test('a compaction that is requested during the upload leads to a later cut', ()
     assert.deepEqual(await valuesOf(c.client, 'log'), ['1', '2'])
   }))
 
-test('records that a group reads and deletes during the upload are restored for it', () =>
+test('records that a group reads and deletes during the upload are restored for it [long]', () =>
   simulate(withStore(SLOW), async (c) => {
     const admin = c.admin
     await admin.createTopic('queue', { policy: { partitions: 1 } })
@@ -172,7 +172,7 @@ test('records that a group reads and deletes during the upload are restored for 
     assert.deepEqual(await consume(c.client, 'g', 'queue', 2), ['a', 'b'])
   }))
 
-test('a backup whose every cut is overtaken is stored as inconsistent, and says so', () =>
+test('a backup whose every cut is overtaken is stored as inconsistent, and says so [long]', () =>
   simulate(withStore(SLOW), async (c) => {
     const admin = c.admin
     await admin.createTopic('keyed', { policy: { partitions: 1, cleanupPolicy: 'compact' } })

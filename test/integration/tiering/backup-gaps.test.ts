@@ -74,7 +74,7 @@ async function readAroundLosses(c: Cluster, topic: string): Promise<string[]> {
   }
 }
 
-test('a segment that no replica can read is a named gap, and the rest is backed up', () =>
+test('a segment that no replica can read is a named gap, and the rest is backed up [long]', () =>
   simulate(withStore(), async (c) => {
     const admin = c.admin
     await fill(c, ONE_PER_SEGMENT)
@@ -103,7 +103,7 @@ test('a segment that no replica can read is a named gap, and the rest is backed 
     await damagedJob(admin.restore(), /restored earlier with gaps, and still have them: t$/)
   }))
 
-test('a range without a leader is a gap of unknown length, whose offsets are not used again', () =>
+test('a range without a leader is a gap of unknown length, whose offsets are not used again [long]', () =>
   simulate(withStore(), async (c) => {
     const admin = c.admin
     await fill(c, { partitions: 1, replicationFactor: 1, minInsyncReplicas: 1 })
@@ -128,7 +128,7 @@ for (const [name, kind] of [
   ['index', 'empty'],
   ['000000', 'flip'],
 ] as const) {
-  test(`a backup replaces an earlier upload whose object ${name} is damaged (${kind}), and reads no sound one twice`, () =>
+  test(`a backup replaces an earlier upload whose object ${name} is damaged (${kind}), and reads no sound one twice [long]`, () =>
     simulate(withStore(), async (c) => {
       const admin = c.admin
       await fill(c, ONE_PER_SEGMENT)
@@ -205,7 +205,7 @@ test('damage that a verification finds is repaired, although the object seems un
     await admin.verifyBackup({ backupId })
   }))
 
-test('a lost segment hides no transaction of a partition that had no offset in it', () =>
+test('a lost segment hides no transaction of a partition that had no offset in it [long]', () =>
   simulate(withStore(), async (c) => {
     const admin = c.admin
     await allowTransactions(c)
@@ -246,7 +246,7 @@ test('a denied object is a gap, and a backup with a denied manifest can be delet
     await admin.deleteBackup(backupId)
   }))
 
-test('the backups in a store that refuses writes can be listed, verified and deleted', () =>
+test('the backups in a store that refuses writes can be listed, verified and deleted [long]', () =>
   simulateDamage({}, async (c, tap) => {
     const admin = c.admin
     await fill(c, ONE_PER_SEGMENT)
@@ -259,7 +259,7 @@ test('the backups in a store that refuses writes can be listed, verified and del
     await admin.deleteBackup(backupId)
   }))
 
-test('a backup that began on full disks is complete once retention has freed them', () =>
+test('a backup that began on full disks is complete once retention has freed them [long]', () =>
   simulate(withStore(), async (c) => {
     const admin = c.admin
     await admin.createTopic('t', { policy: { partitions: 1, segmentBytes: 1024 * 1024 } })

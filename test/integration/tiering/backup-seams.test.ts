@@ -59,7 +59,7 @@ test('a Walrus cursor is restored, and an offset beyond the records is restored 
     assert.equal(await committed(), 3)
   }))
 
-test('a backup finishes although compaction rewrites a topic faster than it is uploaded', () =>
+test('a backup finishes although compaction rewrites a topic faster than it is uploaded [long]', () =>
   simulate(withStore({ uploadBytesPerSecond: 3000 }), async (c) => {
     const admin = c.admin
     const policy = {
@@ -89,7 +89,7 @@ test('a backup finishes although compaction rewrites a topic faster than it is u
     await c.until('compaction goes on', async () => (await recordsOf(c.client, 't')).length === 20)
   }))
 
-test('restored records outlive their retention, and size retention drops the oldest first', () =>
+test('restored records outlive their retention, and size retention drops the oldest first [long]', () =>
   simulate(withStore(), async (c) => {
     const admin = c.admin
     const policy = {
@@ -136,7 +136,7 @@ test('a backup finishes while a broker is down, and is restored before it return
       assert.deepEqual(await valuesOf(clientOf(c, login('admin'), 2), topic), written)
   }))
 
-test('tiering frees disks that are full', () =>
+test('tiering frees disks that are full [long]', () =>
   simulate(withStore(), async (c) => {
     const admin = c.admin
     await admin.createTopic('t', { policy: { partitions: 1, segmentBytes: 1024 * 1024 } })

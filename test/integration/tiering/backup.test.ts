@@ -4,7 +4,7 @@ import { addUser, clientOf, login, outcomeOf, topicGrant } from '../../support/a
 import { simulate } from '../../support/simulate.ts'
 import { recordsOf, TIERED, untilOffloaded, valuesOf, withStore, writeRounds } from './support.ts'
 
-test('a backup taken with a failing store outlives its topics, and another cluster only reads it', async () => {
+test('a backup taken with a failing store outlives its topics, and another cluster only reads it [long]', async () => {
   const saved: Record<string, string[]> = {}
   const objects = new Map<string, Uint8Array>()
   await simulate(withStore(), async (c) => {

@@ -24,7 +24,7 @@ async function isFailing(c: Cluster): Promise<boolean> {
   return (await c.admin.listAlerts()).some(({ name }) => name === 'ObjectStoreFailing')
 }
 
-test('a description that is empty, corrupt, missing or archived is written again, once', () =>
+test('a description that is empty, corrupt, missing or archived is written again, once [long]', () =>
   simulateDamage(SCRUBBED, async (c, tap) => {
     const values = await createUploaded(c, 2)
     await c.sleep(8000)
@@ -39,7 +39,7 @@ test('a description that is empty, corrupt, missing or archived is written again
     }
   }))
 
-test('a description that stays unreadable raises an alert', () =>
+test('a description that stays unreadable raises an alert [long]', () =>
   simulateDamage(SCRUBBED, async (c, tap) => {
     await c.admin.createTopic('t', { policy: TIERED })
     tap.faultOf = (operation, key) =>

@@ -53,7 +53,7 @@ test('an upload outlasts its backup if the only replica has holes', () =>
     await assertRestoresAll(c)
   }))
 
-test('a copy with holes does not replace an upload that the store refuses for a while', () =>
+test('a copy with holes does not replace an upload that the store refuses for a while [long]', () =>
   simulateDamage({}, async (c, tap) => {
     await withHoles(c)
     const [keys, denied] = [segmentKeys(c), firstObject(c, '000000')]

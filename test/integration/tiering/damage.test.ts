@@ -142,7 +142,7 @@ for (const fault of ['corrupt', 'denied']) {
     }))
 }
 
-test('outages, failed requests and retention are not damage', () =>
+test('outages, failed requests and retention are not damage [long]', () =>
   simulateDamage(SCRUBBED, async (c) => {
     const admin = c.admin
     await createUploaded(c, 3)
@@ -161,7 +161,7 @@ test('outages, failed requests and retention are not damage', () =>
     )
   }))
 
-test('the background scrub keeps to its rate, and goes on where it was after restarts', () =>
+test('the background scrub keeps to its rate, and goes on where it was after restarts [long]', () =>
   simulateDamage({}, async (c, tap) => {
     await createUploaded(c, 8)
     const slow = { scrub: { intervalMs: 3_600_000, bytesPerSecond: 256 * 1024 } }
@@ -181,7 +181,7 @@ test('the background scrub keeps to its rate, and goes on where it was after res
     assert.equal(read().length, afterPass)
   }))
 
-test('a failing upload backs off, and does not send its stored objects again', () =>
+test('a failing upload backs off, and does not send its stored objects again [long]', () =>
   simulateDamage({ abandonedMs: 3_600_000 }, async (c, tap) => {
     tap.faultOf = (operation, key) =>
       operation === 'put' && key.endsWith('/index') ? 'unavailable' : undefined
@@ -197,7 +197,7 @@ test('a failing upload backs off, and does not send its stored objects again', (
     assert.deepEqual(await valuesOf(c.client, 't'), values)
   }))
 
-test('a store that takes objects but returns none gets no stream of new uploads', () =>
+test('a store that takes objects but returns none gets no stream of new uploads [long]', () =>
   simulateDamage({ abandonedMs: 3_600_000 }, async (c, tap) => {
     await createUploaded(c, 1)
     tap.faultOf = (operation, key) =>

@@ -47,7 +47,7 @@ async function race(seed: number): Promise<void> {
   })
 }
 
-test('writers that race, fail and die give a key one value, with or without conditions', async () => {
+test('writers that race, fail and die give a key one value, with or without conditions [long]', async () => {
   for (let seed = 1; seed <= seedCount(5000, 300); seed++) await race(seed)
 })
 

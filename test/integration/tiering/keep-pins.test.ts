@@ -113,7 +113,7 @@ test('the delete delay starts when the last backup goes', () =>
     assert.ok((await timed(c, () => freed(c))) >= 10_000)
   }))
 
-test('the delete delay adds up over restarts that are more frequent than passes', () => {
+test('the delete delay adds up over restarts that are more frequent than passes [long]', () => {
   const settings = { deleteDelayMs: 60_000 }
   return simulate(withStore(settings), async (c) => {
     await c.admin.createTopic('t', { policy: TIERED })
@@ -131,7 +131,7 @@ test('the delete delay adds up over restarts that are more frequent than passes'
   })
 })
 
-test('an unfinished backup is given up only after its pin has stopped changing', () =>
+test('an unfinished backup is given up only after its pin has stopped changing [long]', () =>
   simulate(withStore(), async (c) => {
     const { id } = await onlyInBackup(c)
     const keys = segmentKeys(c)

@@ -98,7 +98,7 @@ test('the backups of release 0.2.0 raise no alert after the upgrade', () =>
     assert.doesNotMatch(logText(c), /scheduled backup/)
   }))
 
-test('a year of daily backups of 1,000 topics is listed, found, collected and pruned at 40 ms per request', () => {
+test('a year of daily backups of 1,000 topics is listed, found, collected and pruned at 40 ms per request [long]', () => {
   const settings = { deleteDelayMs: 20_000 }
   return simulate(withStore(settings), async (c) => {
     const admin = c.admin

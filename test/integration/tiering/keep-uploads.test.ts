@@ -24,7 +24,7 @@ function freed(c: Cluster): Promise<unknown> {
   return c.until('the objects are gone', () => segmentKeys(c).length === 0)
 }
 
-test('deleting the last backup frees its uploads once no backup runs, and the next one uploads again', () =>
+test('deleting the last backup frees its uploads once no backup runs, and the next one uploads again [long]', () =>
   simulate(withStore(), async (c) => {
     const admin = c.admin
     for (const index of [3, 4]) await c.start(index)
@@ -77,7 +77,7 @@ test('the uploads of a tiered topic stay', () =>
     assert.deepEqual(segmentKeys(c), keys)
   }))
 
-test('uploads are freed only from feature level 3', () => {
+test('uploads are freed only from feature level 3 [long]', () => {
   return simulate(withStore(), { brokers: 0 }, async (c) => {
     await Promise.all([0, 1, 2].map((i) => c.start(i, withStore({}, i === 0 ? atLevel(2) : {}))))
     await c.sleep(5000)

@@ -26,7 +26,7 @@ import {
 const BROKERS = [0, 1, 2]
 const DAY_MS = 86_400_000
 
-test("a cluster started from old data directories deletes none of the original's objects", async () => {
+test("a cluster started from old data directories deletes none of the original's objects [long]", async () => {
   const images: DiskImage[] = []
   const objects = new Map<string, Uint8Array>()
   await simulate(withStore(), async (c) => {
@@ -174,7 +174,7 @@ test('readers that retry at once send few requests to a store that refuses them'
     assert.ok(c.store.counts.get - before < 50, `${c.store.counts.get - before} requests`)
   }))
 
-test('a scheduled backup that keeps failing is tried ever more rarely', () =>
+test('a scheduled backup that keeps failing is tried ever more rarely [long]', () =>
   simulate(withStore(), async (c) => {
     await c.admin.createTopic('t', { policy: TIERED })
     const collector = c.store.connect()
@@ -188,7 +188,7 @@ test('a scheduled backup that keeps failing is tried ever more rarely', () =>
     assert.ok(attempts >= 3 && attempts <= 12, `${attempts} attempts`)
   }))
 
-test('a segment with an accepted loss is backed up, and the restored copy reports the loss', () =>
+test('a segment with an accepted loss is backed up, and the restored copy reports the loss [long]', () =>
   simulate(withStore(), async (c) => {
     const admin = c.admin
     const policy = { partitions: 1, replicationFactor: 1, segmentBytes: 1024 * 1024 }

@@ -103,7 +103,7 @@ test('ListOffsets finds the earliest offset, each timestamp and the greatest one
     assert.deepEqual(await list(-5), ['UNSUPPORTED_VERSION', -1, -1])
   }))
 
-test('aborted records stay hidden, also if the transaction ends in a local segment', () =>
+test('aborted records stay hidden, also if the transaction ends in a local segment [long]', () =>
   simulate(withListeners(3), async (c) => {
     const topic = await createTiered(c)
     await commit(topic, BOTH)
@@ -126,7 +126,7 @@ test('aborted records stay hidden, also if the transaction ends in a local segme
     await assertReadable(topic)
   }))
 
-test('a list of aborted transactions is read from the object store', () =>
+test('a list of aborted transactions is read from the object store [long]', () =>
   simulate(withListeners(1), async (c) => {
     const topic = await createTiered(c, { partitions: 1 })
     // More than the range state keeps.
@@ -279,7 +279,7 @@ test('offloaded segments have a size, and do not count as under-replicated', () 
     assert.deepEqual([usage.records, usage.bytes], [topic.written.length, offloadedBytes])
   }))
 
-test('concurrent readers get all records through a cache that holds few of them', () => {
+test('concurrent readers get all records through a cache that holds few of them [long]', () => {
   const run = async (c: Cluster): Promise<void> => {
     const topic = await createTiered(c, { partitions: 20 })
     await using producer = c.client.producer()

@@ -38,7 +38,7 @@ async function twoThirdsRestored(c: Cluster, signal?: AbortSignal) {
   return { outcome, broker: c.brokers.findIndex(({ nodeId }) => nodeId === status?.broker) }
 }
 
-test('clients that return during a restore cannot create its topic, and their group skips nothing', () =>
+test('clients that return during a restore cannot create its topic, and their group skips nothing [long]', () =>
   simulate(withStore(SLOW), async (c) => {
     const admin = c.admin
     const { values } = await lostTopic(c, () => admin.resetOffsets('g', 'earliest', { topic: 't' }))
@@ -58,7 +58,7 @@ test('clients that return during a restore cannot create its topic, and their gr
     await running
   }))
 
-test('a restore goes on where it was after its broker has restarted, and the name stays reserved', () =>
+test('a restore goes on where it was after its broker has restarted, and the name stays reserved [long]', () =>
   simulate(withStore(SLOW), async (c) => {
     const admin = c.admin
     const { values } = await lostTopic(c)
@@ -76,7 +76,7 @@ test('a restore goes on where it was after its broker has restarted, and the nam
     )
   }))
 
-test('a cancelled restore frees the name and can be resumed, and no id is used twice', () =>
+test('a cancelled restore frees the name and can be resumed, and no id is used twice [long]', () =>
   simulate(withStore(SLOW), async (c) => {
     const admin = c.admin
     const { values } = await lostTopic(c)
@@ -114,7 +114,7 @@ test('of two restores at once, one copies and the other waits for it', () =>
     assert.deepEqual(await valuesOf(c.client, 't'), values)
   }))
 
-test('a slow restore of a deleted topic finishes although the schedule would prune its backup', () => {
+test('a slow restore of a deleted topic finishes although the schedule would prune its backup [long]', () => {
   const scheduled = { ...SLOW, backupIntervalMs: 3000, backupsKept: 1 }
   return simulate(withStore(scheduled), async (c) => {
     const admin = c.admin
@@ -191,7 +191,7 @@ test('without a backup, a new cluster restores what the tiered topics had upload
   )
 })
 
-test('brokers that keep only some topics respect a reservation that they learn late', () => {
+test('brokers that keep only some topics respect a reservation that they learn late [long]', () => {
   const settings = { ...SETTINGS, metadataReplicationFactor: 3 }
   return simulate(withStore(), { brokers: 0 }, async (c) => {
     await c.startAll(BROKERS.length, withStore(SLOW, settings))
@@ -211,7 +211,7 @@ test('brokers that keep only some topics respect a reservation that they learn l
   })
 })
 
-test('a restore that is run again after a newer backup asks which one is meant', () =>
+test('a restore that is run again after a newer backup asks which one is meant [long]', () =>
   simulate(withStore(SLOW), async (c) => {
     const admin = c.admin
     const { values, backupId } = await lostTopic(c)

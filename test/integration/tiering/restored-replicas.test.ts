@@ -81,7 +81,7 @@ function isRestored(key: string): boolean {
   return /^segments\/.*-r[0-9a-f]{16}\//.test(key)
 }
 
-test('a restored topic with splits and transactions gets its replicas, and outlives the store', () =>
+test('a restored topic with splits and transactions gets its replicas, and outlives the store [long]', () =>
   simulateDamage({}, async (c) => {
     const admin = c.admin
     await c.access.grant('admin', [
@@ -109,7 +109,7 @@ test('a restored topic with splits and transactions gets its replicas, and outli
     await readsWithoutStore(c, records)
   }))
 
-test('a segment of several parts is repaired in place, restored and downloaded', () =>
+test('a segment of several parts is repaired in place, restored and downloaded [long]', () =>
   simulateDamage({}, async (c, tap) => {
     const admin = c.admin
     await admin.createTopic('t', { policy: { partitions: 2, segmentBytes: 2 ** 26 } })
@@ -163,7 +163,7 @@ test('disabling remote_storage downloads nothing until the local limits are remo
     assert.equal((await recordsOf(c.client, 't')).length, records.length + 2)
   }))
 
-test('slow downloads survive restarts and a fail-over, and health reports them meanwhile', () =>
+test('slow downloads survive restarts and a fail-over, and health reports them meanwhile [long]', () =>
   simulateDamage({}, async (c) => {
     const records = await saved(c, PLAIN, () => writeRounds(c, 't', 6))
     for (const index of [0, 1, 2]) await c.start(index, withStore(SLOW))
@@ -180,7 +180,7 @@ test('slow downloads survive restarts and a fail-over, and health reports them m
     await readsWithoutStore(c, records)
   }))
 
-test('a broker keeps its downloads across a restart while another is still downloading', () =>
+test('a broker keeps its downloads across a restart while another is still downloading [long]', () =>
   simulateDamage({}, async (c) => {
     const records = await saved(c, PLAIN, () => writeRounds(c, 't', 6))
     await c.start(2, withStore({ uploadBytesPerSecond: 60 }))

@@ -14,7 +14,7 @@ import {
   writeRounds,
 } from './support.ts'
 
-test('offloaded records are read by offset and by time, also after every broker has restarted', () =>
+test('offloaded records are read by offset and by time, also after every broker has restarted [long]', () =>
   simulate(withStore(), async (c) => {
     await c.admin.createTopic('t', { policy: TIERED })
     const early = await writeRounds(c, 't', 2, 'a')
@@ -37,7 +37,7 @@ test('offloaded records are read by offset and by time, also after every broker 
     await c.until('healthy', async () => (await c.admin.describeCluster()).issues.length === 0)
   }))
 
-test('during an outage writes go on and keep their local copies, and old records fail retriably', () =>
+test('during an outage writes go on and keep their local copies, and old records fail retriably [long]', () =>
   simulate(withStore(), async (c) => {
     await c.admin.createTopic('t', { policy: TIERED })
     const old = await writeRounds(c, 't', 1, 'a')

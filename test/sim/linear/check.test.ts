@@ -8,7 +8,6 @@ import type {
   Operation,
   Outcome,
 } from '../../../src/sim/checkers/linear/types.ts'
-import { LONG } from '../../support/long-tests.ts'
 import { seedCount } from '../../support/seed-count.ts'
 import {
   answerIn,
@@ -286,17 +285,13 @@ test('the linearizability checker treats a refused operation as having no effect
 })
 
 // Always the same twenty: about one history of a thousand, as tangled as these, takes more steps than are allowed.
-test(
-  'the linearizability checker decides 200 concurrent operations within its step limit',
-  LONG,
-  () => {
-    const intents = fc.array(anyIntent(45, 15, distinctOperation), {
-      minLength: 200,
-      maxLength: 200,
-    })
-    for (const tangled of fc.sample(intents, { numRuns: 20, seed: 1 })) accepted(historyOf(tangled))
-  },
-)
+test('the linearizability checker decides 200 concurrent operations within its step limit [long]', () => {
+  const intents = fc.array(anyIntent(45, 15, distinctOperation), {
+    minLength: 200,
+    maxLength: 200,
+  })
+  for (const tangled of fc.sample(intents, { numRuns: 20, seed: 1 })) accepted(historyOf(tangled))
+})
 
 test('a linearizability search that exceeds its step limit is inconclusive, not a pass', () => {
   const intents = fc.sample(anyIntent(45, 20), { numRuns: 200, seed: 1 })

@@ -4,12 +4,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardClient } from '../../../src/client/client.ts'
 import { login, outcomeOf, PASSWORD, topicGrant } from '../../support/access.ts'
-import { LONG } from '../../support/long-tests.ts'
 import { NORMAL_MS, slowRun } from './run.ts'
 
 const TOPIC = 'guarded'
 
-test('grants and revocations hold on every broker while one is left and taken back', LONG, () =>
+test('grants and revocations hold on every broker while one is left and taken back [long]', () =>
   slowRun(1, async (run) => {
     run.requireLogins()
     await run.begin(3, { metadata_shards: 2 })
@@ -75,5 +74,4 @@ test('grants and revocations hold on every broker while one is left and taken ba
       records,
       accepted.toSorted((a, b) => a.offset - b.offset),
     )
-  }),
-)
+  }))

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MIB, type TopicPolicy } from '../../../src/model/topic/policy.ts'
-import { LONG } from '../../support/long-tests.ts'
 import { NORMAL_MS, type SlowRun, slowRun } from './run.ts'
 
 const TOPIC = 'cleaned'
@@ -97,43 +96,39 @@ const RETENTIONS = {
 }
 
 for (const [by, { policy, valueBytes, check }] of Object.entries(RETENTIONS)) {
-  test(
-    `retention by ${by} keeps its bounds while the leader is left and taken back, and frees its disk`,
-    LONG,
-    () =>
-      slowRun(1, async (run) => {
-        const { history, stopWriter } = await begin(run, 3, policy, (id) =>
-          String(id).padEnd(valueBytes),
-        )
-        const slow = run.replicasOf(TOPIC)[0] ?? assert.fail()
-        const recover = run.slowDisk(slow, () => 500)
-        await run.untilLeft(slow, TOPIC)
-        const writtenBefore = history.length
-        let deletedCount = 0
-        const stopChecks = run.repeat(2000, async () => {
-          const { deleted, kept } = await readSuffix(run, history)
-          check(run.now, deleted, kept)
-          deletedCount = deleted.length
-        })
-        await run.cluster.sleep(12_000)
-        assert.deepEqual(run.degraded, [slow])
-        assert.ok(deletedCount > writtenBefore, 'segments that opened without it are deleted too')
-        assert.ok(run.copiesOn(slow, TOPIC) <= 8, `${run.copiesOn(slow, TOPIC)} copies`)
+  test(`retention by ${by} keeps its bounds while the leader is left and taken back, and frees its disk [long]`, () =>
+    slowRun(1, async (run) => {
+      const { history, stopWriter } = await begin(run, 3, policy, (id) =>
+        String(id).padEnd(valueBytes),
+      )
+      const slow = run.replicasOf(TOPIC)[0] ?? assert.fail()
+      const recover = run.slowDisk(slow, () => 500)
+      await run.untilLeft(slow, TOPIC)
+      const writtenBefore = history.length
+      let deletedCount = 0
+      const stopChecks = run.repeat(2000, async () => {
+        const { deleted, kept } = await readSuffix(run, history)
+        check(run.now, deleted, kept)
+        deletedCount = deleted.length
+      })
+      await run.cluster.sleep(12_000)
+      assert.deepEqual(run.degraded, [slow])
+      assert.ok(deletedCount > writtenBefore, 'segments that opened without it are deleted too')
+      assert.ok(run.copiesOn(slow, TOPIC) <= 8, `${run.copiesOn(slow, TOPIC)} copies`)
 
-        recover()
-        await run.untilBack(slow, TOPIC)
-        await stopChecks()
-        await stopWriter()
-        await run.client.admin().alterTopic(TOPIC, { retentionMs: 1000 })
-        await run.cluster.sleep(2 * 1000 + 2 * CHECK_MS)
-        assert.deepEqual(await read(run), [])
-        await run.cluster.until(
-          'no broker has a copy',
-          () => run.all.every((broker) => run.copiesOn(broker, TOPIC) === 0),
-          10_000,
-        )
-      }),
-  )
+      recover()
+      await run.untilBack(slow, TOPIC)
+      await stopChecks()
+      await stopWriter()
+      await run.client.admin().alterTopic(TOPIC, { retentionMs: 1000 })
+      await run.cluster.sleep(2 * 1000 + 2 * CHECK_MS)
+      assert.deepEqual(await read(run), [])
+      await run.cluster.until(
+        'no broker has a copy',
+        () => run.all.every((broker) => run.copiesOn(broker, TOPIC) === 0),
+        10_000,
+      )
+    }))
 }
 
 const COMPACTED = { cleanupPolicy: 'compact', segmentEntries: 10 } as const
@@ -147,57 +142,49 @@ function latestOf(history: readonly Written[]): Stored[] {
 }
 
 for (const brokers of [3, 4]) {
-  test(
-    `a compaction on request finishes while one broker of ${brokers} is left, with three copies`,
-    LONG,
-    () =>
-      slowRun(1, async (run) => {
-        const { history, stopWriter } = await begin(run, brokers, COMPACTED, valueOrTombstone)
-        const slow = run.replicasOf(TOPIC)[0] ?? assert.fail()
-        run.slowDisk(slow, () => 500)
-        await run.untilLeft(slow, TOPIC)
-        const leftMs = run.now
-        await run.cluster.sleep(10_000)
-        await stopWriter()
-        const admin = run.client.admin()
-        assert.equal((await admin.compactTopic(TOPIC)).phase, 'done')
-        assert.deepEqual(run.degraded, [slow])
-        assert.deepEqual(await read(run), latestOf(history))
-        const [topic] = await admin.describeTopics([TOPIC])
-        const sealed = topic?.ranges[0]?.segments.slice(0, -1) ?? []
-        assert.deepEqual(new Set(sealed.map(({ replicas }) => replicas.length)), new Set([3]))
-        assert.ok(run.slowestSince(leftMs + 1000) < NORMAL_MS)
-      }),
-  )
+  test(`a compaction on request finishes while one broker of ${brokers} is left, with three copies [long]`, () =>
+    slowRun(1, async (run) => {
+      const { history, stopWriter } = await begin(run, brokers, COMPACTED, valueOrTombstone)
+      const slow = run.replicasOf(TOPIC)[0] ?? assert.fail()
+      run.slowDisk(slow, () => 500)
+      await run.untilLeft(slow, TOPIC)
+      const leftMs = run.now
+      await run.cluster.sleep(10_000)
+      await stopWriter()
+      const admin = run.client.admin()
+      assert.equal((await admin.compactTopic(TOPIC)).phase, 'done')
+      assert.deepEqual(run.degraded, [slow])
+      assert.deepEqual(await read(run), latestOf(history))
+      const [topic] = await admin.describeTopics([TOPIC])
+      const sealed = topic?.ranges[0]?.segments.slice(0, -1) ?? []
+      assert.deepEqual(new Set(sealed.map(({ replicas }) => replicas.length)), new Set([3]))
+      assert.ok(run.slowestSince(leftMs + 1000) < NORMAL_MS)
+    }))
 }
 
-test(
-  'overwritten values are erased by their deadline while a broker is left and taken back',
-  LONG,
-  () =>
-    slowRun(1, async (run) => {
-      const lagMs = 8000
-      const policy = { ...COMPACTED, minCleanableRatio: 1, maxCompactionLagMs: lagMs }
-      const { history, stopWriter } = await begin(run, 3, policy, valueOrTombstone)
-      const slow = run.replicasOf(TOPIC)[1] ?? assert.fail()
-      const recover = run.slowDisk(slow, () => 100)
-      await run.untilLeft(slow, TOPIC)
-      const stopChecks = run.repeat(3000, async () => {
-        const due = history.filter(({ acknowledgedMs }) => acknowledgedMs < run.now - lagMs)
-        const records = (await read(run)).filter(({ offset }) => offset < due.length)
-        const latest = new Set(latestOf(due).map(({ offset }) => offset))
-        assert.deepEqual(
-          records.filter(({ offset }) => !latest.has(offset)),
-          [],
-        )
-      })
-      await run.cluster.sleep(2 * lagMs)
-      assert.deepEqual(run.degraded, [slow])
-      recover()
-      await run.untilBack(slow, TOPIC)
-      await stopChecks()
-      await stopWriter()
-      await run.client.admin().compactTopic(TOPIC)
-      assert.deepEqual(await read(run), latestOf(history))
-    }),
-)
+test('overwritten values are erased by their deadline while a broker is left and taken back [long]', () =>
+  slowRun(1, async (run) => {
+    const lagMs = 8000
+    const policy = { ...COMPACTED, minCleanableRatio: 1, maxCompactionLagMs: lagMs }
+    const { history, stopWriter } = await begin(run, 3, policy, valueOrTombstone)
+    const slow = run.replicasOf(TOPIC)[1] ?? assert.fail()
+    const recover = run.slowDisk(slow, () => 100)
+    await run.untilLeft(slow, TOPIC)
+    const stopChecks = run.repeat(3000, async () => {
+      const due = history.filter(({ acknowledgedMs }) => acknowledgedMs < run.now - lagMs)
+      const records = (await read(run)).filter(({ offset }) => offset < due.length)
+      const latest = new Set(latestOf(due).map(({ offset }) => offset))
+      assert.deepEqual(
+        records.filter(({ offset }) => !latest.has(offset)),
+        [],
+      )
+    })
+    await run.cluster.sleep(2 * lagMs)
+    assert.deepEqual(run.degraded, [slow])
+    recover()
+    await run.untilBack(slow, TOPIC)
+    await stopChecks()
+    await stopWriter()
+    await run.client.admin().compactTopic(TOPIC)
+    assert.deepEqual(await read(run), latestOf(history))
+  }))

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LONG } from '../../support/long-tests.ts'
 import { SOAK, seedCount } from '../../support/seed-count.ts'
 import { NORMAL_MS, type Recover, type Role, type SlowRun, slowRun } from './run.ts'
 
@@ -57,44 +56,36 @@ async function leftAndTakenBack(
 for (const [index, [name, withinMs, strike]] of FAULTS.entries()) {
   // The sample gives each fault one role, and the first fault all.
   for (const role of ROLES.filter((_, at) => SOAK || index === 0 || at === index % 3)) {
-    test(
-      `a ${role} with ${name} is left and taken back`,
-      index === 0 && role === 'leader' ? {} : LONG,
-      async () => {
-        for (let seed = 1; seed <= seedCount(4, 1); seed++) {
-          await slowRun(seed, async (run) => {
-            // A coordinator matters to producers only in rolls, and is noticed at its next one.
-            // Their period does not divide that of the stalls, or they could miss every stall.
-            const rolls = role === 'coordinator'
-            await run.begin(rolls ? 4 : 3)
-            const slow = await run.topicWith(role, rolls ? { segmentEntries: 23 } : {})
-            await run.startLoad()
-            await leftAndTakenBack(run, slow, strike(run, slow), withinMs + (rolls ? 1000 : 0))
-          })
-        }
-      },
-    )
+    test(`a ${role} with ${name} is left and taken back${index === 0 && role === 'leader' ? '' : ' [long]'}`, async () => {
+      for (let seed = 1; seed <= seedCount(4, 1); seed++) {
+        await slowRun(seed, async (run) => {
+          // A coordinator matters to producers only in rolls, and is noticed at its next one.
+          // Their period does not divide that of the stalls, or they could miss every stall.
+          const rolls = role === 'coordinator'
+          await run.begin(rolls ? 4 : 3)
+          const slow = await run.topicWith(role, rolls ? { segmentEntries: 23 } : {})
+          await run.startLoad()
+          await leftAndTakenBack(run, slow, strike(run, slow), withinMs + (rolls ? 1000 : 0))
+        })
+      }
+    })
   }
 }
 
-test(
-  'a broker that leads, follows and coordinates 40 topics is left within 3 s of 500 ms syncs',
-  LONG,
-  () =>
-    slowRun(1, async (run) => {
-      await run.begin(3)
-      await run.createTopics(40)
-      await run.startLoad()
-      await leftAndTakenBack(
-        run,
-        1,
-        run.slowDisk(1, () => 500),
-        3000,
-      )
-    }),
-)
+test('a broker that leads, follows and coordinates 40 topics is left within 3 s of 500 ms syncs [long]', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(40)
+    await run.startLoad()
+    await leftAndTakenBack(
+      run,
+      1,
+      run.slowDisk(1, () => 500),
+      3000,
+    )
+  }))
 
-test('of two brokers with a slow link between them, one is left', LONG, () =>
+test('of two brokers with a slow link between them, one is left [long]', () =>
   slowRun(1, async (run) => {
     await run.begin(3)
     await run.createTopics(6)
@@ -106,10 +97,9 @@ test('of two brokers with a slow link between them, one is left', LONG, () =>
     assert.ok(degraded.length === 1 && degraded[0] !== 2, degraded.join())
     assert.deepEqual(run.degraded, degraded)
     assert.ok(run.slowestSince(now) < NORMAL_MS)
-  }),
-)
+  }))
 
-test('the quiet period doubles with each relapse', LONG, () =>
+test('the quiet period doubles with each relapse [long]', () =>
   slowRun(1, async (run) => {
     await run.begin(3)
     await run.createTopics(1)
@@ -123,10 +113,9 @@ test('the quiet period doubles with each relapse', LONG, () =>
       assert.ok(run.now - now >= quietMs - 100, `${run.now - now} ms`)
       await run.cluster.sleep(5000)
     }
-  }),
-)
+  }))
 
-test('one slow sync after a return is no relapse', LONG, () =>
+test('one slow sync after a return is no relapse [long]', () =>
   slowRun(1, async (run) => {
     await run.begin(3)
     await run.createTopics(3)
@@ -141,10 +130,9 @@ test('one slow sync after a return is no relapse', LONG, () =>
     run.slowDisk(1, () => delays.pop() ?? 0)
     await run.cluster.sleep(3000)
     assert.deepEqual([run.degraded, delays], [[], []])
-  }),
-)
+  }))
 
-test('short pauses that every broker has do not keep one degraded', LONG, () =>
+test('short pauses that every broker has do not keep one degraded [long]', () =>
   slowRun(1, async (run) => {
     await run.begin(3)
     await run.createTopics(3)
@@ -158,5 +146,4 @@ test('short pauses that every broker has do not keep one degraded', LONG, () =>
     await run.cluster.until('the broker is degraded', () => run.degraded.length > 0, 8000)
     recover()
     await run.cluster.until('it returns', () => run.degraded.length === 0, 45_000)
-  }),
-)
+  }))

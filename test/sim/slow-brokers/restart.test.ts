@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LONG } from '../../support/long-tests.ts'
 import { slowRun } from './run.ts'
 
 const RANGES = 30
@@ -28,7 +27,7 @@ test('written ranges leave a stopping broker and return to it a few at a time', 
     assert.ok(run.slowestSince(now) < 200)
   }))
 
-test('a broker that is slow only while it warms up is not degraded, nor are its peers', LONG, () =>
+test('a broker that is slow only while it warms up is not degraded, nor are its peers [long]', () =>
   slowRun(1, async (run) => {
     await run.begin(3)
     await run.createTopics(6)
@@ -42,10 +41,9 @@ test('a broker that is slow only while it warms up is not degraded, nor are its 
       assert.deepEqual(run.degraded, [])
     }
     assert.equal(run.openSegmentsOn(2), 6)
-  }),
-)
+  }))
 
-test('the shards of a killed broker all have new leaders within 1.2 s', LONG, async () => {
+test('the shards of a killed broker all have new leaders within 1.2 s [long]', async () => {
   for (let seed = 1; seed <= 3; seed++) {
     await slowRun(seed, async (run) => {
       await run.begin(3, { metadata_shards: 32 })

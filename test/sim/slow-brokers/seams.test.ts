@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { unsettled } from '../../../src/cli/commands/settled.ts'
-import { LONG } from '../../support/long-tests.ts'
 import { NORMAL_MS, type Recover, type SlowRun, slowRun } from './run.ts'
 
 const SLOW = 1
@@ -35,49 +34,41 @@ test('an alert names the broker and the evidence, and the margin is reduced', ()
     assert.match(later?.message ?? '', /it is quick now/)
   }))
 
-test(
-  'a topic whose minimum needs the degraded broker keeps it without rolling, and can split',
-  LONG,
-  () =>
-    slowRun(1, async (run) => {
-      await run.begin(3)
-      await run.createTopics(1, { minInsyncReplicas: 3 })
-      await run.startLoad()
-      await degrade(run)
-      await run.cluster.sleep(10_000)
-      assert.deepEqual([run.rolls, run.openSegmentsOn(SLOW)], [0, 1])
-      await run.client.admin().splitRange('topic-0', 0)
-      await run.createTopics(1, { minInsyncReplicas: 3 })
-      await run.cluster.sleep(1000)
-      assert.equal(run.openSegmentsOn(SLOW), 3)
-      assert.notEqual(run.replicasOf('topic-1')[0], SLOW)
-    }),
-)
+test('a topic whose minimum needs the degraded broker keeps it without rolling, and can split [long]', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(1, { minInsyncReplicas: 3 })
+    await run.startLoad()
+    await degrade(run)
+    await run.cluster.sleep(10_000)
+    assert.deepEqual([run.rolls, run.openSegmentsOn(SLOW)], [0, 1])
+    await run.client.admin().splitRange('topic-0', 0)
+    await run.createTopics(1, { minInsyncReplicas: 3 })
+    await run.cluster.sleep(1000)
+    assert.equal(run.openSegmentsOn(SLOW), 3)
+    assert.notEqual(run.replicasOf('topic-1')[0], SLOW)
+  }))
 
-test(
-  'new topics, splits and planned rolls leave the degraded broker out, and sealed segments still reach it',
-  LONG,
-  () =>
-    slowRun(1, async (run) => {
-      await run.begin(3)
-      await run.createTopics(2, { segmentEntries: 25 })
-      await run.startLoad()
-      await degrade(run)
-      const { now } = run
-      await run.client.admin().splitRange('topic-0', 0)
-      await run.createTopics(3)
-      await run.cluster.sleep(15_000)
-      assert.equal(run.openSegmentsOn(SLOW), 0)
-      assert.ok(run.slowestSince(now) < NORMAL_MS)
-      const [topic] = await run.client.admin().describeTopics(['topic-1'])
-      const copies = topic?.ranges[0]?.segments.map(({ replicas }) => replicas.length) ?? []
-      assert.ok(copies.length > 6)
-      assert.deepEqual(new Set(copies.slice(0, -2)), new Set([3]))
-    }),
-)
+test('new topics, splits and planned rolls leave the degraded broker out, and sealed segments still reach it [long]', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(2, { segmentEntries: 25 })
+    await run.startLoad()
+    await degrade(run)
+    const { now } = run
+    await run.client.admin().splitRange('topic-0', 0)
+    await run.createTopics(3)
+    await run.cluster.sleep(15_000)
+    assert.equal(run.openSegmentsOn(SLOW), 0)
+    assert.ok(run.slowestSince(now) < NORMAL_MS)
+    const [topic] = await run.client.admin().describeTopics(['topic-1'])
+    const copies = topic?.ranges[0]?.segments.map(({ replicas }) => replicas.length) ?? []
+    assert.ok(copies.length > 6)
+    assert.deepEqual(new Set(copies.slice(0, -2)), new Set([3]))
+  }))
 
 for (const how of ['stop', 'kill'] as const) {
-  test(`writes go on through the degraded broker after a ${how} of another`, LONG, () =>
+  test(`writes go on through the degraded broker after a ${how} of another [long]`, () =>
     slowRun(1, async (run) => {
       await run.begin(3)
       await run.createTopics(6)
@@ -93,8 +84,7 @@ for (const how of ['stop', 'kill'] as const) {
       )
       await run.start(2)
       await run.cluster.until('it is left again', () => run.openSegmentsOn(SLOW) === 0, 20_000)
-    }),
-  )
+    }))
 }
 
 test('a spare broker takes over, and at most a minority is degraded', () =>
@@ -118,7 +108,7 @@ test('a spare broker takes over, and at most a minority is degraded', () =>
     assert.deepEqual(run.degraded, [0, 1])
   }))
 
-test('a degraded broker that restarts with a sound disk is taken back', LONG, () =>
+test('a degraded broker that restarts with a sound disk is taken back [long]', () =>
   slowRun(1, async (run) => {
     await run.begin(3)
     await run.createTopics(3)
@@ -130,10 +120,9 @@ test('a degraded broker that restarts with a sound disk is taken back', LONG, ()
     recover()
     await run.start(SLOW)
     await run.cluster.until('it is back', () => run.openSegmentsOn(SLOW) === 3, 20_000)
-  }),
-)
+  }))
 
-test('a broker that is replaying its log gets no shards from a degraded one', LONG, () =>
+test('a broker that is replaying its log gets no shards from a degraded one [long]', () =>
   slowRun(1, async (run) => {
     await run.begin(3)
     await run.createTopics(8)
@@ -146,10 +135,9 @@ test('a broker that is replaying its log gets no shards from a degraded one', LO
     await run.start(2)
     await run.cluster.until('it is left again', () => run.openSegmentsOn(SLOW) === 0, 20_000)
     assert.ok(run.slowestSince(now) < 2000, `${run.slowestSince(now)} ms`)
-  }),
-)
+  }))
 
-test('with a spare broker, the cluster settles', LONG, () =>
+test('with a spare broker, the cluster settles [long]', () =>
   slowRun(1, async (run) => {
     await run.begin(4)
     await run.createTopics(3)
@@ -158,10 +146,9 @@ test('with a spare broker, the cluster settles', LONG, () =>
     await run.cluster.sleep(15_000)
     const admin = run.client.admin()
     assert.deepEqual(unsettled(await admin.describeCluster(), await admin.describeMargin([])), [])
-  }),
-)
+  }))
 
-test('a restarted broker that is still slow says why it has not caught up', LONG, () =>
+test('a restarted broker that is still slow says why it has not caught up [long]', () =>
   slowRun(1, async (run) => {
     await run.begin(3)
     await run.createTopics(3)
@@ -174,10 +161,9 @@ test('a restarted broker that is still slow says why it has not caught up', LONG
       run.cluster.broker(SLOW).notCaughtUp() ?? '',
       /lack a copy: \d+; broker \d is degraded: its disk/,
     )
-  }),
-)
+  }))
 
-test('a drain that needs the degraded broker finishes', LONG, () =>
+test('a drain that needs the degraded broker finishes [long]', () =>
   slowRun(1, async (run) => {
     await run.begin(4)
     await run.createTopics(4, { minInsyncReplicas: 3 })
@@ -188,5 +174,4 @@ test('a drain that needs the degraded broker finishes', LONG, () =>
     const { rolls } = run
     await run.cluster.sleep(10_000)
     assert.deepEqual([run.rolls, run.degraded], [rolls, [SLOW]])
-  }),
-)
+  }))

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LONG } from '../../support/long-tests.ts'
 import { seedCount } from '../../support/seed-count.ts'
 import { NORMAL_MS, type SlowRun, slowRun } from './run.ts'
 
@@ -26,7 +25,7 @@ const UNIFORM: readonly (readonly [string, number, (run: SlowRun, broker: number
 ]
 
 for (const [name, forMs, strike] of UNIFORM) {
-  test(`${name} on all five brokers, two of them idle, cause no rolls`, LONG, async () => {
+  test(`${name} on all five brokers, two of them idle, cause no rolls [long]`, async () => {
     for (let seed = 1; seed <= seedCount(4, 1); seed++) {
       await slowRun(seed, async (run) => {
         await run.begin(5)
@@ -43,41 +42,33 @@ for (const [name, own, others] of [
   ['uses most of a core', 0.9, 0.6],
   ['uses far more CPU than its peers', 0.3, 0.05],
 ] as const) {
-  test(
-    `a leader whose event loop is late because it ${name} is not left, nor when that ends`,
-    LONG,
-    () =>
-      slowRun(1, async (run) => {
-        await run.begin(3)
-        const leader = await run.topicWith('leader')
-        await run.startLoad()
-        for (const broker of run.all) run.cpuShares.set(broker, broker === leader ? own : others)
-        const recover = run.starve(leader, 250)
-        await causesNoRolls(run, 10_000)
-        recover()
-        run.cpuShares.clear()
-        const { rolls } = run
-        await run.cluster.sleep(5000)
-        assert.deepEqual([run.degraded, run.rolls], [[], rolls])
-      }),
-  )
+  test(`a leader whose event loop is late because it ${name} is not left, nor when that ends [long]`, () =>
+    slowRun(1, async (run) => {
+      await run.begin(3)
+      const leader = await run.topicWith('leader')
+      await run.startLoad()
+      for (const broker of run.all) run.cpuShares.set(broker, broker === leader ? own : others)
+      const recover = run.starve(leader, 250)
+      await causesNoRolls(run, 10_000)
+      recover()
+      run.cpuShares.clear()
+      const { rolls } = run
+      await run.cluster.sleep(5000)
+      assert.deepEqual([run.degraded, run.rolls], [[], rolls])
+    }))
 }
 
-test(
-  'three replicas whose disks cannot keep up with one topic are not left for four idle brokers',
-  LONG,
-  () =>
-    slowRun(1, async (run) => {
-      await run.begin(7)
-      await run.createTopics(1)
-      await run.startLoad()
-      for (const broker of run.all) run.slowDisk(broker, (bytes) => bytes / 1500)
-      run.valueBytes = 64_000
-      await causesNoRolls(run, 5000)
-    }),
-)
+test('three replicas whose disks cannot keep up with one topic are not left for four idle brokers [long]', () =>
+  slowRun(1, async (run) => {
+    await run.begin(7)
+    await run.createTopics(1)
+    await run.startLoad()
+    for (const broker of run.all) run.slowDisk(broker, (bytes) => bytes / 1500)
+    run.valueBytes = 64_000
+    await causesNoRolls(run, 5000)
+  }))
 
-test('a zone that is always 80 ms away is not left, but is once it gets slower', LONG, () =>
+test('a zone that is always 80 ms away is not left, but is once it gets slower [long]', () =>
   slowRun(1, async (run) => {
     run.zones = ['near-1', 'near-2', 'far']
     run.slowLinks(2, 80, [0, 1])
@@ -88,10 +79,9 @@ test('a zone that is always 80 ms away is not left, but is once it gets slower',
     run.slowLinks(2, 300)
     await run.cluster.sleep(3000)
     assert.deepEqual(run.degraded, [2])
-  }),
-)
+  }))
 
-test('one stall of 700 ms, of a disk or a process, causes no rolls', LONG, () =>
+test('one stall of 700 ms, of a disk or a process, causes no rolls [long]', () =>
   slowRun(1, async (run) => {
     await run.begin(3)
     await run.createTopics(3)
@@ -103,8 +93,7 @@ test('one stall of 700 ms, of a disk or a process, causes no rolls', LONG, () =>
       await run.cluster.sleep(5000)
       assert.deepEqual([run.degraded, run.rolls], [[], 0])
     }
-  }),
-)
+  }))
 
 test('two slow brokers of three stay, because one of them would remain in every segment', () =>
   slowRun(1, async (run) => {

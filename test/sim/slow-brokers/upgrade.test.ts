@@ -4,7 +4,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
-import { LONG } from '../../support/long-tests.ts'
 import { type Recover, type SlowRun, slowRun } from './run.ts'
 
 const SLOW = 1
@@ -58,32 +57,24 @@ async function leftAndTakenBack(run: SlowRun, recover: Recover): Promise<void> {
   await run.untilBack(SLOW)
 }
 
-test(
-  'an upgraded slow broker stays while another runs 0.2.0, and is left after the last upgrade',
-  LONG,
-  () =>
-    slowRun(1, async (run) => {
-      await beginWithRelease02(run)
-      for (const broker of [0, SLOW]) await install(run, broker, {})
-      const recover = await writesWait(run)
-      await install(run, 2, {})
-      await leftAndTakenBack(run, recover)
-    }),
-)
+test('an upgraded slow broker stays while another runs 0.2.0, and is left after the last upgrade [long]', () =>
+  slowRun(1, async (run) => {
+    await beginWithRelease02(run)
+    for (const broker of [0, SLOW]) await install(run, broker, {})
+    const recover = await writesWait(run)
+    await install(run, 2, {})
+    await leftAndTakenBack(run, recover)
+  }))
 
-test(
-  'a held upgrade keeps a slow broker, can be rolled back, and leaves it when finalized',
-  LONG,
-  () =>
-    slowRun(1, async (run) => {
-      const held = { holdsFeatureLevel: true }
-      await beginWithRelease02(run)
-      for (const broker of run.all) await install(run, broker, held)
-      const recover = await writesWait(run)
-      await install(run, 2, RELEASE_0_2)
-      await install(run, 2, held)
-      assert.deepEqual([run.featureLevel, run.messagesSent('broker-delays')], [2, 0])
-      await run.client.admin().finalizeUpgrade()
-      await leftAndTakenBack(run, recover)
-    }),
-)
+test('a held upgrade keeps a slow broker, can be rolled back, and leaves it when finalized [long]', () =>
+  slowRun(1, async (run) => {
+    const held = { holdsFeatureLevel: true }
+    await beginWithRelease02(run)
+    for (const broker of run.all) await install(run, broker, held)
+    const recover = await writesWait(run)
+    await install(run, 2, RELEASE_0_2)
+    await install(run, 2, held)
+    assert.deepEqual([run.featureLevel, run.messagesSent('broker-delays')], [2, 0])
+    await run.client.admin().finalizeUpgrade()
+    await leftAndTakenBack(run, recover)
+  }))

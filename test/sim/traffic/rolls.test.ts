@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LONG } from '../../support/long-tests.ts'
 import { SOAK, seedCount } from '../../support/seed-count.ts'
 import type { RollRun } from './rolls.ts'
 import { measureRolls, type RollCosts, VICTIM } from './rolls.ts'
@@ -111,16 +110,15 @@ test(
   () => onSeeds(2, (run) => killReturnAndStop(run, 10 * TOPICS)),
 )
 
-test('the rolls of 1,000 ranges share their syncs', LONG, () =>
+test('the rolls of 1,000 ranges share their syncs [long]', () =>
   onSeeds(seedCount(3, 1), async (run) => {
     await run.begin(1000, { metadata_shards: 8 })
     const kill = await measureKill(run)
     assert.equal(kill.rolls, 1000)
     assertCosts(kill, { syncs: 0.7 })
-  }),
-)
+  }))
 
-test('a drain pauses only a few ranges at a time', LONG, async () => {
+test('a drain pauses only a few ranges at a time [long]', async () => {
   await onSeeds(seedCount(8, 1), async (run) => {
     await run.begin(TOPICS, { metadata_shards: 8, auto_balance: false }, 4)
     const { held } = run.victimLoad
@@ -134,7 +132,7 @@ test('a drain pauses only a few ranges at a time', LONG, async () => {
   })
 })
 
-test('splits of many topics pause only a few at a time', LONG, async () => {
+test('splits of many topics pause only a few at a time [long]', async () => {
   await onSeeds(seedCount(8, 1), async (run) => {
     run.partitions = 2
     await run.begin(40, { metadata_shards: 8, auto_balance: false })
@@ -145,24 +143,20 @@ test('splits of many topics pause only a few at a time', LONG, async () => {
   })
 })
 
-test(
-  'a broker that is still replaying its WAL gets neither segments nor metadata shards to lead',
-  LONG,
-  async () => {
-    await onSeeds(seedCount(8, 1), async (run) => {
-      await run.begin(12, { metadata_shards: 8 })
-      run.cluster.kill(VICTIM)
-      await run.write(run.topics)
-      await run.cluster.sleep(5000)
-      const finishRecovery = run.restartSlowly()
-      for (let second = 0; second < 15; second++) {
-        await run.cluster.sleep(1000)
-        const { rolls, tookMs } = await run.measure(0, () => run.write(run.topics))
-        assert.ok(rolls === 0 && tookMs < 100, `${rolls} rolls, writes took ${tookMs} ms`)
-      }
-      await finishRecovery()
-      await run.cluster.sleep(8000)
-      assert.equal(run.victimLoad.held, 12)
-    })
-  },
-)
+test('a broker that is still replaying its WAL gets neither segments nor metadata shards to lead [long]', async () => {
+  await onSeeds(seedCount(8, 1), async (run) => {
+    await run.begin(12, { metadata_shards: 8 })
+    run.cluster.kill(VICTIM)
+    await run.write(run.topics)
+    await run.cluster.sleep(5000)
+    const finishRecovery = run.restartSlowly()
+    for (let second = 0; second < 15; second++) {
+      await run.cluster.sleep(1000)
+      const { rolls, tookMs } = await run.measure(0, () => run.write(run.topics))
+      assert.ok(rolls === 0 && tookMs < 100, `${rolls} rolls, writes took ${tookMs} ms`)
+    }
+    await finishRecovery()
+    await run.cluster.sleep(8000)
+    assert.equal(run.victimLoad.held, 12)
+  })
+})

@@ -4,7 +4,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { newestTopics } from '../../../src/sim/newest-topics.ts'
 import { brokerHost, CLIENT_PORT } from '../../../src/sim/settings.ts'
-import { LONG } from '../../support/long-tests.ts'
 import { seedCount } from '../../support/seed-count.ts'
 import { watched } from '../run.ts'
 import { TappedCluster } from './cluster.ts'
@@ -38,23 +37,19 @@ class Burst extends TappedCluster {
 
 for (const brokers of [5, 10]) {
   for (const creators of [1, brokers]) {
-    test(
-      `${TOPICS} topics created at once through ${creators} of ${brokers} brokers spread evenly`,
-      LONG,
-      async () => {
-        for (let seed = 1; seed <= seedCount(4, 1); seed++) {
-          const { held, led } = await watched((loop) => {
-            const run = new Burst(seed, loop)
-            return run.finish(run.create(brokers, creators), 600_000)
-          })
-          // Random placement would leave gaps of 20 to 30.
-          for (const counts of [held, led])
-            assert.ok(
-              Math.max(...counts) - Math.min(...counts) <= 10,
-              `seed ${seed}: ${counts.join()}`,
-            )
-        }
-      },
-    )
+    test(`${TOPICS} topics created at once through ${creators} of ${brokers} brokers spread evenly [long]`, async () => {
+      for (let seed = 1; seed <= seedCount(4, 1); seed++) {
+        const { held, led } = await watched((loop) => {
+          const run = new Burst(seed, loop)
+          return run.finish(run.create(brokers, creators), 600_000)
+        })
+        // Random placement would leave gaps of 20 to 30.
+        for (const counts of [held, led])
+          assert.ok(
+            Math.max(...counts) - Math.min(...counts) <= 10,
+            `seed ${seed}: ${counts.join()}`,
+          )
+      }
+    })
   }
 }

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LONG } from '../../support/long-tests.ts'
 import { measureTraffic, type Traffic } from './measure.ts'
 
 test('three brokers settle quickly, and then send messages per peer rather than per shard', async () => {
@@ -23,23 +22,18 @@ test('three brokers settle quickly, and then send messages per peer rather than 
   assert.ok(bytes < 12_000, `${bytes} bytes per second`)
 })
 
-test(
-  'with 20 topics per broker, a broker of 50 has about the work of a broker of 10',
-  LONG,
-  async () => {
-    const measure = (brokers: number) =>
-      measureTraffic({ brokers, topics: 20 * brokers, seconds: 2 })
-    const [small, large] = [await measure(10), await measure(50)]
-    const bytesOf = (rates: Traffic['idle']): number =>
-      [...rates.values()].reduce((sum, count) => sum + count.bytes, 0)
-    const figures: Record<string, (traffic: Traffic) => number> = {
-      commands: ({ commands }) => commands,
-      'bytes of metadata': ({ metadataBytes }) => metadataBytes,
-      'idle traffic': ({ idle }) => bytesOf(idle),
-      'active traffic': ({ active }) => bytesOf(active),
-    }
-    for (const [name, of] of Object.entries(figures)) {
-      assert.ok(of(small) > 0 && of(large) < 2 * of(small), `${name}: ${of(small)}, ${of(large)}`)
-    }
-  },
-)
+test('with 20 topics per broker, a broker of 50 has about the work of a broker of 10 [long]', async () => {
+  const measure = (brokers: number) => measureTraffic({ brokers, topics: 20 * brokers, seconds: 2 })
+  const [small, large] = [await measure(10), await measure(50)]
+  const bytesOf = (rates: Traffic['idle']): number =>
+    [...rates.values()].reduce((sum, count) => sum + count.bytes, 0)
+  const figures: Record<string, (traffic: Traffic) => number> = {
+    commands: ({ commands }) => commands,
+    'bytes of metadata': ({ metadataBytes }) => metadataBytes,
+    'idle traffic': ({ idle }) => bytesOf(idle),
+    'active traffic': ({ active }) => bytesOf(active),
+  }
+  for (const [name, of] of Object.entries(figures)) {
+    assert.ok(of(small) > 0 && of(large) < 2 * of(small), `${name}: ${of(small)}, ${of(large)}`)
+  }
+})

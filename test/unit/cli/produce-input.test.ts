@@ -57,7 +57,7 @@ test('--jsonl reads an array like lines, and keeps numbers as they are written',
   assert.equal((await produce(' [ ] ', '--jsonl')).code, 0)
 })
 
-test('--values stores any elements whole, wherever the input is cut', () =>
+test('--values stores any elements whole, wherever the input is cut [long]', () =>
   fc.assert(
     fc.asyncProperty(
       fc.array(fc.jsonValue()),

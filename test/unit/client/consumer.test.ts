@@ -399,7 +399,7 @@ test('a consumer fails on a batch with a bad checksum, even with onUnreadable se
   await w.until(w.client.close())
 })
 
-test('property: a consumer gets each record once and in order when connections break at random', async () => {
+test('property: a consumer gets each record once and in order when connections break at random [long]', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer({ min: 0, max: 2 ** 31 }), async (seed) => {
       const chance = prng(seed)

@@ -213,7 +213,7 @@ test('a consumer returns to the nearest replica after that replica recovers', as
   await w.until(w.client.close())
 })
 
-test('property: each record is stored and consumed once, in order, while leaders move and brokers fail', async () => {
+test('property: each record is stored and consumed once, in order, while leaders move and brokers fail [long]', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer({ min: 0, max: 2 ** 31 }), (seed) => underFaults(seed)),
     { numRuns: seedCount(25, 10), includeErrorInReport: true },

@@ -232,7 +232,7 @@ async function writeLog(
   }
 }
 
-test('a padded write changes only its own bytes and the rest of its last page', async () => {
+test('a padded write changes only its own bytes and the rest of its last page [long]', async () => {
   for (let seed = 1; seed <= 3; seed++) {
     const random = prng(seed)
     const sizes = Array.from({ length: 100 }, () =>

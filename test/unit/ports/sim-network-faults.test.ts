@@ -271,7 +271,7 @@ test('simulated network: packets are lost in a partition, and can be duplicated 
   assert.equal(network.counts.lostPackets, 3)
 })
 
-test('simulated network: under random faults, bytes arrive once and in order or the connection fails', async () => {
+test('simulated network: under random faults, bytes arrive once and in order or the connection fails [long]', async () => {
   await fc.assert(
     fc.asyncProperty(fc.nat(), async (seed) => {
       const chance = prng(seed)

@@ -314,7 +314,7 @@ async function live(world: Replica, work: number, at: number, chance: Prng): Pro
   return ended === true
 }
 
-test('acknowledged state survives a crash at every operation of a replica and of its recovery', async () => {
+test('acknowledged state survives a crash at every operation of a replica and of its recovery [long]', async () => {
   for (let at = 1; ; at++) {
     const chance = prng(at)
     const world = new Replica(at)

@@ -114,7 +114,7 @@ async function repairedDespite(image: DiskImage, note: string): Promise<void> {
   }
 }
 
-test('a sealed segment missing its end is completed, not marked damaged, despite crashes', async () => {
+test('a sealed segment missing its end is completed, not marked damaged, despite crashes [long]', async () => {
   for (const fenced of [false, true]) {
     const disk = await written(40, fenced)
     const image = disk.snapshot()
@@ -133,7 +133,7 @@ test('missing entries of a sealed segment count as damage if there is no other r
   await store.close()
 })
 
-test('replacing a damaged segment file survives crashes and keeps the files staged for a roll', async () => {
+test('replacing a damaged segment file survives crashes and keeps the files staged for a roll [long]', async () => {
   const disk = await written(ENTRIES, true)
   // All of it is in the file, and the WAL has been begun anew.
   await (await open(disk, SEALED)).close()
@@ -213,7 +213,7 @@ test('the log store refuses to discard its replica of an open segment', async ()
   await store.close()
 })
 
-test('an open replicated segment that lost entries stays marked as damaged across restarts', async () => {
+test('an open replicated segment that lost entries stays marked as damaged across restarts [long]', async () => {
   const disk = await written(ENTRIES, false)
   const wal = disk.paths().filter((path) => path.startsWith('wal/'))
   const bytes = Buffer.from(disk.bytesOf(wal[0] as string))

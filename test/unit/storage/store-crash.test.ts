@@ -213,7 +213,7 @@ async function live(world: World, work: number, at: number, chance: Prng): Promi
   return ended === true
 }
 
-test('the log store loses no durable entry and revives no dropped one after a crash at any operation', async () => {
+test('the log store loses no durable entry and revives no dropped one after a crash at any operation [long]', async () => {
   for (let at = 1; ; at++) {
     const chance = prng(at)
     const world = new World(at)

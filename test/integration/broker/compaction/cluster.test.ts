@@ -31,7 +31,7 @@ function outputOf({ disk }: Machine): Copy {
 }
 
 onCluster(
-  'compaction combines the segments of split and merged ranges, and seeks skip the gaps',
+  'compaction combines the segments of split and merged ranges, and seeks skip the gaps [long]',
   {},
   async (c) => {
     const admin = c.admin
@@ -71,7 +71,7 @@ onCluster('a compacted topic refuses a record without a key, compressed or not',
 })
 
 onCluster(
-  'background compaction waits for min_compaction_lag_ms and delete_retention_ms',
+  'background compaction waits for min_compaction_lag_ms and delete_retention_ms [long]',
   { minCompactionLagMs: 3000, deleteRetentionMs: 4000, retentionMs: 1000 },
   async (c) => {
     await writePairs(c, 'b=2 b a=1')
@@ -89,7 +89,7 @@ onCluster(
 )
 
 onCluster(
-  'a broker that is cut off does not serve records that compaction has since removed',
+  'a broker that is cut off does not serve records that compaction has since removed [long]',
   { deleteRetentionMs: 0 },
   async (c) => {
     await writePairs(c, 'a=1 b=2')
@@ -116,7 +116,7 @@ onCluster(
 )
 
 onCluster(
-  'a compacted segment is scrubbed, repaired and moved off a lost broker',
+  'a compacted segment is scrubbed, repaired and moved off a lost broker [long]',
   {},
   async (c) => {
     await writePairs(c, 'a=1 a=2')
@@ -134,7 +134,7 @@ onCluster(
 )
 
 onCluster(
-  'a full disk stops a compaction job, raises an alert and loses no records',
+  'a full disk stops a compaction job, raises an alert and loses no records [long]',
   { replicationFactor: 1, segmentEntries: 1, minCompactionLagMs: 4000 },
   async (c) => {
     await writePairs(c, 'a=1 a=2')
@@ -155,7 +155,7 @@ onCluster(
 )
 
 onCluster(
-  'a disk that fills during compaction loses no records, and other topics are still compacted',
+  'a disk that fills during compaction loses no records, and other topics are still compacted [long]',
   { minCompactionLagMs: 1000 },
   async (c) => {
     const admin = c.admin
@@ -246,7 +246,7 @@ onCluster(
 )
 
 onCluster(
-  'a consumer group reads across compaction gaps and commits the end offset',
+  'a consumer group reads across compaction gaps and commits the end offset [long]',
   { partitions: 1, deleteRetentionMs: 0 },
   async (c) => {
     await writePairs(c, 'a=1 a=2 b=3 b')

@@ -41,21 +41,25 @@ async function mergeAndCompact(c: Cluster): Promise<void> {
   assert.deepEqual(await keys(c), ['new', ...OLD])
 }
 
-onCluster('size retention drops the oldest records of a merged range first', POLICY, async (c) => {
-  await mergeAndCompact(c)
-  let kept = await keys(c)
-  const oldCounts = new Set<number>()
-  for (let i = 0; kept.includes('new'); i++) {
-    assert.ok(i < 20, 'retention has not dropped the parents')
-    await send(c, 0, `later${i}`)
-    await c.sleep(2000)
-    kept = await keys(c)
-    const old = kept.filter((key) => OLD.includes(key))
-    oldCounts.add(old.length)
-    assert.deepEqual(old, kept.includes('new') ? OLD.slice(OLD.length - old.length) : [])
-  }
-  assert.ok(oldCounts.size > 2, 'the old records went in several steps')
-})
+onCluster(
+  'size retention drops the oldest records of a merged range first [long]',
+  POLICY,
+  async (c) => {
+    await mergeAndCompact(c)
+    let kept = await keys(c)
+    const oldCounts = new Set<number>()
+    for (let i = 0; kept.includes('new'); i++) {
+      assert.ok(i < 20, 'retention has not dropped the parents')
+      await send(c, 0, `later${i}`)
+      await c.sleep(2000)
+      kept = await keys(c)
+      const old = kept.filter((key) => OLD.includes(key))
+      oldCounts.add(old.length)
+      assert.deepEqual(old, kept.includes('new') ? OLD.slice(OLD.length - old.length) : [])
+    }
+    assert.ok(oldCounts.size > 2, 'the old records went in several steps')
+  },
+)
 
 onCluster(
   'the parents of a merged range are rewritten in place until their records fit into one output',

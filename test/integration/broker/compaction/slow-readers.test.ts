@@ -131,7 +131,7 @@ onCluster(
   },
 )
 
-onCluster('a read to the end fails if compaction keeps overtaking it', {}, async (c) => {
+onCluster('a read to the end fails if compaction keeps overtaking it [long]', {}, async (c) => {
   await writePairs(c, 'a=1 b=1')
   await assert.rejects(
     slowRead(c, (count) => writePairs(c, `a=${count} b=${count}`).then(() => compactNow(c))),

@@ -48,7 +48,7 @@ test('an exception in the compaction worker rejects the current and later calls 
   await worker.stop()
 })
 
-test('a compaction worker that dies fails one job with an alert, and shutdown stops its replacement', async () => {
+test('a compaction worker that dies fails one job with an alert, and shutdown stops its replacement [long]', async () => {
   await using broker = await startBroker({ config: { retention_check_ms: '1h' } })
   await using client = new EastGuard({ seeds: [broker.address] })
   const admin = client.admin()

@@ -9,7 +9,7 @@ import { withTopic } from './support.ts'
 const AUTO = { splitBytesPerSecond: 10_000, splitWindowMs: 2000, mergeWindowMs: 4000 }
 const leaderOf = (range: RangeView): string | undefined => range.segments.at(-1)?.replicas[0]
 
-test('producers and a tailing consumer carry on across splits and merges', () =>
+test('producers and a tailing consumer carry on across splits and merges [long]', () =>
   withTopic({}, async ({ world, client, admin, sleep, logs }, active) => {
     const count = 400
     const reading = (async () => {
@@ -86,7 +86,7 @@ test('retention drops a parent range while its last leader is down', () =>
     assert.equal(logStartOffsets[7], 1)
   }))
 
-test('a topic grows to max_ranges under load and returns to one range', () =>
+test('a topic grows to max_ranges under load and returns to one range [long]', () =>
   withTopic({ ...AUTO, maxRanges: 4 }, async ({ client, sleep, logs }, active) => {
     const producer = client.producer()
     for (let n = 0; n < 200; n++) {

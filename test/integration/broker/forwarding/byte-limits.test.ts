@@ -77,7 +77,7 @@ test('a broker refuses peer calls while 64 MiB of requests are running', async (
   assert.deepEqual(replies(), ['TOO_MANY_REQUESTS', 'ok', 'ok', 'ok'])
 })
 
-test('unread replies stop new peer calls at 64 MiB and are dropped at 128 MiB', async () => {
+test('unread replies stop new peer calls at 64 MiB and are dropped at 128 MiB [long]', async () => {
   const { call, replies } = serving(HALF_LIMIT)
   for (let i = 0; i < 3; i++) await call()
   assert.deepEqual(replies(), ['ok', 'ok', 'TOO_MANY_REQUESTS'])
@@ -91,7 +91,7 @@ test('an oversized response to a peer call becomes an error', async () => {
   assert.deepEqual(replies(), ['FRAME_TOO_LARGE'])
 })
 
-test('a remote read returns at most 4 MiB, and at most 64 MiB wait to be forwarded', (t) =>
+test('a remote read returns at most 4 MiB, and at most 64 MiB wait to be forwarded [long]', (t) =>
   withOutsider({ replicationFactor: 1 }, async ({ leader, outsider, topicId, read }) => {
     const builder = new BatchBuilder()
     builder.append(null, new Uint8Array(MIB - 200), [], 0)

@@ -109,7 +109,7 @@ test('forwarding continues after its producer id expires', () =>
     assert.deepEqual(outcomes(await rig.write(rig.outsider, [2, 3])), [2, 3])
   }))
 
-test('deleteRecords trims by offset, time and latest, and frees whole segments', () =>
+test('deleteRecords trims by offset, time and latest, and frees whole segments [long]', () =>
   withOutsider(
     { replicationFactor: 2, segmentEntries: 4, partitions: 2, retentionMs: -1 },
     async (rig) => {

@@ -143,7 +143,7 @@ onCluster(
 )
 
 onCluster(
-  'committed offsets survive a long outage during which only their leader stayed up',
+  'committed offsets survive a long outage during which only their leader stayed up [long]',
   { ...OFFSETS, brokers: 3 },
   async (cluster) => {
     await cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })

@@ -35,7 +35,7 @@ for (const [brokers, full] of [
   [3, 3],
 ] as const) {
   onCluster(
-    `groups start, deliver and commit with ${full} of ${brokers} disks full, also after restarts`,
+    `groups start, deliver and commit with ${full} of ${brokers} disks full, also after restarts [long]`,
     { brokers, settings },
     async (cluster) => {
       await putPairs(cluster, 'a=1 b=2 c=3')
@@ -75,7 +75,7 @@ onCluster(
 )
 
 onCluster(
-  'a group fails over while all disks are full',
+  'a group fails over while all disks are full [long]',
   { brokers: 3, settings },
   async (cluster) => {
     await putPairs(cluster, 'a=1 b=2 c=3 d=4')
@@ -92,7 +92,7 @@ onCluster(
 )
 
 onCluster(
-  'a purge by retention_ms frees full disks, and writes resume',
+  'a purge by retention_ms frees full disks, and writes resume [long]',
   { brokers: 3, settings },
   async (cluster) => {
     const producer = cluster.client.producer({ codec: 'none' })
@@ -112,7 +112,7 @@ onCluster(
 )
 
 onCluster(
-  'an alert fires while a full disk keeps a replica from copying its segment',
+  'an alert fires while a full disk keeps a replica from copying its segment [long]',
   { brokers: 3, settings },
   async (cluster) => {
     const { admin, machines } = cluster

@@ -41,7 +41,7 @@ async function assertKept(cluster: Cluster, written: number, limit: number, fact
 }
 
 onCluster(
-  'retention_bytes keeps at least the limit and at most 30% more, also across a restart',
+  'retention_bytes keeps at least the limit and at most 30% more, also across a restart [long]',
   { policy: { retentionBytes: 4 * MIB } },
   async (cluster) => {
     await fill(cluster, 0, 4210)
@@ -56,7 +56,7 @@ onCluster(
 )
 
 onCluster(
-  'retention_bytes keeps the newest records of all ranges across a split and a fail-over',
+  'retention_bytes keeps the newest records of all ranges across a split and a fail-over [long]',
   { brokers: 4, policy: { partitions: 4, retentionBytes: 2 * MIB } },
   async (cluster) => {
     await fill(cluster, 0, 1500, 4)
@@ -166,7 +166,7 @@ onCluster(
 )
 
 onCluster(
-  'a missed max_compaction_lag_ms shows in a metric and an alert, and compaction catches up',
+  'a missed max_compaction_lag_ms shows in a metric and an alert, and compaction catches up [long]',
   { ...LAG_SETUP, policy: { ...COMPACTED, maxCompactionLagMs: 2000 } },
   async (cluster) => {
     const delaySeconds = () => Math.max(...gaugesOf(cluster, 'eastguard_compaction_delay_seconds'))

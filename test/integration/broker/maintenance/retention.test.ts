@@ -82,7 +82,7 @@ test('size retention drops a segment only if the newer segments reach the limit'
   assert.deepEqual(dropsOf(topic, at(9), each(100 * MIB)), [{ range: 0, belowSegment: 4 }])
 })
 
-test('size retention keeps at least the limit after any splits and merges, whatever the timestamps', () => {
+test('size retention keeps at least the limit after any splits and merges, whatever the timestamps [long]', () => {
   const bytesOf = (range: number, { segment }: Segment): number =>
     ((range * 7 + segment * 13) % 10) * 100_000
   let dropped = 0

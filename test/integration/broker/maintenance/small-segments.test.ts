@@ -112,7 +112,7 @@ for (const [cause, policy, isStriped] of [
   ['size', { segmentEntries: 2 }, true],
 ] as const) {
   onCluster(
-    `rolls by ${cause} ${isStriped ? 'spread over the brokers' : 'keep their replicas'}`,
+    `rolls by ${cause} ${isStriped ? 'spread over the brokers' : 'keep their replicas'} [long]`,
     { brokers: 5, policy },
     async (cluster) => {
       // With pauses of both lengths, both an append and the periodic check find the segment old.

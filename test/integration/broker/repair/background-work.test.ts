@@ -46,7 +46,7 @@ async function background({ metrics }: Machine, name: string, labels: string): P
   return Number(line.exec(await metrics.render())?.[1])
 }
 
-test('segments that end by a roll or a split are settled without a read', () =>
+test('segments that end by a roll or a split are settled without a read [long]', () =>
   withSegments({}, async (cluster) => {
     await createBig(cluster)
     const reads = cluster.machines.map(watchReads)
@@ -59,7 +59,7 @@ test('segments that end by a roll or a split are settled without a read', () =>
     assert.deepEqual(reads, [new Set(), new Set(), new Set()])
   }))
 
-test('a drain finds a damaged copy by reading it, although its digest is in memory', () =>
+test('a drain finds a damaged copy by reading it, although its digest is in memory [long]', () =>
   withSegments({}, async (cluster) => {
     const [draining, damaged, sound] = threeOf(cluster)
     await createBig(cluster)
@@ -78,7 +78,7 @@ test('a drain finds a damaged copy by reading it, although its digest is in memo
     assert.equal((await cluster.admin.scrub('big')).damaged, 0)
   }))
 
-test('the background scrub reads the segments that were written since its last pass first', () =>
+test('the background scrub reads the segments that were written since its last pass first [long]', () =>
   withSegments({ scrub: { intervalMs: 60_000, bytesPerSecond: MIB } }, async (cluster) => {
     const member = cluster.machine()
     await createBig(cluster)
@@ -98,7 +98,7 @@ test('the background scrub reads the segments that were written since its last p
     assert.deepEqual([...reads].slice(-old.length).sort(), old)
   }))
 
-test('only the file reads of a consumer that is behind count as catching up', () =>
+test('only the file reads of a consumer that is behind count as catching up [long]', () =>
   withSegments({ cacheBytes: 64 * 1024, unflushedBytesMax: 32 * 1024 }, async (cluster) => {
     await cluster.admin.createTopic('big', { policy: { partitions: 1, replicationFactor: 3 } })
     await using producer = cluster.client.producer({ codec: 'none' })
@@ -135,7 +135,7 @@ test('a repair keeps to repair_bytes_per_second, and the metrics show its wait',
     )
   }))
 
-test('copies of tiny segments do not wait for repair_bytes_per_second', () =>
+test('copies of tiny segments do not wait for repair_bytes_per_second [long]', () =>
   withSegments({ repairBytesPerSecond: 1000 }, async (cluster) => {
     const policy = { partitions: 2, replicationFactor: 2, segmentEntries: 4 }
     await cluster.admin.createTopic('big', { policy })

@@ -43,7 +43,7 @@ async function digestOf({ disk }: Machine, path: string): Promise<string | undef
 }
 
 for (const [name, inject] of Object.entries(FAULTS)) {
-  test(`a scrub repairs ${name} in sealed and open segments on any replica`, () =>
+  test(`a scrub repairs ${name} in sealed and open segments on any replica [long]`, () =>
     withSegments({}, async (cluster) => {
       const expected = [...VALUES]
       for (const member of cluster.machines) {
@@ -67,7 +67,7 @@ for (const [name, inject] of Object.entries(FAULTS)) {
     }))
 }
 
-test('the background scrub repairs damage that is never read', () =>
+test('the background scrub repairs damage that is never read [long]', () =>
   withSegments({ scrub: { intervalMs: 20, bytesPerSecond: 2 ** 20 } }, async (cluster) => {
     const [member, other] = threeOf(cluster)
     const path = segmentFile(member, 0)
@@ -121,7 +121,7 @@ test('describing a topic notices a deleted file without a scrub', () =>
     assert.equal(await metric(member, 'repaired_total'), 1)
   }))
 
-test('a damaged replica is kept when the other replicas have undetected damage', () =>
+test('a damaged replica is kept when the other replicas have undetected damage [long]', () =>
   withSegments({}, async (cluster) => {
     const [member, ...others] = threeOf(cluster)
     const path = segmentFile(member, 0)

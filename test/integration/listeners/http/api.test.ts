@@ -39,7 +39,7 @@ function withRecords(run: (http: HttpClient, cluster: Cluster) => Promise<void>)
   })
 }
 
-test('any broker serves HTTP writes and paged reads of remote partitions, and reports partial failure', () =>
+test('any broker serves HTTP writes and paged reads of remote partitions, and reports partial failure [long]', () =>
   simulate(unsecured(3, WITH_HTTP), async (cluster) => {
     const via = (i: number): HttpClient => new HttpClient(cluster, {}, i % 3)
     await cluster.sleep(10_000)

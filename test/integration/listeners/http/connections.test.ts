@@ -79,7 +79,7 @@ for (const scheme of ['HTTP', 'HTTPS']) {
     }))
 }
 
-test('damaged bytes on the HTTP port cause no internal error', async () => {
+test('damaged bytes on the HTTP port cause no internal error [long]', async () => {
   await using broker = await startBroker({ config: { http_api: true } })
   const address = { host: HOST, port: broker.httpPort ?? assert.fail() }
   const chunked = 'content-type: application/json\r\ntransfer-encoding: chunked\r\n'

@@ -52,7 +52,7 @@ async function values(port: number, topic: string, query: string): Promise<unkno
   return (await readAll(port, topic, query)).flatMap(({ records }) => records.map(shown))
 }
 
-test('a broker with a schema registry', async (t) => {
+test('a broker with a schema registry [long]', async (t) => {
   await using broker = await startBroker({ config })
   await using client = new EastGuard({ seeds: [broker.address] })
   await using producer = client.producer({ codec: 'gzip' })
@@ -246,7 +246,7 @@ test('every broker decodes records from before and after a split, wherever they 
   assert.doesNotMatch(JSON.stringify(await client.admin().describeConfig()), /hunter2/)
 })
 
-test('a search continues from its cursor on another broker, after a fail-over and retention', async () => {
+test('a search continues from its cursor on another broker, after a fail-over and retention [long]', async () => {
   await using cluster = await startCluster({ config: { ...config, retention_check_ms: 1000 } })
   await using client = new EastGuard({ seeds: cluster.seeds })
   await using producer = client.producer()

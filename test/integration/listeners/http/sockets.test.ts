@@ -15,7 +15,7 @@ test('the API and the console are off by default', async () => {
   assert.equal((await fetch(`${base}/healthz`, { method: 'POST' })).status, 405)
 })
 
-test('a broker with http_api enabled', async (t) => {
+test('a broker with http_api enabled [long]', async (t) => {
   await using broker = await startBroker({ config: { http_api: true } })
   const base = `http://127.0.0.1:${broker.httpPort}`
   await using client = new EastGuard({ seeds: [broker.address] })

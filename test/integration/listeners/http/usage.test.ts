@@ -49,7 +49,7 @@ async function leaderOf(cluster: Cluster, http: HttpClient, topic: string): Prom
   return cluster.brokers.findIndex(({ nodeId }) => nodeId === items[0]?.replicas[0])
 }
 
-test('every broker reports what a reader finds after a split, merge, trim, restart, compaction and retention', () =>
+test('every broker reports what a reader finds after a split, merge, trim, restart, compaction and retention [long]', () =>
   simulate(unsecured(3, WITH_HTTP), async (cluster) => {
     const clients = [0, 1, 2].map((i) => new HttpClient(cluster, {}, i))
     const [http = assert.fail()] = clients
@@ -126,7 +126,7 @@ test('the rate is the growth between two listings, and is absent without a recen
     assert.equal((await usageOf(http)).recordsPerSecond, null)
   }))
 
-test('figures that depend on an unreachable broker are absent and sort last; a fail-over restores them', () =>
+test('figures that depend on an unreachable broker are absent and sort last; a fail-over restores them [long]', () =>
   simulate(unsecured(3, WITH_HTTP), async (cluster) => {
     await cluster.sleep(10_000)
     const first = new HttpClient(cluster)

@@ -143,7 +143,7 @@ test('an assigned broker that is down is left out, if enough others remain', () 
     assert.equal((await cluster.admin.describeTopic('t')).policy.replicationFactor, 3)
   }))
 
-test('a reassignment of all partitions changes the replication factor and keeps the records', () =>
+test('a reassignment of all partitions changes the replication factor and keeps the records [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster, { replicationFactor: 1 })
     await send(leader, batchAt([1, 2]))

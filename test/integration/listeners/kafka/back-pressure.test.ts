@@ -34,7 +34,7 @@ for (const [title, acks, policy] of [
   ['to a compacted topic', 1, { cleanupPolicy: 'compact' }],
   ['through a former leader', -1, { leaderRotation: 'round-robin' }],
 ] as const) {
-  test(`a burst ${title} that exceeds the produce queue is stored in order`, () =>
+  test(`a burst ${title} that exceeds the produce queue is stored in order [long]`, () =>
     simulate(KAFKA_CLUSTER, { settings: SMALL_QUEUE }, async (cluster) => {
       const { node } = await withTopic(cluster, { ...ROLLING, ...policy })
       delayBrokerLinks(cluster)

@@ -35,7 +35,7 @@ test('a bad Kafka request closes only its own connection', () =>
     assert.equal(backlog.at(-1)?.apiKeys.length, HANDLERS.size)
   }))
 
-test('random well-formed requests cause no internal error', async () => {
+test('random well-formed requests cause no internal error [long]', async () => {
   for (let seed = 1; seed <= seedCount(40, 2); seed++) {
     await simulate(KAFKA_CLUSTER, { seed }, async (cluster) => {
       const random = prng(seed)

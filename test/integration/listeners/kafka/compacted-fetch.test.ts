@@ -126,7 +126,7 @@ for (const release of ['this release', '0.1.0']) {
     }))
 }
 
-test('leader epochs do not decrease when ranges with different segment numbers are merged and compacted', () =>
+test('leader epochs do not decrease when ranges with different segment numbers are merged and compacted [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const admin = cluster.admin
     await withTopic(cluster, {

@@ -266,7 +266,7 @@ test('a group keeps running while all disks are full, and through a split of the
     assert.deepEqual([a.memberEpoch, a.partitions], [memberEpoch, [0, 1, 2, 3]])
   }))
 
-test('a roll of the offsets topic does not delay the removal of a dead member', () =>
+test('a roll of the offsets topic does not delay the removal of a dead member [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
     const admin = cluster.admin
@@ -289,7 +289,7 @@ test('a roll of the offsets topic does not delay the removal of a dead member', 
     assert.deepEqual(live.partitions, [0, 1, 2, 3])
   }))
 
-test('a join that the store refuses fails alone, and extends no session', () =>
+test('a join that the store refuses fails alone, and extends no session [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster, { t: 4, wide: 500 })
     // For other clients, the broker retries a heartbeat that was stored together with the join.
@@ -323,7 +323,7 @@ test('a join that the store refuses fails alone, and extends no session', () =>
     assert.deepEqual(live.partitions, [0, 1, 2, 3])
   }))
 
-test('adding a member to a group of 100 moves only its share', () =>
+test('adding a member to a group of 100 moves only its share [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster, { t: 505 })
     const members = numbers(100).map((i) => new RawConsumer(client, `m${i}`))

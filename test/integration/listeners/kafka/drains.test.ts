@@ -231,7 +231,7 @@ for (const [which, software, delayMs] of [
     }))
 }
 
-test('librdkafka must resend its later batches while a broker is behind, but not for ever', () =>
+test('librdkafka must resend its later batches while a broker is behind, but not for ever [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const [leader, former] = await afterRotation(cluster)
     const connect = async (to: Address) =>

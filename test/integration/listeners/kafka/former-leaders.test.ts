@@ -81,7 +81,7 @@ async function runThroughMoves(cluster: Cluster, seed: number): Promise<void> {
 }
 
 for (let seed = 1; seed <= seedCount(90, 3); seed++) {
-  test(`${PRODUCER_MODES[seed % 3]} producers and their consumers notice no move, split or merge (seed ${seed})`, () =>
+  test(`${PRODUCER_MODES[seed % 3]} producers and their consumers notice no move, split or merge (seed ${seed}) [long]`, () =>
     simulate(KAFKA_CLUSTER, { seed, brokers: 5 }, (cluster) => runThroughMoves(cluster, seed)))
 }
 

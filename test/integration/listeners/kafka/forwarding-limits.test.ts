@@ -64,7 +64,7 @@ test('forwarded batches fail as direct ones do while all disks are full, and are
     assert.deepEqual(timestampsIn(await poll((await locate(cluster)).leader, 1)), [3])
   }))
 
-test('forwarding keeps the order while retention removes the segments of earlier leaders', () =>
+test('forwarding keeps the order while retention removes the segments of earlier leaders [long]', () =>
   simulate(KAFKA_CLUSTER, { settings: { retentionCheckMs: 200 } }, async (cluster) => {
     const { node } = await withTopic(cluster, {
       leaderRotation: 'round-robin',
@@ -85,7 +85,7 @@ test('forwarding keeps the order while retention removes the segments of earlier
     assert.ok(first(logStartOffsets) >= 1000, `the log starts at ${first(logStartOffsets)}`)
   }))
 
-test('a producer to many partitions keeps its order through a split and a stopping broker', () =>
+test('a producer to many partitions keeps its order through a split and a stopping broker [long]', () =>
   simulate(KAFKA_CLUSTER, { settings: { drainTimeoutMs: 10_000 } }, async (cluster) => {
     const partitions = seedCount(1024, 128)
     const { node, other } = await withTopic(cluster, { partitions, retentionMs: -1 })

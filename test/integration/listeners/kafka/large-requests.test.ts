@@ -50,7 +50,7 @@ test('a Produce that decompresses too much stores its first batches, and the res
     ])
   }))
 
-test('a Metadata request creates at most 1,000 topics, and a retry creates the rest', () =>
+test('a Metadata request creates at most 1,000 topics, and a retry creates the rest [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await connectKafka(cluster)
     const topics = Array.from({ length: 1003 }, (_, i) => ({ name: `t${i}` }))

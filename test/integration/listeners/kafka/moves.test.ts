@@ -60,7 +60,7 @@ async function writeThroughMoves(cluster: Cluster, seed: number): Promise<void> 
   await assertStored(cluster, producer)
 }
 
-test('a pipelining producer keeps its order through moves, splits and merges', async () => {
+test('a pipelining producer keeps its order through moves, splits and merges [long]', async () => {
   for (let seed = 1; seed <= seedCount(120, 3); seed++) {
     await simulate(KAFKA_CLUSTER, { seed }, (cluster) => writeThroughMoves(cluster, seed)).catch(
       (cause: unknown) => {
@@ -84,7 +84,7 @@ test('a merge does not return a partition to the leader that it has just left', 
     assert.ok(merged - split >= 750, `the merge followed after ${merged - split} ms`)
   }))
 
-test('a producer that knows of a move before the new leader has applied it gets no error', () =>
+test('a producer that knows of a move before the new leader has applied it gets no error [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const { world } = cluster
     await withTopic(cluster, { ...ROTATING, segmentEntries: 1 })
@@ -106,7 +106,7 @@ test('a producer that knows of a move before the new leader has applied it gets 
     await assertStored(cluster, producer)
   }))
 
-test('a busy producer that stays with one broker gets no error when the leader returns and leaves again', async () => {
+test('a busy producer that stays with one broker gets no error when the leader returns and leaves again [long]', async () => {
   for (const seed of [1, 2]) {
     await simulate(KAFKA_CLUSTER, { seed }, async (cluster) => {
       const { world } = cluster
@@ -146,7 +146,7 @@ test('a new leader waits for the batches that the old one has not read yet', () 
     await assertStored(cluster, producer)
   }))
 
-test('a stopping broker stores what a producer with acks=0 sent before it saw the close', () =>
+test('a stopping broker stores what a producer with acks=0 sent before it saw the close [long]', () =>
   simulate(KAFKA_CLUSTER, { settings: DEFAULT_DRAIN }, async (cluster) => {
     const { world, brokers } = cluster
     const { node, other } = await withTopic(cluster, { retentionMs: -1 })

@@ -62,7 +62,7 @@ test('the leader checks the offset before it sends a consumer to its rack', () =
     assert.deepEqual(answers, [outOfRange, inRack, inRack, outOfRange])
   }))
 
-test('coordinators are spread over the brokers, and stay while other topics come and go', () =>
+test('coordinators are spread over the brokers, and stay while other topics come and go [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const admin = cluster.admin
     const client = await connectKafka(cluster)

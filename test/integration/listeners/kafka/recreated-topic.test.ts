@@ -62,7 +62,7 @@ test('a consumer of the deleted topic is fenced, and sent to the start of the ne
     assert.equal(first(first(ranges).segments).segment, 1)
   }))
 
-test('brokers that did not see the deletion report the same epoch, also in a listing', () =>
+test('brokers that did not see the deletion report the same epoch, also in a listing [long]', () =>
   simulate(KAFKA_CLUSTER, { brokers: 9 }, async (cluster) => {
     const last = await rollAndDelete(cluster)
     const clients = await Promise.all(

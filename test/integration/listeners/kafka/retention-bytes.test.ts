@@ -50,7 +50,7 @@ function warningsOf(cluster: Cluster): number {
 }
 
 for (const cleanup of ['delete', 'compact,delete']) {
-  test(`each partition of a topic created with the limit keeps its own amount (${cleanup})`, () =>
+  test(`each partition of a topic created with the limit keeps its own amount (${cleanup}) [long]`, () =>
     simulate(KAFKA_CLUSTER, async (cluster) => {
       const configs = new ConfigClient(await connectKafka(cluster))
       await configs.create({ ...LIMIT, 'segment.ms': '1000', 'cleanup.policy': cleanup })
@@ -60,7 +60,7 @@ for (const cleanup of ['delete', 'compact,delete']) {
     }))
 }
 
-test('added partitions keep their own amounts, also if the limit was unset meanwhile', () =>
+test('added partitions keep their own amounts, also if the limit was unset meanwhile [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await connectKafka(cluster)
     const configs = new ConfigClient(client)
@@ -104,7 +104,7 @@ test('partitions get their own ranges up to a count, and only for a real limit',
     assert.equal(await rangesOf('pinned'), 257)
   }))
 
-test('a shared limit warns once when it empties a partition, but not when age does', () =>
+test('a shared limit warns once when it empties a partition, but not when age does [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const configs = new ConfigClient(await connectKafka(cluster))
     await configs.create()
@@ -126,7 +126,7 @@ test('the native limit is for the whole topic, even with a range per partition',
     assert.deepEqual([quiet, warningsOf(cluster)], [0, 0])
   }))
 
-test('at feature level 2 the topic gets its ranges, but they share the limit', () =>
+test('at feature level 2 the topic gets its ranges, but they share the limit [long]', () =>
   simulate(
     KAFKA_CLUSTER,
     { settings: { capabilities: { ...CAPABILITIES, featureLevel: 2 } } },

@@ -225,7 +225,7 @@ for (const [openMs, answer] of [
   [10_000, 'NONE'],
   [17_000, 'PRODUCER_FENCED'],
 ] as const) {
-  test(`a commit after ${openMs} ms gets ${answer} if a broker fails within its time-out of 5 s`, async () => {
+  test(`a commit after ${openMs} ms gets ${answer} if a broker fails within its time-out of 5 s [long]`, async () => {
     for (const victim of [0, 1, 2]) {
       await withProducer(
         async (producer, via, cluster) => {
@@ -262,7 +262,7 @@ test('offsets in an open transaction are unstable, and count only after a commit
     }
   }))
 
-test('offsets are unstable even if the group coordinator does not keep their topic', async () => {
+test('offsets are unstable even if the group coordinator does not keep their topic [long]', async () => {
   const settings = {
     metadataShards: 16,
     membership: { ...membershipOf([0], 60_000), metadataReplicationFactor: 1 },

@@ -161,7 +161,7 @@ test('sizes and durations are parsed with units such as 64MiB and 30s', () => {
   }
 })
 
-test('every numeric key keeps each value in its range, unless another key contradicts it', () => {
+test('every numeric key keeps each value in its range, unless another key contradicts it [long]', () => {
   for (const key of CONFIG_KEYS) {
     const { kind, least = 0, most = Number.MAX_SAFE_INTEGER } = keySpec(key)
     if (kind !== 'size' && kind !== 'duration' && kind !== 'integer') continue

@@ -104,7 +104,7 @@ const logs = fc.array(fc.tuple(fc.array(record), fc.boolean())).map((batches) =>
   return log
 })
 
-test('compaction agrees with a plain map, in several passes and when all hashes collide', () =>
+test('compaction agrees with a plain map, in several passes and when all hashes collide [long]', () =>
   fc.assert(
     fc.asyncProperty(
       logs,

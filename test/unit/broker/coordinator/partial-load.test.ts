@@ -196,7 +196,7 @@ class Cluster {
 
 for (const size of [10, 50]) {
   for (const creators of [1, size]) {
-    test(`3,000 topics created through ${creators} of ${size} brokers spread evenly`, (t) => {
+    test(`3,000 topics created through ${creators} of ${size} brokers spread evenly [long]`, (t) => {
       const cluster = new Cluster(size)
       cluster.run(3000)
       for (let i = 0; i < 30; i++) {
@@ -210,7 +210,7 @@ for (const size of [10, 50]) {
     })
   }
 
-  test(`the last of ${size} brokers gets its share within a minute, and moves then stop`, (t) => {
+  test(`the last of ${size} brokers gets its share within a minute, and moves then stop [long]`, (t) => {
     const cluster = new Cluster(size)
     cluster.dead.add(node(size))
     cluster.run(3000)
@@ -290,7 +290,7 @@ test('a broker that has not reached feature level 2 yet does not look idle', () 
   assertEven(cluster)
 })
 
-test('a broker that never reports gets no moves, and does not look idle', () => {
+test('a broker that never reports gets no moves, and does not look idle [long]', () => {
   const cluster = grown(10)
   cluster.stalled.add(node(10))
   cluster.run(60_000)
@@ -304,7 +304,7 @@ test('a broker that never reports gets no moves, and does not look idle', () => 
   assert.deepEqual(cluster.sharesSeenBy(node(1)), cluster.shares(3))
 })
 
-test('a broker whose reports are lost on the way to one broker does not look idle there', () => {
+test('a broker whose reports are lost on the way to one broker does not look idle there [long]', () => {
   const cluster = new Cluster(10)
   cluster.run(3000)
   cluster.create(2000, 10)
@@ -351,7 +351,7 @@ test('the other brokers get their turns if one never answers', () => {
   assert.ok((cluster.shares(3).at(-1) ?? 0) >= 54, cluster.shares(3).join())
 })
 
-test('50 brokers that place by the same stale totals do not overload an empty broker', () => {
+test('50 brokers that place by the same stale totals do not overload an empty broker [long]', () => {
   const cluster = grown(50)
   cluster.run(4000)
   cluster.create(1000, 50)
@@ -361,7 +361,7 @@ test('50 brokers that place by the same stale totals do not overload an empty br
   assert.ok(last >= 90 && last <= 150, `${last} replicas; the others have ${shares.join()}`)
 })
 
-test('with 120 brokers, each gets at most 25 reports a second, and none expires', () => {
+test('with 120 brokers, each gets at most 25 reports a second, and none expires [long]', () => {
   const cluster = new Cluster(120)
   cluster.run(12_000)
   cluster.sent = { messages: 0, bytes: 0 }

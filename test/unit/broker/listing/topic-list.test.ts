@@ -177,7 +177,7 @@ test(
 )
 
 test(
-  '100,000 topics are listed in small pages and short turns',
+  '100,000 topics are listed in small pages and short turns [long]',
   withBrokers(100_000, async (world) => {
     // Every step of sorting, merging or encoding reads a name.
     let [reads, readsMax] = [0, 0]

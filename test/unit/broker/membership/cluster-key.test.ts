@@ -139,7 +139,7 @@ test('a rolling restart rotates the cluster key without losing members', async (
   }
 })
 
-test('membership packets replayed much later by another sender have no effect', async () => {
+test('membership packets replayed much later by another sender have no effect [long]', async () => {
   const net = new Net(74)
   const packets: Uint8Array[] = []
   const options = { ...WITH_KEY, ports: recorded(packets) }

@@ -13,7 +13,7 @@ function produce(slot: number, deadline: number): ProduceRequest {
   return { ...produceRequest('0'.repeat(32), 0, new Batch(10), sink), deadline, slot }
 }
 
-test('a produce queue that never empties holds no reference to dequeued batches', () => {
+test('a produce queue that never empties holds no reference to dequeued batches [long]', () => {
   const queue = new ProduceQueue(new ProduceQueueBudget(20))
   queue.push(produce(0, 0))
   for (let slot = 1; slot < 100; slot++) {

@@ -64,7 +64,7 @@ test('a consumer that is behind yields down to its guaranteed rate', async () =>
   assert.ok(rate > 7.5 && rate < 9, `${rate}`)
 })
 
-test('each of many consumers that are behind reads faster than the producers write', async () => {
+test('each of many consumers that are behind reads faster than the producers write [long]', async () => {
   for (const load of [
     { appended: 20 },
     { appended: 20, readMs: 30 },

@@ -30,7 +30,7 @@ for (const codec of CODECS) {
   })
 }
 
-test('a batch counts against the decompression limit only if its max timestamp is overstated', async () => {
+test('a batch counts against the decompression limit only if its max timestamp is overstated [long]', async () => {
   const search = newSearch()
   const batch = withMaxTimestamp(await largeBatch('gzip'), 99)
   for (let i = 0; i < 30; i++) assert.equal((await search.inBatch(batch, 2, 0))?.offset, 1)

@@ -80,7 +80,7 @@ test('a failed peer call reports whether it may have run, and is not sent later'
   assert.deepEqual(ran, [3])
 })
 
-test('peer calls beyond the limit are refused, and stopping fails the pending calls', async () => {
+test('peer calls beyond the limit are refused, and stopping fails the pending calls [long]', async () => {
   const { calls } = loopback()
   const pending = Promise.all(
     Array.from({ length: CALLS_MAX }, () => calls.call(PEER, ECHO, 1, 100)),

@@ -54,7 +54,7 @@ function deviation(
   return Math.max(...loads.map((one) => Math.abs(one / mean - 1)))
 }
 
-test('100 brokers share 10,000 skewed ranges within 20 % and then stop moving them', (t) => {
+test('100 brokers share 10,000 skewed ranges within 20 % and then stop moving them [long]', (t) => {
   const brokers = brokersOf(100, 5)
   // Zipf-like rates spanning a factor of 500. Ten brokers start empty.
   const ranges = Array.from({ length: 10_000 }, (_, i) => {

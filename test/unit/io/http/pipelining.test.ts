@@ -75,7 +75,7 @@ for (const scheme of ['HTTP', 'HTTPS']) {
     }
   })
 
-  test(`${scheme}: a pipeline of any length is answered in order`, async (t) => {
+  test(`${scheme}: a pipeline of any length is answered in order [long]`, async (t) => {
     const socket = await open(t)
     const paths = Array.from({ length: 5000 }, (_, i) => `/${i}`)
     socket.write(paths.map((path) => request(path)).join('') + LAST)

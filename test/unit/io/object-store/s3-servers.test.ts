@@ -89,7 +89,7 @@ test('transfers that share a slow link outlast the time-out', async (t) => {
   )
 })
 
-test('a queued call waits while others progress, and fails when they hang', async (t) => {
+test('a queued call waits while others progress, and fails when they hang [long]', async (t) => {
   const { store, requests, answer } = await mock(t, { timeoutMs: 3000 })
   const gets = (count: number) => Array.from({ length: count }, () => store.get('k'))
   answer((r) => setTimeout(OK, 800, r))

@@ -260,7 +260,7 @@ test('tombstones, text and small integers name no schema', async () => {
   assert.equal(registry.requests.length, length)
 })
 
-test('more schemas than the process keeps are all decoded', async () => {
+test('more schemas than the process keeps are all decoded [long]', async () => {
   const values = Array.from({ length: 210 }, (_, i) =>
     framed(avro(record('R', { [`f${i}`]: 'null' }))),
   )

@@ -58,7 +58,7 @@ test('a batch with gaps ends its frame, so that SDK 0.0.1 gets its end offset', 
   assert.deepEqual(frames, ['2 up to 10', '1 up to 20', '2 up to 22'])
 })
 
-test('streamed partitions are limited per connection, and closing streams frees capacity', async () => {
+test('streamed partitions are limited per connection, and closing streams frees capacity [long]', async () => {
   const unknown = new EastGuardError('UNKNOWN_TOPIC', 'there is no such topic')
   const broker = { records: { openReader: () => unknown } } as unknown as BrokerApi
   const outbox = { push: () => {}, blocked: false } as unknown as ResponseWriter

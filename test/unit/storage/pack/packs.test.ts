@@ -89,7 +89,7 @@ test('a few tiny segments, and any number at feature level 1, get a file each', 
   }
 })
 
-test('no entry is lost and no deletion undone by a crash while segments are packed, grown, truncated and dropped', async () => {
+test('no entry is lost and no deletion undone by a crash while segments are packed, grown, truncated and dropped [long]', async () => {
   const count = 12
   for (let at = 1, isOver = false; !isOver; at += SOAK ? 1 : 7) {
     for (const crash of [KILL, CUT]) {
@@ -170,7 +170,7 @@ test('a segment leaves a pack that cannot be rewritten, and the others keep thei
   }
 })
 
-test('a flipped bit in a pack is never served, and costs one segment at most [I8]', async () => {
+test('a flipped bit in a pack is never served, and costs one segment at most [I8] [long]', async () => {
   const sim = simDisk()
   await writePacked(sim, 8)
   const image = sim.snapshot()

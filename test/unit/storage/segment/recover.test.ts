@@ -159,7 +159,7 @@ test('a gap between a segment file and the WAL is reported as damage', async () 
   assert.match(String((await recover(rig(disk), [later])).damage), /lost/)
 })
 
-test('a flipped bit in a segment file is detected and never yields wrong entries', async () => {
+test('a flipped bit in a segment file is detected and never yields wrong entries [long]', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const model = await written(disk, 2)

@@ -52,7 +52,7 @@ for (const [topicCount, partitions, admitted] of [
   [9000, 1, 0],
   [500, 40, 19],
 ] as const)
-  test(`of 20 members for ${topicCount} topics with ${partitions} partitions, ${admitted} are admitted and fit the store`, () => {
+  test(`of 20 members for ${topicCount} topics with ${partitions} partitions, ${admitted} are admitted and fit the store [long]`, () => {
     const { topics, send, group } = setUp(topicCount, partitions)
     const ids = Array.from({ length: 20 }, (_, i) => `member-${i}`).filter(
       (id) => send(group, id).status === 'NONE',

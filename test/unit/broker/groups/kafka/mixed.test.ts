@@ -22,7 +22,7 @@ test('groups that mix both protocols keep one owner per partition, and settle af
   for (const event of COVERED) assert.ok(covered.has(event), `no ${event}`)
 })
 
-test('the same holds if a coordinator keeps only the topics that it has just asked for', async () => {
+test('the same holds if a coordinator keeps only the topics that it has just asked for [long]', async () => {
   for (let seed = 1; seed <= seedCount(1000, 50); seed++) {
     const { failure } = await simulate(seed, true)
     assert.equal(failure, undefined, `seed ${seed}: ${failure}; mixed/main.js --partial replays it`)
