@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LONG_FILES } from './long-tests.ts'
+import { LONG_FILES, NOT_LONG } from './long-tests.ts'
 import { runNode } from './run-node.ts'
 import { batchesOf, compiled, filesMatching, isQuick } from './test-files.ts'
 
@@ -37,6 +37,12 @@ test('a batch fails if one of its files cannot be loaded', async () => {
   const args = [compiled('support/run-files.ts'), 'unit/base/units.test.ts']
   assert.equal((await runNode(args, 60_000)).failure, undefined)
   assert.notEqual((await runNode([...args, 'no-such.test.ts'], 60_000)).failure, undefined)
+})
+
+test('the short run leaves out a long test, and runs the others', async () => {
+  const tests = `for (const name of ['a', 'b [long]']) require('node:test').test(name, () => console.log('ran', name))`
+  const { output } = await runNode([`--test-name-pattern=${NOT_LONG}`, '-e', tests], 60_000)
+  assert.deepEqual(output.match(/^ran .*/gm), ['ran a'])
 })
 
 test('every long file exists', () => {

@@ -208,7 +208,7 @@ describe('a coordinator', () => {
     assert.ok(world.fenced(3).length > 0)
   })
 
-  it('fences at most 384 segments at a time, and eventually all of them [long]', async () => {
+  it('fences at most 384 segments at a time, and eventually all of them', async () => {
     const world = new World(2)
     for (let i = 0; i < 500; i++) world.create(`t${i}`, [2])
     await world.run(500)
@@ -220,7 +220,7 @@ describe('a coordinator', () => {
     assert.equal(new Set(world.fenced(1)).size, 500)
   })
 
-  it('limits concurrent staging, so each segment is staged once and no broker is fenced as slow [long]', async () => {
+  it('limits concurrent staging, so each segment is staged once and no broker is fenced as slow', async () => {
     const world = new World(2)
     const stageMs = 200
     const topics = Array.from({ length: 200 }, (_, i) => world.create(`t${i}`, [2, 1]))

@@ -16,7 +16,7 @@ describe('a sealed segment with a lost replica and no replacement broker', () =>
     assert.equal(world.sealed(topicId)?.digest, 'd')
   })
 
-  it('does not delay the settling of other segments [long]', async () => {
+  it('does not delay the settling of other segments', async () => {
     const world = new World(3)
     const topics = Array.from({ length: 100 }, (_, i) => world.create(`t${i}`, [1, 2, 3], 2))
     await world.run(500)

@@ -79,7 +79,7 @@ describe('a coordinator with many ranges', () => {
     assert.equal(world.rolls.length, TOPICS)
   })
 
-  it('rolls a range with waiting producers before the idle ones that were queued earlier [long]', async () => {
+  it('rolls a range with waiting producers before the idle ones that were queued earlier', async () => {
     const { world, topics } = await withQueuedRolls(500)
     const topicId = topics.findLast((id) => !askedTopics(world).has(id)) ?? assert.fail()
     const key = { topicId, range: 0, segment: world.open({ topicId })?.segment ?? 0 }

@@ -70,7 +70,7 @@ describe('a frame reader', () => {
     }
   })
 
-  it('keeps no reference to an input chunk, and gives each frame its own bytes [long]', () => {
+  it('keeps no reference to an input chunk, and gives each frame its own bytes', () => {
     const size = fc.oneof(
       fc.integer({ min: 6, max: 300 }),
       fc.integer({ min: 15_000, max: 70_000 }),

@@ -103,7 +103,7 @@ describe('links on the data port', () => {
     assert.equal(await a.metric('failed_dials_total'), dials)
   })
 
-  it('carry an entry of the maximum size [long]', async () => {
+  it('carry an entry of the maximum size', async () => {
     const { net, a, b } = await new DataNet(2).withPair()
     a.lead(b, { batchBytes: 64 * 1024 * 1024 - 61 }).append(1)
     a.lead(b).append(10)
@@ -117,7 +117,7 @@ describe('a data connection that is reset', () => {
     ['in the outbound direction', 'a', 'b'],
     ['in the inbound direction', 'b', 'a'],
   ] as const) {
-    it(`${what} after any byte reconnects and resumes at the next entry [long]`, async () => {
+    it(`${what} after any byte reconnects and resumes at the next entry`, async () => {
       // More than a hello, the words and some frames are long.
       for (let bytes = 1; bytes <= 700; bytes += bytes < 150 ? 1 : 7) {
         const { net, a, b } = await new DataNet(bytes).withPair()

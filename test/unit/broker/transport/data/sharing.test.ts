@@ -112,7 +112,7 @@ for (const bulk of [false, true]) {
         { ...FAR, bytesPerMs: GIGABIT / 10, latencyMs: 5, entryBytes: 30 * KIB },
       ],
     ] as const) {
-      it(`is delayed only by the buffers, not by the backlog that saturates ${what} [long]`, async () => {
+      it(`is delayed only by the buffers, not by the backlog that saturates ${what}`, async () => {
         const [bound, beside] = await waits(link, bulk)
         assert.ok(beside <= bound, `p99 ${beside} ms exceeds ${bound} ms`)
       })
