@@ -60,7 +60,7 @@ export const CONSUMER_PROTOCOL_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a coordinator that returns goes on with what it has in memory',
-    file: `${BROKER}/leader-changes.js`,
+    file: `${BROKER}/coordinator.js`,
     find: '!keepsLeader(before, seen, partition)',
     replace: 'false',
   },

@@ -1,7 +1,7 @@
 // Checks only that each mutation still applies. `make soak` and `npm run mutations` plant them.
 
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { editsOf, mutate } from './mutate.ts'
 import { REPLICATION_MUTATIONS } from './replication.ts'
@@ -15,6 +15,8 @@ test('replication mutations change only broker code, never a simulator or a test
 test('every mutation matches the compiled code exactly once and changes it', () => {
   for (const mutation of Object.values(SETS).flat()) {
     for (const edit of editsOf(mutation)) {
+      // build/ keeps the output of a source file that has been removed.
+      assert.ok(existsSync(edit.file.replace(/js$/, 'ts')), `${mutation.name}: ${edit.file}`)
       const code = readFileSync(`build/${edit.file}`, 'utf8')
       assert.notEqual(mutate(code, edit, mutation.name), code, mutation.name)
     }

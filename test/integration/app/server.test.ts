@@ -42,7 +42,7 @@ test('a test broker serves health checks, and removes its temporary directory wh
   await assert.rejects(fetch(`http://127.0.0.1:${broker.httpPort}/healthz`))
 })
 
-test('acknowledged records survive a restart at the same address, and writes continue', async () => {
+test('acknowledged records survive a restart at the same address, and writes continue [long]', async () => {
   const dataDir = tempDir('test')
   let port = 0
   let topic = '' as TopicId

@@ -59,7 +59,7 @@ test('a running cluster is secured by rolling restarts and keeps its data [long]
     assert.deepEqual(await read(app, 2), ['off', 'optional'])
   }))
 
-test('revoking access ends idle streams and connections on every broker', () =>
+test('revoking access ends idle streams and connections on every broker [long]', () =>
   simulate(secured(3), async (c) => {
     await c.admin.createTopic('t', SMALL)
     const grant = topicGrant('consume', 't')
@@ -282,7 +282,7 @@ test('the audit log has logins, denials and changes, and no secrets', () =>
     )
   }))
 
-test('a group member needs only its topic and group, and fails when its user is deleted', () =>
+test('a group member needs only its topic and group, and fails when its user is deleted [long]', () =>
   simulate(secured(3), async (c) => {
     await c.admin.createTopic('t', SMALL)
     const app = await addUser(c, 'app', topicGrant('consume', 't'), topicGrant('produce', 't'), {

@@ -65,7 +65,7 @@ test('a transaction outlasts a session that expires inside it', () =>
     assert.deepEqual(values, ['before', 'after'])
   }))
 
-test('a client logs in to the new leader after a split and a fail-over, while the issuer is down', () =>
+test('a client logs in to the new leader after a split and a fail-over, while the issuer is down [long]', () =>
   withOidc(async (oidc, cluster) => {
     for (const index of [1, 2, 3]) await oidc.start({}, {}, index)
     await cluster.sleep(20_000)

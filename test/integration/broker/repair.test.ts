@@ -294,7 +294,7 @@ test('range states go to the staging log from feature level 2, and repair finds 
   await check(all, survey, sim.mount(), 'a record of the staging log')
 })
 
-test('repair reports the exact loss after a bit flip or a bad sector in a pack', async () => {
+test('repair reports the exact loss after a bit flip or a bad sector in a pack [long]', async () => {
   const all = await written(2, 1)
   const whole = simDisk({ image: all.image })
   const path = whole.paths().find((each) => each.endsWith('.pack')) ?? assert.fail('no pack')

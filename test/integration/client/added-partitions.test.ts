@@ -39,7 +39,7 @@ test('in a long outage, sends to an added partition time out with a retriable er
   await w.until(w.client.close())
 })
 
-test('a broker that is cut off cannot make the producer refuse an added partition', () =>
+test('a broker that is cut off cannot make the producer refuse an added partition [long]', () =>
   withChangelog({ partitions: 1, cleanupPolicy: 'delete' }, async (cluster) => {
     const producer = clientOf(cluster).producer()
     await producer.send({ topic: TOPIC, value: '', partition: 0 })

@@ -76,7 +76,7 @@ test("members that start concurrently from 'latest' skip all older records and n
     }
   }))
 
-test("a crash during a group's first start commits start offsets for all partitions or none", () =>
+test("a crash during a group's first start commits start offsets for all partitions or none [long]", () =>
   simulate(ONE_BROKER, async (c) => {
     await createFilled(c, 't', 4, 1)
     await readToEnd(c, { group: 'first' })
@@ -112,7 +112,7 @@ test("a pattern's first topic is read from the beginning when a new member disco
     assert.deepEqual(old.seen, [])
   }))
 
-test("after a reset of one topic, a pattern's other topics start at 'latest' despite a crash", () =>
+test("after a reset of one topic, a pattern's other topics start at 'latest' despite a crash [long]", () =>
   simulate(ONE_BROKER, async (c) => {
     for (const topic of ['t', 'tt']) await createFilled(c, topic, 2, 1)
     for (const ms of numbers(40)) {

@@ -63,7 +63,7 @@ function withRig(run: (rig: Rig) => Promise<void>): Promise<void> {
   })
 }
 
-test('a Kafka fetch is timed from the append of each batch, also once the consumer is behind', () =>
+test('a Kafka fetch is timed from the append of each batch, also once the consumer is behind [long]', () =>
   withRig(async ({ cluster, kafka, leader, timed, write }) => {
     const consumer = await kafka(await leader())
     const waiting = poll(consumer, 0, { maxWaitMs: 10_000 })

@@ -54,7 +54,7 @@ test('metrics count traffic, and the series of a deleted topic are removed', () 
     assert.doesNotMatch(await cluster.machine(0).metrics.render(), /"(orders|billing)"/)
   }))
 
-test('the LagGrowing alert fires and clears, and hides names from unauthorized users', () =>
+test('the LagGrowing alert fires and clears, and hides names from unauthorized users [long]', () =>
   simulate(secured(1), { deadlineMs: 900_000 }, async (cluster) => {
     const group = {
       operation: 'consume',

@@ -24,7 +24,7 @@ function follow(consumer: Consumer): string[] {
 }
 
 for (const level of [2, 3]) {
-  test(`consumers of all partitions and tables read added ones through a fail-over (level ${level})`, () =>
+  test(`consumers of all partitions and tables read added ones through a fail-over (level ${level}) [long]`, () =>
     simulate(
       secured(4, { ...atLevel(level), defaultReplicationFactor: 3 }),
       { warmUpMs: 5000 },

@@ -190,7 +190,7 @@ test('a table is ready with whole transactions, although its start divides one',
     assert.deepEqual(await read, ['a0=1', 'a1=1', 'b0=1', 'b1=1'])
   }))
 
-test('a table that loads while transfers keep committing has a constant total', () =>
+test('a table that loads while transfers keep committing has a constant total [long]', () =>
   simulate(ONE_BROKER, async (c) => {
     await createFilled(c, 't', 3)
     let isRunning = true
@@ -231,7 +231,7 @@ const DISTURBANCES: Record<string, (cluster: Cluster) => Promise<unknown>> = {
 }
 
 for (const [name, disturb] of Object.entries(DISTURBANCES)) {
-  test(`a waiting read gets every record after ${name}`, () =>
+  test(`a waiting read gets every record after ${name} [long]`, () =>
     simulate(withListeners(3), async (cluster) => {
       await createTiered(cluster, LOCAL)
       const history = new History(cluster, 2)

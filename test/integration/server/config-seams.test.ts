@@ -103,7 +103,7 @@ test('an upgrade is finalized and a setting is changed while all disks are full 
     assert.equal(await brokersWithClusterValue(cluster, 'auto_balance'), 3)
   }))
 
-test('a setting reaches all of five brokers through a fail-over of the leader that stores it', () =>
+test('a setting reaches all of five brokers through a fail-over of the leader that stores it [long]', () =>
   simulate(secured(5), async (cluster) => {
     const admin = cluster.admin
     await cluster.sleep(20_000)

@@ -47,7 +47,7 @@ for (const seeds of [[0], [0, 1, 2]]) {
 }
 
 for (const old of [1, 2]) {
-  test(`a held upgrade from level ${old} can be rolled back until it is finalized`, () =>
+  test(`a held upgrade from level ${old} can be rolled back until it is finalized [long]`, () =>
     onThree(releaseOf(old), async (cluster) => {
       const admin = cluster.admin
       await restart(cluster, [0, 1, 2], HELD)

@@ -55,7 +55,7 @@ test('a broker that is replaced before gossip notices its death does not raise t
 test('below feature level 3 the probe also paces a replacement [long]', () =>
   simulateZones({ repairDelayMs: 10_000, adjust: atLevel(() => 2) }, replaceAll))
 
-test('an empty broker under another name waits for the repair, even if it restarts', () =>
+test('an empty broker under another name waits for the repair, even if it restarts [long]', () =>
   simulateZones({}, async (cluster) => {
     const { admin } = cluster
     await writePairs(cluster, 't', 4)

@@ -140,7 +140,7 @@ for (const [protocol, list] of Object.entries(LISTINGS)) {
     }))
 }
 
-test('a pattern selects exactly the permitted topics, although the coordinator keeps none', () =>
+test('a pattern selects exactly the permitted topics, although the coordinator keeps none [long]', () =>
   withListeners(async (c) => {
     const topics = await c.admin.describeTopics(TOPICS)
     const names = new Map(topics.map(({ topicId, name }): [string, string] => [topicId, name]))

@@ -116,7 +116,7 @@ test('brokers drop the topics of other shards after a rolling upgrade, unless th
     }
   }))
 
-test('a cluster does not count as settled while the totals of a shard are missing', () =>
+test('a cluster does not count as settled while the totals of a shard are missing [long]', () =>
   simulate(secured(0), async (c) => {
     await form(c)
     const admin = clientOf(c, login('admin'), 4).admin()

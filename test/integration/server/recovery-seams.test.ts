@@ -107,7 +107,7 @@ async function epochOfNextOwner(client: Client): Promise<number> {
 }
 
 for (const survivorHas of ['an old', 'no'] as const) {
-  test(`a group's epochs rise although the survivor has ${survivorHas} log of assignments`, () =>
+  test(`a group's epochs rise although the survivor has ${survivorHas} log of assignments [long]`, () =>
     simulateZones({}, async (cluster) => {
       const { admin, client, world } = cluster
       await writePairs(cluster, 't', 1)

@@ -58,7 +58,7 @@ test('a recovery is refused below feature level 3', () =>
     })
   }))
 
-test('retention waits for the release, across a restart, and node numbers skip ahead', () =>
+test('retention waits for the release, across a restart, and node numbers skip ahead [long]', () =>
   simulateZones({}, async (cluster) => {
     const { admin } = cluster
     await writePairs(cluster, 't', 6)
@@ -111,7 +111,7 @@ test('a producer, a search by time and compaction continue after a lost open seg
   }))
 
 for (const system of [ASSIGNMENTS_TOPIC, OFFSETS_TOPIC]) {
-  test(`a running group member goes on after every replica of its part of ${system} is lost`, () =>
+  test(`a running group member goes on after every replica of its part of ${system} is lost [long]`, () =>
     simulateZones({ zones: '     ' }, async (cluster) => {
       const { admin, client } = cluster
       await admin.createTopic('t', {
@@ -141,7 +141,7 @@ for (const system of [ASSIGNMENTS_TOPIC, OFFSETS_TOPIC]) {
     }))
 }
 
-test('a majority that was only cut off stops when the network heals', () =>
+test('a majority that was only cut off stops when the network heals [long]', () =>
   simulateZones({ expectsFatal: true }, async (cluster) => {
     const { admin, world } = cluster
     await writePairs(cluster, 't', 4)
@@ -176,7 +176,7 @@ test('a broker that is down keeps no other from resuming collection', () =>
     assert.equal(await alertOf(cluster, 'CollectionSuspended'), undefined)
   }))
 
-test('uploads replace lost copies, a backup keeps the gap, and objects wait for the release', () => {
+test('uploads replace lost copies, a backup keeps the gap, and objects wait for the release [long]', () => {
   let objectStore: ObjectStoreSettings | undefined
   return simulateZones(
     { adjust: (settings) => ({ ...settings, objectStore }) },

@@ -128,7 +128,7 @@ for (const order of [[['a', 'b', 'c']], [['c'], ['b'], ['a']]]) {
   })
 }
 
-test('a compaction that is requested during the upload leads to a later cut', () =>
+test('a compaction that is requested during the upload leads to a later cut [long]', () =>
   simulate(withStore(SLOW), async (c) => {
     const admin = c.admin
     await allowTransactions(c)

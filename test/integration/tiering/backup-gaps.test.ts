@@ -145,7 +145,7 @@ for (const [name, kind] of [
     }))
 }
 
-test('a damaged object without a local copy is a gap, and a restore loses only its damaged piece', () =>
+test('a damaged object without a local copy is a gap, and a restore loses only its damaged piece [long]', () =>
   simulate(withStore(), async (c) => {
     const admin = c.admin
     await fill(c, { ...TIERED, partitions: 1, segmentMs: 5000 })

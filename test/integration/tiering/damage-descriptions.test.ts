@@ -50,7 +50,7 @@ test('a description that stays unreadable raises an alert [long]', () =>
     await c.until('the alert clears', async () => !(await isFailing(c)))
   }))
 
-test('without a scrub interval, descriptions are not read again within minutes', () =>
+test('without a scrub interval, descriptions are not read again within minutes [long]', () =>
   simulateDamage({}, async (c, tap) => {
     await createUploaded(c, 1)
     await c.sleep(10_000)

@@ -91,7 +91,7 @@ test("a description keeps compaction's inputs until the outputs are uploaded", (
     })
   }))
 
-test('descriptions go on after a fail-over, with more brokers than replicas', () =>
+test('descriptions go on after a fail-over, with more brokers than replicas [long]', () =>
   simulate(withStore(), async (c) => {
     for (const index of [3, 4]) await c.start(index, withStore())
     await c.sleep(5000)

@@ -83,7 +83,7 @@ test('delete-backup goes ahead when the pin of a silent broker is old', () =>
     assert.deepEqual(await backupIds(c), [])
   }))
 
-test('a pin that arrives during a deletion keeps the pages and the uploads until it goes', () =>
+test('a pin that arrives during a deletion keeps the pages and the uploads until it goes [long]', () =>
   simulate(withStore(), async (c) => {
     const { id } = await onlyInBackup(c)
     const keys = segmentKeys(c)

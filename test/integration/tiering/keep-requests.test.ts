@@ -55,7 +55,7 @@ test('a search of the pins reads only the pages of its topics, several at a time
   })
 })
 
-test('freeing the uploads of many ranges does not list all backups for each', () => {
+test('freeing the uploads of many ranges does not list all backups for each [long]', () => {
   const listed: string[] = []
   const prepare = ({ store }: Cluster): void => {
     const connect = store.connect.bind(store)

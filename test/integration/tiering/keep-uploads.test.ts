@@ -43,7 +43,7 @@ test('deleting the last backup frees its uploads once no backup runs, and the ne
     assert.deepEqual(await valuesOf(c.client, 'copy'), written)
   }))
 
-test('an upload stays while a replica is down', () =>
+test('an upload stays while a replica is down [long]', () =>
   simulate(withStore(), async (c) => {
     const { backupId } = await backedUp(c)
     await c.stop(2)
@@ -54,7 +54,7 @@ test('an upload stays while a replica is down', () =>
     await freed(c)
   }))
 
-test('an upload stays if the only replica is damaged, although no read has noticed', () =>
+test('an upload stays if the only replica is damaged, although no read has noticed [long]', () =>
   simulate(withStore(), async (c) => {
     const { backupId, keys } = await backedUp(c, { replicationFactor: 1 })
     await c.sleep(40_000)

@@ -75,7 +75,7 @@ for (const [what, key] of [
     }))
 }
 
-test('nothing is offloaded into an empty store that has taken the place of the real one', () =>
+test('nothing is offloaded into an empty store that has taken the place of the real one [long]', () =>
   simulate(withStore(), async (c) => {
     const admin = c.admin
     await admin.createTopic('t', { policy: TIERED })

@@ -132,7 +132,7 @@ test('brokers of an earlier release are not asked for a proof', () =>
     await c.admin.backup()
   }))
 
-test('a segment whose objects keep vanishing is uploaded ever more rarely', () =>
+test('a segment whose objects keep vanishing is uploaded ever more rarely [long]', () =>
   simulate(withStore(), async (c) => {
     let uploads = 0
     const stop = c.store.observe(({ kind, key }) => {

@@ -37,7 +37,7 @@ async function withMixedTopic(c: Cluster): Promise<{ topic: TieredTopic; local: 
 for (const outage of ['refuse', 'hang'] as const) {
   const state = outage === 'refuse' ? 'refuses requests' : 'hangs'
 
-  test(`while the store ${state}, SDK consumers read local partitions and keep their place`, () =>
+  test(`while the store ${state}, SDK consumers read local partitions and keep their place [long]`, () =>
     simulate(withListeners(1), async (c) => {
       const { topic, local } = await withMixedTopic(c)
       c.store.faults.outage = outage

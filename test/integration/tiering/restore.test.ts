@@ -93,7 +93,7 @@ test('a cancelled restore frees the name and can be resumed, and no id is used t
     assert.deepEqual(await valuesOf(c.client, 't'), values)
   }))
 
-test('deleting a topic that is being restored gives the restore up', () =>
+test('deleting a topic that is being restored gives the restore up [long]', () =>
   simulate(withStore(SLOW), async (c) => {
     const admin = c.admin
     await lostTopic(c)
@@ -104,7 +104,7 @@ test('deleting a topic that is being restored gives the restore up', () =>
     assert.deepEqual(await recordsOf(c.client, 't'), [])
   }))
 
-test('of two restores at once, one copies and the other waits for it', () =>
+test('of two restores at once, one copies and the other waits for it [long]', () =>
   simulate(withStore(SLOW), async (c) => {
     const { values } = await lostTopic(c)
     const results = await Promise.all(
@@ -228,7 +228,7 @@ test('a restore that is run again after a newer backup asks which one is meant [
     assert.deepEqual(await valuesOf(c.client, 't'), values)
   }))
 
-test('a resumed restore gives its grants to a user that was only created', () =>
+test('a resumed restore gives its grants to a user that was only created [long]', () =>
   simulate(withStore(SLOW), async (c) => {
     await addUser(c, 'reader', topicGrant('consume', 't'), topicGrant('describe', 't'))
     const { values } = await lostTopic(c)

@@ -232,7 +232,7 @@ test('downloads wait for disk space without stopping writes', () =>
     await readsWithoutStore(c, records)
   }))
 
-test('replicas go to different zones, and not to a draining broker', () =>
+test('replicas go to different zones, and not to a draining broker [long]', () =>
   simulateDamage({}, async (c) => {
     const admin = c.admin
     const records = await saved(c, { ...PLAIN, replicationFactor: 2, minInsyncReplicas: 1 })
@@ -290,7 +290,7 @@ const ENDINGS: Readonly<Record<string, (c: Cluster) => Promise<unknown>>> = {
 }
 
 for (const [name, end] of Object.entries(ENDINGS)) {
-  test(`downloads that ${name} makes unnecessary leave no files`, () =>
+  test(`downloads that ${name} makes unnecessary leave no files [long]`, () =>
     simulateDamage({}, async (c) => {
       await saved(c, PLAIN, () => writeRounds(c, 't', 6))
       await c.start(2, withStore(SLOW))

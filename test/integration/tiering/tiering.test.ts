@@ -86,7 +86,7 @@ test('an upload that was lost before its local copies go is uploaded again', () 
     assert.deepEqual(await valuesOf(c.client, 't'), values)
   }))
 
-test("a deleted topic's objects go after the delay, and an abandoned upload after a longer one", () =>
+test("a deleted topic's objects go after the delay, and an abandoned upload after a longer one [long]", () =>
   simulate(withStore(), async (c) => {
     const admin = c.admin
     const { topicId } = await admin.createTopic('kept', { policy: { partitions: 1 } })

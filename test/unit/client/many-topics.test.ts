@@ -26,7 +26,7 @@ test('consumers of different topics share their lookups', async () => {
   assert.ok(w.broker.lookups <= 4, `${w.broker.lookups} topic lookups`)
 })
 
-test('a producer with 2,000 stalled topics polls about 1,000 a second', async () => {
+test('a producer with 2,000 stalled topics polls about 1,000 a second [long]', async () => {
   const w = await world()
   const records = createTopics(w, 2000).map((topic) => ({ topic, value: 'x' }))
   const producer = w.client.producer()

@@ -285,7 +285,7 @@ test('a damage mark is not cleared if an entry below the requested end is corrup
   await store.close()
 })
 
-test('lost WAL records leave a sealed replicated segment incomplete, not damaged', async () => {
+test('lost WAL records leave a sealed replicated segment incomplete, not damaged [long]', async () => {
   const disk = await written(ENTRIES, false)
   const wal = disk.paths().filter((path) => path.startsWith('wal/'))
   const bytes = Buffer.from(disk.bytesOf(wal[0] as string))

@@ -266,7 +266,7 @@ onCluster(
 )
 
 onCluster(
-  'compaction stops starting jobs when several partitions end in expired tombstones',
+  'compaction stops starting jobs when several partitions end in expired tombstones [long]',
   { deleteRetentionMs: 2000 },
   async (c, generations) => {
     const producer = c.client.producer()

@@ -34,7 +34,7 @@ async function overwrite(c: Cluster, pairs: string): Promise<void> {
 }
 
 onCluster(
-  'a read to the end of a compacted topic gets the keys that are overwritten meanwhile',
+  'a read to the end of a compacted topic gets the keys that are overwritten meanwhile [long]',
   {},
   async (c) => {
     await writePairs(c, 'a=1 b=1 c=1 d=1')

@@ -118,7 +118,7 @@ test('a hot partition is reported once and causes no split', () =>
     )
   }))
 
-test('a busy single-partition topic logs advice to add partitions, and splits once they are added', () =>
+test('a busy single-partition topic logs advice to add partitions, and splits once they are added [long]', () =>
   withTopic({ ...AUTO, partitions: 1 }, async ({ client, admin, sleep, logs }, active) => {
     const producer = client.producer()
     const writeTo = async (partitions: number): Promise<void> => {

@@ -9,7 +9,7 @@ const numbers = (from: number, to: number): number[] =>
 const outcomes = (results: AppendResult[]): unknown[] =>
   results.map((one) => (one instanceof EastGuardError ? one.code : one.baseOffset))
 
-test('the routing mode of a request selects a redirect, a remote read or forwarding', () =>
+test('the routing mode of a request selects a redirect, a remote read or forwarding [long]', () =>
   withOutsider({ replicationFactor: 1 }, async ({ outsider, leader, topicId, write, read }) => {
     const kafka = { ...requestContext(), routing: 'remote-reads' } as const
     assert.deepEqual(outcomes(await write(outsider, [7], requestContext())), ['NOT_LEADER'])
@@ -31,7 +31,7 @@ test('the routing mode of a request selects a redirect, a remote read or forward
     assert.deepEqual([...outcomes(written), fetched.error?.code], ['TIMEOUT', 'TIMEOUT'])
   }))
 
-test('every broker reads the whole history by offset and by time, across segments', () =>
+test('every broker reads the whole history by offset and by time, across segments [long]', () =>
   withOutsider({ replicationFactor: 2, segmentEntries: 4 }, async (rig) => {
     const { world, nodes, topicId, write, read } = rig
     for (const [i, node] of nodes.entries()) {
@@ -67,7 +67,7 @@ test('every broker reads the whole history by offset and by time, across segment
     }
   }))
 
-test('a tail read without a local replica wakes on a commit and on deletion', () =>
+test('a tail read without a local replica wakes on a commit and on deletion [long]', () =>
   withOutsider({ replicationFactor: 2 }, async (rig) => {
     const { world, client, leader, outsider, sleep, write, read } = rig
     const limits = { minBytes: 1, maxWaitMs: 60_000 }

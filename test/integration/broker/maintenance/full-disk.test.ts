@@ -58,7 +58,7 @@ for (const [brokers, full] of [
 }
 
 onCluster(
-  'every consumer finds the only replica that serves a segment, wherever it starts',
+  'every consumer finds the only replica that serves a segment, wherever it starts [long]',
   { brokers: 3, settings },
   async (cluster) => {
     await putPairs(cluster, 'a=1')

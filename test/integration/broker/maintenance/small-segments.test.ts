@@ -64,7 +64,7 @@ test('the longer age of a small segment is bounded, and never delays compaction'
   assert.equal(hoursOf({ segmentMsMode: 'exact' }), 1)
 })
 
-test('a topic is adaptive only if neither it nor the broker sets an age, even the default', async () => {
+test('a topic is adaptive only if neither it nor the broker sets an age, even the default [long]', async () => {
   for (const config of [{}, { default_segment_ms: '1h' }]) {
     await using broker = await startBroker({ config })
     await using client = new EastGuard({ seeds: [broker.address] })

@@ -100,7 +100,7 @@ test('concurrent scrubs share the rate limit and report progress', () =>
     },
   ))
 
-test('an aborted scrub stops on the brokers', () =>
+test('an aborted scrub stops on the brokers [long]', () =>
   withSegments({ scrub: { intervalMs: 0, bytesPerSecond: 3000 } }, async (cluster) => {
     const abort = new AbortController()
     const options = { signal: abort.signal, onProgress: () => abort.abort() }

@@ -59,7 +59,7 @@ test('a send to a damaged leader fails with DAMAGED if there is no other replica
     await assert.rejects(send('after'), { code: 'DAMAGED' })
   }))
 
-test('a read of committed offsets is retried until an intact replica returns', () =>
+test('a read of committed offsets is retried until an intact replica returns [long]', () =>
   afterWrite(2, async (cluster) => {
     const consumer = cluster.client.consumer({ topic: TOPIC, group: 'g', stopAtEnd: true })
     for await (const { offset } of consumer) assert.equal(offset, 0)

@@ -54,7 +54,7 @@ function underLoad(body: (load: Load, cluster: Cluster) => Promise<void>): Promi
   })
 }
 
-test('a cluster whose disks are all slow does not roll, and recovers at once', () =>
+test('a cluster whose disks are all slow does not roll, and recovers at once [long]', () =>
   underLoad(async ({ leader, write, segments }, cluster) => {
     for (const node of cluster.machines) delayWal(cluster, node, node === leader ? 600 : 1800)
     assert.ok((await write(60)) >= 1800)

@@ -274,7 +274,7 @@ test('a snapshot transfer times out if the replica never confirms it', async () 
   assert.match(link.outcome ?? '', /has not stored/)
 })
 
-test('a snapshot transfer is abandoned if its link stalls or it makes no progress across reconnects', async () => {
+test('a snapshot transfer is abandoned if its link stalls or it makes no progress across reconnects [long]', async () => {
   const stuck = new SlowLink()
   stuck.store(40 * MIB)
   await stuck.passes(8000)

@@ -109,7 +109,7 @@ function large(bytes: number): RangeState {
   return Object.defineProperty(new RangeState(0, [0], 1000), 'encodedBytesMax', { value: bytes })
 }
 
-test('staging to slow replicas stays within its memory budget: large snapshots wait, small ones do not', async () => {
+test('staging to slow replicas stays within its memory budget: large snapshots wait, small ones do not [long]', async () => {
   const world = new World()
   for (let range = 1; range <= 8; range++) await world.order('one', range, large(60 * MIB))
   assert.deepEqual(world.ranges, [1, 2, 3, 4])

@@ -34,7 +34,7 @@ async function offsetsOf(http: HttpClient): Promise<string[]> {
   return items.map(({ start, end }) => `${start}-${end}`)
 }
 
-test('any broker splits and merges ranges, and a repeated request gets the same ranges', () =>
+test('any broker splits and merges ranges, and a repeated request gets the same ranges [long]', () =>
   simulate(unsecured(3, WITH_HTTP), async (cluster) => {
     await cluster.sleep(10_000)
     await new HttpClient(cluster).ok('POST /v1/topics', { name: 't', policy: { partitions: 8 } })

@@ -155,7 +155,7 @@ test('a listed broker describes every config that the manual maps', () =>
     },
   ))
 
-test("a topic stored with a limit of 1 MiB takes Kafka's largest default batch, unless Kafka set it", () =>
+test("a topic stored with a limit of 1 MiB takes Kafka's largest default batch, unless Kafka set it [long]", () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster, { maxMessageBytes: 1_048_576 })
     const assertLargest = async (bytes: number): Promise<void> => {

@@ -9,7 +9,7 @@ import { startBroker } from '../../../../src/testing.ts'
 
 const topic = 'changelog'
 
-test('Kafka clients configure a compacted topic and read across gaps to its end', {
+test('Kafka clients configure a compacted topic and read across gaps to its end [long]', {
   timeout: 120_000,
 }, async () => {
   await using broker = await startBroker({

@@ -100,7 +100,7 @@ test("a broker's default is described as its static config, below the topic's va
     },
   ))
 
-test('values are accepted, refused and printed as in Kafka', () =>
+test('values are accepted, refused and printed as in Kafka [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const topic = await newTopic(cluster)
     const before = await policyOf(cluster)

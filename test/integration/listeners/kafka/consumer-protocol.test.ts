@@ -181,7 +181,7 @@ test('a new coordinator keeps every epoch and partition, and an unfinished revoc
     assert.deepEqual([a.partitions, idle.partitions], [[], [0]])
   }))
 
-test('a drained coordinator passes heartbeats on for longer than a session', () =>
+test('a drained coordinator passes heartbeats on for longer than a session [long]', () =>
   simulate(KAFKA_CLUSTER, { brokers: 4 }, async (cluster) => {
     const client = await coordinatorFor(cluster, { t: 2 })
     const [a, b] = [new RawConsumer(client, 'a'), new RawConsumer(client, 'b')]

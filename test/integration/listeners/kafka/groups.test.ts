@@ -287,7 +287,7 @@ for (const [action, attempt] of Object.entries({
     }))
 }
 
-test('a drained coordinator serves its members on, unless they can look for the new one', () =>
+test('a drained coordinator serves its members on, unless they can look for the new one [long]', () =>
   simulate(KAFKA_CLUSTER, { brokers: 4 }, async (cluster) => {
     const client = await setUp(cluster)
     const find = () => client.call(FIND_COORDINATOR, { key: groupId }, 0)

@@ -18,7 +18,7 @@ async function replicasOf(client: RawClient, name: string): Promise<number[][]> 
   return [replicaNodes, isrNodes, offlineReplicas].map((ids) => ids.toSorted((a, b) => a - b))
 }
 
-test('while a broker is stopped, Metadata lists every replica and shrinks only the in-sync set', () =>
+test('while a broker is stopped, Metadata lists every replica and shrinks only the in-sync set [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader, other } = await withTopic(cluster)
     const admin = cluster.admin

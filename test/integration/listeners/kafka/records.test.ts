@@ -164,7 +164,7 @@ test('a fetch with a tiny limit returns one whole batch, from each partition in 
     }
   }))
 
-test('history, timestamps and epochs survive a split, a merge and a change of broker', () =>
+test('history, timestamps and epochs survive a split, a merge and a change of broker [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const admin = cluster.admin
     const { node: origin } = await withTopic(cluster, {

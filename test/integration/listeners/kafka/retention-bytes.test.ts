@@ -74,7 +74,7 @@ test('added partitions keep their own amounts, also if the limit was unset meanw
     await assertIsolated(cluster, 8, 9)
   }))
 
-test('a topic that has a range per partition gets the limit per partition later', () =>
+test('a topic that has a range per partition gets the limit per partition later [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const policy = { partitions: 3, ranges: 3, segmentMs: 1000 }
     await cluster.admin.createTopic(topic, { policy })

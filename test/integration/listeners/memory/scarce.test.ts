@@ -78,7 +78,7 @@ test('Walrus GETs of several topics do not wait for the memory of their own resp
     await assertReleased(cluster)
   }))
 
-test('HTTP readers get every record once and in order from tiny pools', () =>
+test('HTTP readers get every record once and in order from tiny pools [long]', () =>
   withListeners(TINY, async (cluster) => {
     const topicId = await createTopic(cluster)
     const http = new HttpClient(cluster)

@@ -74,7 +74,7 @@ async function exchange(
   return received
 }
 
-test('every Walrus node returns the expected bytes, however the requests are fragmented', () =>
+test('every Walrus node returns the expected bytes, however the requests are fragmented [long]', () =>
   simulate(withWalrus(), async (cluster) => {
     for (const node of ALL) {
       for (const [table, step] of [

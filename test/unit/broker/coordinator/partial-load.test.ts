@@ -265,7 +265,7 @@ function assertEven(cluster: Cluster): void {
   assert.ok(cluster.gap(3) <= 6 && cluster.gap(1) <= 2, cluster.shares(3).join())
 }
 
-test('at feature level 1 the balancer uses only the messages of release 0.1.0', () => {
+test('at feature level 1 the balancer uses only the messages of release 0.1.0 [long]', () => {
   const cluster = grown(10, ({ nodes, levelOne }) => {
     for (const nodeId of nodes) levelOne.add(nodeId)
   })
@@ -274,7 +274,7 @@ test('at feature level 1 the balancer uses only the messages of release 0.1.0', 
   assert.deepEqual([...cluster.kinds].sort(), ['ask-end', 'load-report', 'move-range'])
 })
 
-test('a broker that has not reached feature level 2 yet does not look idle', () => {
+test('a broker that has not reached feature level 2 yet does not look idle [long]', () => {
   const cluster = grown(10, ({ levelOne }) => levelOne.add(node(5)))
   cluster.run(20_000)
   // The other coordinators count its segments, which leaves out the shards that it leads itself.
@@ -330,7 +330,7 @@ test('the counts of a stalled broker fall to zero as its ranges fail over', () =
   assert.equal(cluster.sharesSeenBy(node(2)).at(-1), 0)
 })
 
-test('balancing continues when shard 0 changes its leader during a turn', () => {
+test('balancing continues when shard 0 changes its leader during a turn [long]', () => {
   const cluster = grown(10)
   while (!cluster.kinds.has('balance-turn')) cluster.run(200)
   cluster.failOver(node(4))

@@ -163,7 +163,7 @@ test('a compaction commit changes no log start offset and no open segment', () =
   assert.ok(commits > 50, `only ${commits} commits`)
 })
 
-test('a delayed DropSegments command deletes only the offsets that its proposer chose', () => {
+test('a delayed DropSegments command deletes only the offsets that its proposer chose [long]', () => {
   let caught = 0
   for (let seed = 0; seed < seedCount(400, 60); seed++) {
     const state = emptyState()

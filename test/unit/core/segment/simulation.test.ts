@@ -7,7 +7,7 @@ import { runSegment } from './simulation/world.ts'
 
 const SEEDS = seedCount(300)
 
-test('segment replication loses or duplicates no visible entry under faults, and then recovers', () => {
+test('segment replication loses or duplicates no visible entry under faults, and then recovers [long]', () => {
   let [acknowledged, segments] = [0, 0]
   for (let seed = 1; seed <= SEEDS; seed++) {
     const run = runSegment(seed)

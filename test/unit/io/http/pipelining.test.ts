@@ -91,7 +91,7 @@ for (const scheme of ['HTTP', 'HTTPS']) {
     assert.deepEqual(await answers(socket), [...expected, ...expected, '/last 0'])
   })
 
-  test(`${scheme}: a pipeline may be split at any byte`, async (t) => {
+  test(`${scheme}: a pipeline may be split at any byte [long]`, async (t) => {
     const socket = await open(t)
     const received = answers(socket)
     const round = [

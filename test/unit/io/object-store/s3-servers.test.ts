@@ -63,7 +63,7 @@ test('a rotated credentials file is read again', (t) =>
     assert.equal(requests.length, 1)
   }))
 
-test('transfers that share a slow link outlast the time-out', async (t) => {
+test('transfers that share a slow link outlast the time-out [long]', async (t) => {
   // As 8 MiB parts at 5 Mbit/s do with 30 s, these take over three times the time-out.
   const { server, store } = await mock(t, { timeoutMs: 2000 })
   const [parts, bytesPerMs] = [8, 10_000]

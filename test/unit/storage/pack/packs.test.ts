@@ -261,7 +261,7 @@ test('a failed sync during a rewrite does not make the next removal corrupt the 
   for (const n of upTo(10).slice(2)) assert.equal(await readBack(store, n), 2)
 })
 
-test('a segment that left its pack before a kill does not return to it after a power cut', async () => {
+test('a segment that left its pack before a kill does not return to it after a power cut [long]', async () => {
   for (const isFull of [false, true]) {
     for (let at = 1, isOver = false; !isOver; at++) {
       const sim = simDisk()

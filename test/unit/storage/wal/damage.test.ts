@@ -84,7 +84,7 @@ test('a flipped bit in the header of a WAL commit group loses no record', async 
   }
 })
 
-test('after random bit flips, each WAL record before the last write is intact or reported lost', async () => {
+test('after random bit flips, each WAL record before the last write is intact or reported lost [long]', async () => {
   const { w, end } = await written()
   const chance = prng(2)
   const paths = w.disk.paths()

@@ -64,7 +64,7 @@ test('the Kafka codec writes the specified bytes for classic and flexible versio
   assert.deepEqual(decoded(schema, 1, true, withUnknownTag), { ...value, epoch: -1 })
 })
 
-test('the Kafka decoder accepts every encoded message and throws only Truncated on damage', () => {
+test('the Kafka decoder accepts every encoded message and throws only Truncated on damage [long]', () => {
   for (let seed = 1; seed <= seedCount(200, 5); seed++) {
     const random = prng(seed)
     for (const { api } of HANDLERS.values()) {
