@@ -61,7 +61,7 @@ export const STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
     name: 'assume that segment data found at a restart was synced',
     file: 'src/storage/segment/open.js',
     find: 'await file.write([bytes], block.position);',
-    replace: '',
+    replace: ';',
   },
   {
     name: 'forget the directory sync',
