@@ -103,7 +103,7 @@ export interface ConsumerBatch<K = Bytes, V = Bytes> {
   readonly highWatermark: number
 }
 
-/** What a producer and its transactions have in common. */
+/** The send methods shared by a producer and its transactions. */
 export interface RecordSender<K, V> {
   /**
    * Resolves when the record is acknowledged according to `acks`. Waits while the buffer is full.

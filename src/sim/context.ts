@@ -1,4 +1,4 @@
-// What the faults, workloads and checkers of a run share.
+// The state shared by the faults, workloads and checkers of a run.
 
 import { EastGuardError, messageOf } from '../base/errors.ts'
 import { exempt } from './checkers/exemptions.ts'

@@ -89,7 +89,7 @@ export function decide(
   }
 }
 
-/** What `decide` guarantees for any command. */
+/** Asserts the invariants of the result of `decide`, for any command. */
 export function assertTransition(before: Header, after: Header): void {
   if (isOpen(before.phase))
     assert(after.serial === before.serial, 'an id has one transaction at a time')

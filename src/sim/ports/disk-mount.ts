@@ -29,7 +29,7 @@ export interface DiskWork<T> {
   failed?(rng: Prng): void
 }
 
-/** What the mounts of one disk share. */
+/** The state shared by the mounts of one disk. */
 interface Device {
   readonly tree: SimTree
   readonly locks: Set<string>

@@ -1,4 +1,4 @@
-// What the parts of a segment see of it, and the resources that all segments of a broker share.
+// A segment's interface for its parts, and the resources shared by all segments of a broker.
 
 import type { SegmentRef } from '../../model/segment/entry.ts'
 import type { CacheBudget } from '../cache/budget.ts'

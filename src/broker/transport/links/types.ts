@@ -56,7 +56,7 @@ export interface FrameWriter {
   close(): void
 }
 
-/** What the cluster port and the data port both need. */
+/** The options shared by the cluster port and the data port. */
 export interface TransportOptions {
   readonly ports: LinkPorts
   readonly identity: Identity

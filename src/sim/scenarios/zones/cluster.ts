@@ -54,7 +54,7 @@ export class ZonedBrokers {
     return this.machines[broker] as Machine
   }
 
-  /** What the first broker whose probe fails says. Brokers that are off do not count. */
+  /** The reason given by the first failing probe. Stopped brokers do not count. */
   get notCaughtUp(): string | undefined {
     const late = this.machines.find(
       (machine, i) => !this.off.has(i) && machine.notCaughtUp !== undefined,
