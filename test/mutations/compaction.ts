@@ -46,7 +46,7 @@ export const COMPACTION_MUTATIONS: readonly JudgedMutation[] = [
       test: '0.1.0 combines',
     },
     file: 'src/listeners/kafka/epochs.js',
-    find: 'generation === undefined',
+    find: 'last.segment.generation === undefined',
     replace: 'true',
   },
   {

@@ -83,7 +83,7 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
     file: `${ORDERED}/partition-queue.js`,
     find: 'this.hasCurrentMetadata = this.leads',
     replace: 'this.hasCurrentMetadata = true',
-    judge: { file: MOVE_TESTS, test: 'before the new leader has applied' },
+    judge: { file: MOVE_TESTS, test: 'has not applied its move' },
   },
   {
     name: 'a stopping broker discards the requests of a producer with acks=0',

@@ -47,6 +47,11 @@ export const VIEW_MUTATIONS: readonly JudgedMutation[] = [
     file: 'src/broker/groups/offset-coordinator.js',
     find: "!topics.has(topicId) &&\n            metadata.topic(topicId) === 'absent' &&",
     replace: '!metadata.localTopics().has(topicId) &&',
+    also: {
+      file: 'src/broker/groups/offset-coordinator.js',
+      find: 'const topics = await this.topicsOf(all);',
+      replace: '',
+    },
   },
   {
     name: 'authorisation allows an unknown topic, like one that does not exist yet',

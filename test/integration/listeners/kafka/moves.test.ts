@@ -4,6 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { prng } from '../../../../src/base/prng.ts'
 import { ControlPlane } from '../../../../src/broker/control/control-plane.ts'
+import { currentEpoch } from '../../../../src/listeners/kafka/epochs.ts'
+import { shardOfName } from '../../../../src/model/cluster/shards.ts'
 import type { Address } from '../../../../src/ports/streams.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../../src/sim/settings.ts'
@@ -84,27 +86,29 @@ test('a merge does not return a partition to the leader that it has just left', 
     assert.ok(merged - split >= 750, `the merge followed after ${merged - split} ms`)
   }))
 
-test('a producer that knows of a move before the new leader has applied it gets no error [long]', () =>
-  simulate(KAFKA_CLUSTER, async (cluster) => {
-    const { world } = cluster
-    await withTopic(cluster, { ...ROTATING, segmentEntries: 1 })
-    for (const from of HOSTS) {
-      for (const to of HOSTS.filter((host) => host !== from))
-        world.network.change(from, to, { latencyMs: [80, 80] })
-    }
-    const producer = new PipeliningProducer(cluster, { acks: -1 })
-    for (let moves = 0; moves < 3; moves++) {
-      const before = producer.leaderOf(0)
-      for (
-        ;
-        producer.leaderOf(0) === before && producer.problems.length === 0;
-        await cluster.sleep(5)
-      )
-        await Promise.race(HOSTS.map((host) => producer.refresh(at(host))))
-      producer.send(0)
-    }
-    await assertStored(cluster, producer)
-  }))
+test('a new leader that has not applied its move yet accepts the batch that a producer sends it', async () => {
+  let lateLeaders = 0
+  for (let seed = 1; lateLeaders === 0; seed++) {
+    assert.ok(seed <= 10, 'every new leader was the first to apply its move')
+    await simulate(KAFKA_CLUSTER, { seed }, async (cluster) => {
+      const { leader } = await withTopic(cluster, { ...ROTATING, segmentEntries: 1 })
+      const { topicId, ranges } = await cluster.admin.describeTopic('t')
+      const next = cluster.indexOf(first(first(ranges).segments).replicas[1])
+      const hasApplied = (broker: number): boolean => {
+        const { topics } = cluster.broker(broker).shards.copies.of(shardOfName('t', 2)).current
+        return currentEpoch(topics.get(topicId) ?? assert.fail('no topic'), 0) === 2
+      }
+      const client = await connectKafka(cluster, at(HOSTS[next]))
+      for (const from of HOSTS)
+        cluster.world.network.change(from, brokerHost(next), { latencyMs: [80, 80] })
+      const sent = send(leader, batchAt([1]))
+      await cluster.until(() => [0, 1, 2].some(hasApplied))
+      if (!hasApplied(next)) lateLeaders++
+      const { errorCode, baseOffset } = await send(client, batchAt([2]))
+      assert.deepEqual([errorCode, baseOffset, (await sent).baseOffset], [0, 1, 0])
+    })
+  }
+})
 
 test('a busy producer that stays with one broker gets no error when the leader returns and leaves again [long]', async () => {
   for (const seed of [1, 2]) {
