@@ -11,12 +11,13 @@ function damagesFiles(step: { readonly kind: string }): step is { kind: 'flip'; 
   return step.kind === 'flip' || step.kind === 'flip-log' || step.kind === 'lose-files'
 }
 
-test('cluster plans cover 1 to 5 brokers and both modes, with at most 5 % clock drift', () => {
+test('cluster plans cover 1 to 5 brokers, both modes and lasting cuts, with at most 5 % clock drift', () => {
   const plans = Array.from({ length: 200 }, (_, seed) => clusterPlan(seed))
   for (let brokers = 1; brokers <= 5; brokers++) {
     assert.ok(plans.some((plan) => plan.brokers.length === brokers))
   }
   for (const mode of ['safety', 'liveness']) assert.ok(plans.some((plan) => plan.mode === mode))
+  assert.ok(plans.some(({ lastingCut }) => lastingCut !== undefined))
   for (const { brokers, mode, lastingCut } of plans) {
     if (lastingCut !== undefined) assert.ok(mode === 'liveness' && brokers.length >= 3)
     const rates = brokers.map(({ clockRate }) => clockRate)
@@ -24,7 +25,7 @@ test('cluster plans cover 1 to 5 brokers and both modes, with at most 5 % clock 
   }
 })
 
-test('membership plans cover 1 to 20 brokers, each later one with an earlier broker as a seed', () => {
+test('membership plans cover 1 to 20 brokers that start together or join later, through an earlier broker', () => {
   const plans = Array.from({ length: 5000 }, (_, seed) => membershipPlan(seed))
   for (let count = 1; count <= 20; count++) {
     assert.ok(
@@ -32,6 +33,13 @@ test('membership plans cover 1 to 20 brokers, each later one with an earlier bro
       `${count} brokers`,
     )
   }
+  const joiners = plans.map(({ brokers, steps }) => {
+    const late = brokers.flatMap(({ startsAtMs }, i) => (startsAtMs === undefined ? [i] : []))
+    const joins = steps.flatMap((step) => (step.kind === 'join' ? [step.broker] : []))
+    assert.deepEqual(new Set(joins), new Set(late))
+    return late.length
+  })
+  assert.ok(joiners.includes(0) && joiners.some((count) => count > 1))
   const seedsOf = plans.flatMap(({ brokers }) => brokers.map(({ seeds }, i) => ({ seeds, i })))
   assert.ok(
     seedsOf.some(({ seeds, i }) => i > 0 && seeds.includes(i)),
