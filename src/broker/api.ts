@@ -49,7 +49,7 @@ export * from './api/records.ts'
 export * from './api/request-context.ts'
 export type * from './api/topics.ts'
 export { msUntilAlignedTick } from './common/aligned-tick.ts'
-export { toEastGuardError } from './common/errors.ts'
+export { outdatedChange, toEastGuardError } from './common/errors.ts'
 export {
   ACKS_ALL,
   ACKS_LEADER,

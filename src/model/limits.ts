@@ -42,5 +42,7 @@ export const DEFAULT_LISTENER = 'default'
 
 /** A broker that has stalled for this long refuses the administrative changes that waited for it. */
 export const CHANGE_STALL_MS: number = 5000
+/** For this long, in which they are read and pass their read barrier. */
+export const CHANGE_REFUSAL_MS: number = 5000
 /** So a change takes effect within this time or never: the stall, 4 s for a read and 8 s to propose. */
 export const CHANGE_MS_MAX: number = CHANGE_STALL_MS + 12_000

@@ -15,3 +15,11 @@ export function toEastGuardError(error: unknown): EastGuardError {
 export function brokerStopping(): EastGuardError {
   return new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
 }
+
+export function outdatedChange(): EastGuardError {
+  return new EastGuardError(
+    'METADATA_UNAVAILABLE',
+    'this broker has just been stalled, so the request may be outdated; nothing was changed',
+    { hint: 'send it again in a few seconds, or to another broker' },
+  )
+}

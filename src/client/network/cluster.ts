@@ -14,7 +14,7 @@ import type { Address } from '../../ports/streams.ts'
 import { describeCluster } from '../../wire/native/cluster.ts'
 import { describeTopics, type TopicDescription } from '../../wire/native/describe-topics.ts'
 import type { Message } from '../../wire/native/message.ts'
-import { OPERATION } from '../../wire/native/operations.ts'
+import { OPERATION, ORDERED_CHANGES } from '../../wire/native/operations.ts'
 import type { ClientPorts } from '../ports.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
 import { CallOptionsReader } from '../validation/call-options.ts'
@@ -98,18 +98,6 @@ const TRY_NEXT_BROKER: ReadonlySet<ErrorCode> = new Set([
   'NOT_READY',
 ])
 
-/** A late attempt of one of these would undo the caller's next change. */
-const ORDERED_CHANGES: ReadonlySet<number> = new Set([
-  OPERATION.ALTER_ACCESS,
-  OPERATION.ALTER_CONFIG,
-  OPERATION.ALTER_TOPIC,
-  OPERATION.CREATE_TOPIC,
-  OPERATION.DELETE_GROUP,
-  OPERATION.DELETE_TOPIC,
-  OPERATION.RESET_OFFSETS,
-  OPERATION.SET_BROKER_ROLE,
-])
-
 /** The time that a call keeps for the requests that follow its change. */
 const AFTER_CHANGE_MS = 1000
 
@@ -135,6 +123,7 @@ export class Cluster {
   private seed = 0
   /** Until then, an attempt at a change that got no answer can still take effect. */
   private settledMs = 0
+  private readonly onClose: (() => void)[] = []
   private keepsProcessAlive = false
   private closed = false
 
@@ -262,11 +251,13 @@ export class Cluster {
     }
   }
 
-  /** Resolves once no unanswered attempt at a change can take effect, at `limitMs`, or on an abort. */
+  /** Resolves once no unanswered attempt at a change can take effect, at `limitMs`, or on an abort or close. */
   async changesSettled(signal?: AbortSignal, limitMs: number = Infinity): Promise<void> {
     const { clock } = this.ports
-    const restMs = Math.min(this.settledMs, limitMs) - clock.monotonic()
-    if (restMs > 0 && !this.closed) await sleep(clock, restMs, signal).catch(() => {})
+    const atMs = Math.min(this.settledMs, limitMs)
+    if (atMs <= clock.monotonic() || this.closed) return
+    const closed = new Promise<void>((resolve) => this.onClose.push(resolve))
+    await within(clock, { atMs, signal }, 'a pause', closed).catch(() => {})
   }
 
   /**
@@ -359,6 +350,7 @@ export class Cluster {
 
   close(): void {
     this.closed = true
+    for (const resolve of this.onClose.splice(0)) resolve()
     this.seedCheck.close()
     for (const connection of this.allConnections) connection.close()
     this.batcher.close()

@@ -266,6 +266,7 @@ export class NativeConnection extends ClientConnection {
     if (pauses === this.paused) return
     // Time spent paused does not count towards the frame timeout.
     if (!pauses && this.frameStartedAt !== undefined) this.frameStartedAt = this.now()
+    this.requests.onPaused(pauses)
     this.setPaused(pauses)
   }
 

@@ -7,10 +7,12 @@ import {
   type BrokerApi,
   type ClientMemory,
   isHeavy,
+  outdatedChange,
   type RequestContext,
   startFetch,
   toEastGuardError,
 } from '../../broker/api.ts'
+import { CHANGE_REFUSAL_MS, CHANGE_STALL_MS } from '../../model/limits.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import { consume, consumeCredit } from '../../wire/native/consume.ts'
@@ -22,7 +24,7 @@ import {
   requestIdOf,
   responseFrame,
 } from '../../wire/native/header.ts'
-import { OPERATION, operationName } from '../../wire/native/operations.ts'
+import { OPERATION, ORDERED_CHANGES, operationName } from '../../wire/native/operations.ts'
 import { produceProgress } from '../../wire/native/records.ts'
 import { frameMemory } from '../common/request-reader.ts'
 import { costOf, requestMemory } from './costs.ts'
@@ -56,6 +58,9 @@ export class Dispatcher {
   private readonly host: DispatcherHost
   private readonly produces: ProduceHandler
   private isStopped = false
+  /** Infinity while the connection is read. */
+  private pausedAtMs = Number.POSITIVE_INFINITY
+  private refusesChangesUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(host: DispatcherHost) {
     const { broker, writer, context, memory } = host
@@ -95,6 +100,19 @@ export class Dispatcher {
       .catch((error: unknown) => this.onFailed(frame, error))
       .finally(() => this.onEnded(bytes))
       .catch(crash)
+  }
+
+  /** During a long pause in reading, the client may have given up a change and made later ones. */
+  onPaused(isPaused: boolean): void {
+    const nowMs = this.host.ports.clock.monotonic()
+    if (nowMs - this.pausedAtMs >= CHANGE_STALL_MS)
+      this.refusesChangesUntilMs = nowMs + CHANGE_REFUSAL_MS
+    this.pausedAtMs = isPaused ? nowMs : Number.POSITIVE_INFINITY
+  }
+
+  private mayBeOutdated(): boolean {
+    const nowMs = this.host.ports.clock.monotonic()
+    return nowMs - this.pausedAtMs >= CHANGE_STALL_MS || nowMs < this.refusesChangesUntilMs
   }
 
   /** Ends streams and long polls. A request that is waiting for memory will not start. */
@@ -139,6 +157,7 @@ export class Dispatcher {
     if (operation === OPERATION.CONSUME_UNCOMMITTED)
       return await this.streams.open(requestId, readRequest(consume, frame), 'uncommitted')
     if (operation === OPERATION.FETCH) return await this.fetch(call, frame)
+    if (ORDERED_CHANGES.has(operation) && this.mayBeOutdated()) throw outdatedChange()
     const handler = handlerOf(operation)
     assert(handler !== undefined, `${operationName(operation)} has no handler`)
     this.host.writer.push(await handler(call, frame))

@@ -107,6 +107,18 @@ export function agreeVersion(peerMin: number, peerMax: number): number | undefin
   return version >= Math.max(peerMin, VERSION_MIN) ? version : undefined
 }
 
+/** A late attempt of one of these would undo the caller's next change. */
+export const ORDERED_CHANGES: ReadonlySet<number> = new Set([
+  OPERATION.ALTER_ACCESS,
+  OPERATION.ALTER_CONFIG,
+  OPERATION.ALTER_TOPIC,
+  OPERATION.CREATE_TOPIC,
+  OPERATION.DELETE_GROUP,
+  OPERATION.DELETE_TOPIC,
+  OPERATION.RESET_OFFSETS,
+  OPERATION.SET_BROKER_ROLE,
+])
+
 /** Validates a request header after HELLO. An error does not close the connection. */
 export function requestFault(
   operation: number,

@@ -6,6 +6,10 @@ import { test } from 'node:test'
 import { Output } from '../../../src/cli/output.ts'
 import { Clients, runCommand } from '../../../src/cli/shell/run.ts'
 import type { Admin } from '../../../src/client/api.ts'
+import { fetch } from '../../../src/wire/native/fetch.ts'
+import { requestFrame } from '../../../src/wire/native/header.ts'
+import { hello } from '../../../src/wire/native/hello.ts'
+import { alterTopic } from '../../../src/wire/native/topics.ts'
 import { simulate } from '../../support/simulate.ts'
 
 interface Change {
@@ -94,4 +98,34 @@ test("a broker that has stalled refuses to change a group's offsets for a few se
     await assert.rejects(remove(), { message: /has just been stalled/ })
     await cluster.sleep(5000)
     await remove()
+  }))
+
+test('a change is not applied after it has waited for long in a connection that was not read', () =>
+  simulate({ warmUpMs: 4000 }, async (cluster) => {
+    const { topicId } = await cluster.admin.createTopic('t', { policy: { replicationFactor: 3 } })
+    await cluster.sleep(500)
+    const partitions = [{ topicId, partition: 0, offset: 0, maxBytes: 2 ** 23 }]
+    const poll = { partitions, minBytes: 1, maxBytes: 2 ** 23, maxWaitMs: 20_000 }
+    const socket = await cluster.ports.streams.connect(cluster.broker().client, { timeoutMs: 1000 })
+    socket.handle({ onData() {}, onDrain() {}, onClose() {} })
+    socket.write([
+      requestFrame(hello, 1, 1, { versionMin: 1, versionMax: 1, clientName: '', clusterId: '' }),
+      ...[2, 3].map((id) => requestFrame(fetch, 1, id, poll)),
+      requestFrame(alterTopic, 1, 4, { name: 't', changes: { retentionMs: 1000 } }),
+    ])
+    await cluster.sleep(17_000)
+    await cluster.admin.alterTopic('t', { retentionMs: -1 })
+    await cluster.sleep(10_000)
+    assert.equal((await cluster.admin.describeTopic('t')).policy.retentionMs, -1)
+  }))
+
+test('closing a client ends its wait for an unanswered attempt', () =>
+  simulate({ warmUpMs: 4000 }, async (cluster) => {
+    const client = cluster.connect({ seeds: cluster.machines.map(({ host }) => host) })
+    await client.admin().createTopic('t')
+    cluster.machine(0).pause(30_000, false)
+    await client.admin().deleteTopic('t', { timeoutMs: 9000 })
+    const closedMs = cluster.now
+    await Promise.all([client.changesSettled(), client.close()])
+    assert.ok(cluster.now - closedMs < 1000)
   }))

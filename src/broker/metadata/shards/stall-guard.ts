@@ -1,12 +1,9 @@
 // Refuses operators' changes for a while after this broker has stalled. Their requests may have
 // waited in its sockets, while the clients gave up, used other brokers and made further changes.
 
-import { EastGuardError } from '../../../base/errors.ts'
-import { CHANGE_STALL_MS } from '../../../model/limits.ts'
+import { CHANGE_REFUSAL_MS, CHANGE_STALL_MS } from '../../../model/limits.ts'
 import type { Clock } from '../../../ports/clock.ts'
-
-/** Long enough for the requests to be read and to pass their read barrier. */
-const REFUSAL_MS = 5000
+import { outdatedChange } from '../../common/errors.ts'
 
 export class StallGuard {
   private readonly clock: Clock
@@ -23,7 +20,7 @@ export class StallGuard {
   tick(): void {
     const nowMs = this.clock.monotonic()
     const lateMs = nowMs - (this.tickedMs ?? nowMs) - this.tickMs
-    if (lateMs >= CHANGE_STALL_MS) this.refusesUntilMs = nowMs + REFUSAL_MS
+    if (lateMs >= CHANGE_STALL_MS) this.refusesUntilMs = nowMs + CHANGE_REFUSAL_MS
     this.tickedMs = nowMs
   }
 
@@ -31,11 +28,6 @@ export class StallGuard {
   check(): void {
     // A process that resumes may read its sockets before its timers run.
     this.tick()
-    if (this.clock.monotonic() >= this.refusesUntilMs) return
-    throw new EastGuardError(
-      'METADATA_UNAVAILABLE',
-      'this broker has just been stalled, so the request may be outdated; nothing was changed',
-      { hint: 'send it again in a few seconds, or to another broker' },
-    )
+    if (this.clock.monotonic() < this.refusesUntilMs) throw outdatedChange()
   }
 }
