@@ -299,7 +299,8 @@ export class TopicCreator {
   private systemPlacements(topicId: TopicId, policy: TopicPolicy): readonly Placement[] {
     const locations = this.healthyLocations(policy.minInsyncReplicas)
     const maySpread = featureLevel(this.parts.metadata.state) >= FEATURE_LEVEL_2
-    const ranges = maySpread ? Math.min(policy.partitions, Math.max(1, locations.length)) : 1
+    const leaders = locations.filter(({ isSubstitute }) => isSubstitute !== true).length
+    const ranges = maySpread ? Math.min(policy.partitions, Math.max(1, leaders)) : 1
     const nodes = placeWithDistinctLeaders(ranges, policy.replicationFactor, locations, topicId)
     return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))
   }

@@ -15,6 +15,7 @@ import {
   POLICY_DEFAULTS,
   type TopicPolicy,
 } from '../../../src/model/topic/policy.ts'
+import { OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
 import { MemoryMetadata } from '../../support/broker/harness.ts'
 
 const context = requestContext()
@@ -26,9 +27,10 @@ interface Cluster {
   readonly minInsync?: number
   /** About to stop, or without room. */
   readonly unfit?: readonly NodeId[]
+  readonly degraded?: readonly NodeId[]
 }
 
-function cluster({ others, minInsync, unfit = [] }: Cluster) {
+function cluster({ others, minInsync, unfit = [], degraded = [] }: Cluster) {
   const metadata = new MemoryMetadata()
   for (const [node, , role] of others) {
     metadata.state.nodes.set(node, { number: NODES.indexOf(node) + 1, role })
@@ -78,10 +80,11 @@ function cluster({ others, minInsync, unfit = [] }: Cluster) {
     loadOf: (node: NodeId) => load.of(node),
     isStopping: (node: NodeId) => unfit.includes(node),
     diskFull: () => false,
-    degradedBrokers: () => new Map(),
+    degradedBrokers: () => new Map(degraded.map((node) => [node, {} as never])),
   }
   const service = () => topicsApi({ ...parts, creator: new TopicCreator(options, parts, brokers) })
-  return { metadata, load, service, topics: service() }
+  const creator = new TopicCreator(options, parts, brokers)
+  return { metadata, load, service, creator, topics: service() }
 }
 
 let names = 0
@@ -230,4 +233,15 @@ test('concurrent topic creations through several brokers do not overload the lea
     [OWN, SECOND, THIRD].map((node) => load.of(node).led),
     [9, 9, 9],
   )
+})
+
+test('a degraded broker that a new topic needs as a replica leads none of its ranges', async () => {
+  const { metadata, topics, creator } = cluster({ others: THREE, degraded: [SECOND, THIRD] })
+  metadata.state.cluster = { clusterId: OWN as never, shards: 1, foundedAtMs: 0, featureLevel: 2 }
+  const system = await creator.createSystem(OFFSETS_TOPIC, { partitions: 4 })
+  for (const { ranges } of [system, await create(topics)])
+    assert.deepEqual(
+      new Set(ranges.map(({ segments }) => segments[0]?.replicas[0])),
+      new Set([OWN]),
+    )
 })
