@@ -290,12 +290,12 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
 
   async abortHangingTransaction(
     topic: string,
-    partition: number,
+    givenPartition: number,
     options: CallOptions = {},
   ): Promise<{ readonly firstOffset: number }> {
     const deadline = this.deadline('abortHangingTransaction', options)
     topicArgument(topic)
-    wholeArgument('partition', partition)
+    const partition = wholeArgument('partition', givenPartition)
     const what = `aborting the hanging transaction in partition ${partition} of '${topic}'`
     await this.cluster.checkSeeds(what, deadline)
     const { topicId, policy } = (await this.cluster.freshRoute(topic, deadline)).view

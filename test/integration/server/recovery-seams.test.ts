@@ -87,7 +87,7 @@ test('an open transaction that has lost its coordinator cannot commit, and an op
     )
     await transfer(cluster, async () => {})
     for (const topic of ['debits', 'credits']) {
-      await cluster.admin.abortHangingTransaction(topic, 0)
+      await cluster.admin.abortHangingTransaction(topic, 0n as never)
       assert.equal((await readAll(cluster.client, topic)).length, 1)
     }
   }))
