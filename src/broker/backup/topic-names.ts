@@ -158,7 +158,7 @@ export class TopicNames {
       for (const name of taken.sort()) this.job.warn(`the topic ${name} exists`)
     const message = `nothing was restored, because these topics exist: ${listOf(taken)}`
     const hint =
-      'name the other topics with --topic, or restore one under another name with --as; if a client has just created them, stop it and delete them'
+      'name the other topics with --topic, or restore one under another name with --as; if a client has just created them, stop it, save their records with consume, and delete them'
     throw new EastGuardError('TOPIC_EXISTS', message, { hint })
   }
 

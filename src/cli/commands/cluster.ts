@@ -80,7 +80,8 @@ export function addClusterCommands(program: Command, context: () => CommandConte
 const DONE: Readonly<Record<NodeRole, string>> = {
   member: 'is a member again',
   draining: 'is draining: describe-cluster shows what it still holds',
-  removed: 'is permanently removed: it shuts down once its replicas have moved to other brokers',
+  removed:
+    'is permanently removed: its replicas move to other brokers, and it then shuts down if it is running',
 }
 
 /** Warnings about data that removing the broker could lose. */
@@ -322,6 +323,7 @@ async function show(context: CommandContext, { info, margin, reasons }: Status):
   await out.line(
     `cluster ${info.clusterId}: ${plural(info.topics, 'topic')}, ${plural(info.ranges, 'range')}, ${plural(info.segments, 'segment')}`,
   )
+  const hasZones = info.brokers.some(({ rackLabel }) => rackLabel !== '')
   await out.table(
     [
       'node',
@@ -333,6 +335,7 @@ async function show(context: CommandContext, { info, margin, reasons }: Status):
       'ranges led',
       'replicas',
       'stored',
+      ...(hasZones ? ['zone'] : []),
       'node id',
     ],
     info.brokers.map((broker) => [
@@ -343,6 +346,7 @@ async function show(context: CommandContext, { info, margin, reasons }: Status):
       broker.shards,
       broker.leads,
       ...usageCells(usage.get(broker.nodeId)),
+      ...(hasZones ? [broker.rackLabel || '-'] : []),
       broker.nodeId,
     ]),
   )

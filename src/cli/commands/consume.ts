@@ -354,7 +354,8 @@ function unreadableHandler(out: Output, skip: boolean): (records: UnreadableReco
   return ({ topic, partition, offset, nextOffset, error }) => {
     const { code, message, detail } = error
     if (!skip) {
-      const hint = `add --skip-unreadable, or continue with --partition ${partition} --offset ${nextOffset}`
+      const first = code === 'RECORDS_LOST' ? 'try --isolation read-uncommitted; otherwise ' : ''
+      const hint = `${first}add --skip-unreadable, or continue with --partition ${partition} --offset ${nextOffset}`
       throw new EastGuardError(code, message, { cause: error, detail, hint })
     }
     const skipped = { code, message, topic, partition, offset, next_offset: nextOffset }

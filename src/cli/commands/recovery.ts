@@ -119,23 +119,37 @@ async function show(out: Output, report: RecoveryReport): Promise<void> {
 async function showLosses(out: Output, { losses, omittedLosses }: RecoveryReport): Promise<void> {
   if (losses.length === 0)
     return await out.line('every segment that the survivors know of has a copy')
+  if (losses.length + omittedLosses > LOSSES_SHOWN) {
+    await out.table(['topic', 'partitions', 'lost records', 'lost ends'], lossesByTopic(losses))
+    const listed =
+      omittedLosses > 0 ? `these ${losses.length}, of ${losses.length + omittedLosses},` : 'the'
+    return await out.line(`--json lists ${listed} spans of lost offsets`)
+  }
   await out.table(
     ['topic', 'partition', 'lost from offset', 'records', 'continues at'],
-    losses
-      .slice(0, LOSSES_SHOWN)
-      .map(({ topic, partition, offset, nextOffset, isExact }) => [
-        topic,
-        partition,
-        offset,
-        isExact ? nextOffset - offset : 'unknown',
-        nextOffset,
-      ]),
+    losses.map(({ topic, partition, offset, nextOffset, isExact }) => [
+      topic,
+      partition,
+      offset,
+      isExact ? nextOffset - offset : 'unknown',
+      nextOffset,
+    ]),
   )
-  const more = losses.length + omittedLosses - LOSSES_SHOWN
-  if (more > 0)
-    await out.line(
-      `and ${more} more; --json lists ${omittedLosses > 0 ? losses.length : 'all'} of them`,
-    )
+}
+
+/** System topics come last. */
+function lossesByTopic(losses: RecoveryReport['losses']): (string | number)[][] {
+  const topics = new Map<string, { partitions: Set<number>; records: number; ends: number }>()
+  for (const { topic, partition, offset, nextOffset, isExact } of losses) {
+    const sums = topics.get(topic) ?? { partitions: new Set(), records: 0, ends: 0 }
+    topics.set(topic, sums)
+    sums.partitions.add(partition)
+    if (isExact) sums.records += nextOffset - offset
+    else sums.ends++
+  }
+  return [...topics]
+    .sort(([a], [b]) => Number(isSystemTopic(a)) - Number(isSystemTopic(b)))
+    .map(([topic, { partitions, records, ends }]) => [topic, partitions.size, records, ends])
 }
 
 function* warningsOf({ shards, losses }: RecoveryReport): Generator<string> {
@@ -154,7 +168,7 @@ function* warningsOf({ shards, losses }: RecoveryReport): Generator<string> {
   if (shards.some(({ shard, source }) => shard === 0 && source === 'outdated'))
     yield 'the copy of the users and grants is old too, so check all of them'
   if (losses.some(({ topic, offset, isExact }) => !isExact && offset > 0 && !isSystemTopic(topic)))
-    yield 'where the number of lost records is unknown, earlier transactional records become unreadable too, because their outcome is unknown'
+    yield 'where the number of lost records is unknown, all earlier transactional records lose their outcome, and can be read only with --isolation read-uncommitted'
   const lostEnd = (name: string): boolean =>
     losses.some(({ topic, isExact }) => topic === name && !isExact)
   if (lostEnd(OFFSETS_TOPIC)) yield 'some consumer groups may lose their committed offsets'

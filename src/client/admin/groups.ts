@@ -116,7 +116,11 @@ export async function resetOffsets(
     throw invalidArgument('partitions', chosen, 'a topic is needed as well')
   }
   const found = await fetchOffsets(cluster, groupArgument(group), deadline, true)
-  if (found === undefined && only === undefined) throw unknownGroup(group)
+  if (found === undefined && only === undefined)
+    throw unknownGroup(
+      group,
+      'check the name with list-groups, or give a topic to create the group',
+    )
   const { members = [], offsets: current = [] } = found ?? {}
   if (members.length > 0) throw groupActive(group)
   const topics = only === undefined ? topicsIn(current) : [only]

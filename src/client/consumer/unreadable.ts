@@ -11,6 +11,7 @@ import type { FetchedBatch } from './feed.ts'
 import type { ConsumerSettings } from './settings.ts'
 
 const HINT = "set the consumer's onUnreadable option to skip them, or start at detail.nextOffset"
+const LOST_HINT = `read them with isolation: 'read-uncommitted' in case only the outcome was lost; otherwise ${HINT}`
 
 /** Reports the undelivered rest of `taken`. Resolves if it is to be skipped, else rejects. */
 export async function reportUnreadable(
@@ -40,11 +41,14 @@ function describe(topic: string, taken: FetchedBatch, cause: unknown): Unreadabl
   const lost = batch === undefined
   const offset = lost ? position : Math.max(position, baseOffset(batch))
   const nextOffset = lost ? taken.nextOffset : batchEndOffset(batch)
-  let reason = lost ? 'the records were lost' : messageOf(cause)
+  let reason = lost
+    ? 'the records, or the outcome of their transactions, were lost'
+    : messageOf(cause)
   if (exceedsLimit(cause)) reason = `the batch exceeds ${decompressionLimit()}`
   const where = `offsets ${offset} to ${nextOffset - 1} of '${topic}', partition ${partition}`
   const message = `${where}: ${reason}; the next offset that can be read is ${nextOffset}`
   const detail = { topic, partition, offset, nextOffset }
   const code = lost ? 'RECORDS_LOST' : 'DECODE_FAILED'
-  return { ...detail, error: new EastGuardError(code, message, { cause, detail, hint: HINT }) }
+  const hint = lost ? LOST_HINT : HINT
+  return { ...detail, error: new EastGuardError(code, message, { cause, detail, hint }) }
 }

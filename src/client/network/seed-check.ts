@@ -81,7 +81,7 @@ export class SeedCheck {
     if (majority || silent.length === 0 || this.warned) return
     this.warned = true
     log.warn(
-      `writing to cluster ${clusterId}, which does not list these unreachable seeds: ${silent.join(', ')}`,
+      `using cluster ${clusterId}, which does not list these unreachable seeds: ${silent.join(', ')}`,
     )
   }
 

@@ -48,8 +48,12 @@ export function positionOf(state: GroupState | undefined, at: TopicPartition): P
   return found ?? { topicId, partition, offset: NO_OFFSET, metadata: '', epoch: UNCLAIMED }
 }
 
-export function unknownGroup(group: string): EastGuardError {
-  return new EastGuardError('UNKNOWN_GROUP', `there is no group named '${group}'`)
+export function unknownGroup(group: string, hint?: string): EastGuardError {
+  return new EastGuardError(
+    'UNKNOWN_GROUP',
+    `there is no group named '${group}'`,
+    hint === undefined ? {} : { hint },
+  )
 }
 
 export function groupActive(group: string): EastGuardError {

@@ -33,7 +33,10 @@ test('groups are listed, described, reset and deleted', async () => {
     await producer.send({ topic: 't', value: 'v', timestamp })
   const at = { topic: 't', partition: 0 }
 
-  await assert.rejects(json('reset-offsets g earliest'), { code: 'UNKNOWN_GROUP' })
+  await assert.rejects(json('reset-offsets g earliest'), {
+    code: 'UNKNOWN_GROUP',
+    hint: /give a topic/,
+  })
   await json('reset-offsets g 1 --topic t --partition 0')
   for (const [position, offset] of [
     ['earliest', 0],

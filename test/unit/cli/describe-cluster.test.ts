@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { SegmentCopies } from '../../../src/cli/commands/segment-copies.ts'
 import { Rig } from '../../support/cli/rig.ts'
+import { brokerInfo } from '../../support/cli/samples.ts'
 
 test('describe-cluster --wait waits for brokers that do not accept clients yet', async (t) => {
   const rig = new Rig()
@@ -81,4 +82,16 @@ test('describe-cluster --wait fails while a broker is copying segments', async (
   const { code, out } = await new Rig().run(['describe-cluster', '--wait', '1'])
   assert.equal(code, 1)
   assert.match(out, /^not settled: broker 3 is copying$/m)
+})
+
+test('describe-cluster shows zones if a broker has one', async (t) => {
+  const rig = new Rig()
+  assert.doesNotMatch((await rig.run(['describe-cluster'])).out, / zone /)
+  const admin = rig.client.admin()
+  const info = {
+    ...(await admin.describeCluster()),
+    brokers: [brokerInfo(1, { rackLabel: 'eu-a' })],
+  }
+  t.mock.method(rig.client, 'admin', () => ({ ...admin, describeCluster: async () => info }))
+  assert.match((await rig.run(['describe-cluster'])).out, / zone .* eu-a /s)
 })

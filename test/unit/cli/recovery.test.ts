@@ -20,13 +20,13 @@ const REPORT: RecoveryReport = {
   orphanedSegments: 1,
 }
 
-async function run(line: string, answer?: boolean) {
+async function run(line: string, answer?: boolean, report = REPORT) {
   const changes: unknown[] = []
   const admin = {
     describeCluster: async () => ({}),
     async recoverMetadata(lost: unknown, { dryRun = false }) {
       if (!dryRun) changes.push(lost)
-      return REPORT
+      return report
     },
     resumeCollection: async () => changes.push('resumed'),
     async *readOrphanedRecords() {
@@ -80,4 +80,18 @@ test('an export goes on after damage, and then fails', async () => {
   const { status, text } = await run('export-orphans')
   assert.equal(status, 'rejected')
   assert.match(text, /wrong checksum.*"value_base64":"\/w==".*"transactional":true/s)
+})
+
+test("a long preview has one row for each topic, with the users' topics first", async () => {
+  const losses = ['__eastguard_offsets', 'a', 'z'].flatMap((topic) =>
+    Array.from({ length: 30 }, (_, i) => ({
+      topic,
+      partition: i >> 1,
+      offset: 4,
+      nextOffset: 6,
+      isExact: i % 3 > 0,
+    })),
+  )
+  const { text } = await run('recover-metadata 2 --dry-run', undefined, { ...REPORT, losses })
+  assert.match(text, / a\W+15\W+40\W+10\W+z .* __eastguard_offsets /s)
 })

@@ -108,7 +108,7 @@ test('a consumer that reaches lost records receives the offset to resume from', 
   await assert.rejects(read(0, before), {
     code: 'RECORDS_LOST',
     message:
-      "offsets 1 to 2 of 't', partition 0: the records were lost; the next offset that can be read is 3",
+      "offsets 1 to 2 of 't', partition 0: the records, or the outcome of their transactions, were lost; the next offset that can be read is 3",
     detail: { topic: 't', partition: 0, offset: 1, nextOffset: 3 },
   })
   const behind: string[] = []
