@@ -45,6 +45,10 @@ function size(bytes: number): string {
   return bytes >= MIB ? `${bytes / MIB} MiB` : `${bytes / 1024} KiB`
 }
 
+function bytesOf(module: string, name: string): string {
+  return size(constant(module, name))
+}
+
 function table(rows: readonly Row[]): string {
   const lines = rows.map(([what, limit, beyond]) => {
     const shown = typeof limit === 'number' ? limit.toLocaleString('en-US') : limit
@@ -88,7 +92,7 @@ const RECORDS: readonly Row[] = [
   ],
   [
     "a topic's index of aborts, divided evenly among its partitions: about 8 million retained aborts in each of 64, but 5,000 in each of 10,000",
-    size(constant('core/producers/partition-transactions', 'TOPIC_BYTES_MAX')),
+    bytesOf('core/producers/partition-transactions', 'TOPIC_BYTES_MAX'),
     '`TRANSACTION_LIMIT` for new transactions in that partition',
   ],
 ]
@@ -117,11 +121,7 @@ const GROUPS: readonly Row[] = [
   ['members of an SDK group', GROUP_MEMBERS_MAX, '`GROUP_FULL`'],
   ['its partitions', GROUP_PARTITIONS_MAX, '`GROUP_FULL`'],
   ['its pairs of member and topic', GROUP_SUBSCRIPTIONS_MAX, '`GROUP_FULL`'],
-  [
-    'its membership state',
-    size(constant('core/group/group-table', 'GROUP_BYTES_MAX')),
-    '`GROUP_FULL`',
-  ],
+  ['its membership state', bytesOf('core/group/group-table', 'GROUP_BYTES_MAX'), '`GROUP_FULL`'],
   ['topics of one of its members', MEMBER_TOPICS_MAX, 'refused'],
   [
     'all groups in a partition of `__eastguard_assignments`',
@@ -203,7 +203,7 @@ const HTTP: readonly Row[] = [
   ['partitions of a read', constant('listeners/http/routes/read', 'PARTITIONS_MAX'), 'refused'],
   [
     'a record that is read',
-    size(constant('listeners/http/record-pager', 'RECORD_BYTES_MAX')),
+    bytesOf('listeners/http/record-pager', 'RECORD_BYTES_MAX'),
     '`RECORD_TOO_LARGE`',
   ],
   [
@@ -246,6 +246,26 @@ const SECURITY: readonly Row[] = [
   ],
 ]
 
+const SNAPSHOTS = 'broker/staging/snapshot-memory-budget'
+const REFUSED = '`TOO_MANY_REQUESTS`'
+
+const BROKERS: readonly Row[] = [
+  [
+    'uncommitted bytes of a segment',
+    bytesOf('model/limits', 'IN_FLIGHT_BYTES_MAX'),
+    'batches wait',
+  ],
+  ['calls in flight to one peer', constant('broker/rpc/call-server', 'CALLS_MAX'), REFUSED],
+  ['their bytes', bytesOf('broker/rpc/call-server', 'CALL_BYTES_MAX'), REFUSED],
+  [
+    'batches waiting to be forwarded',
+    bytesOf('broker/forwarding/forwarder', 'QUEUED_BYTES_MAX'),
+    REFUSED,
+  ],
+  ['range snapshots being received', bytesOf(SNAPSHOTS, 'BUDGET_BYTES'), 'the roll is retried'],
+  ['the part of that reserved for small ones', bytesOf(SNAPSHOTS, 'SMALL_RESERVE_BYTES'), ''],
+]
+
 function share(name: string): string {
   return size(Math.round(constant('model/group/shares', name) * SECTION_BYTES_MAX))
 }
@@ -276,7 +296,7 @@ With authentication, a group counts towards the user that last wrote to it. In e
 | makes a group larger | two thirds of it | ${share('GROWTH_SHARE')} |
 | adds no bytes, like most commits | any amount | |
 
-The members of SDK groups have such shares of ${size(constant('core/group/group-table', 'ADMISSION_BYTES_MAX'))} in \`__eastguard_assignments\`. The errors are those above. Anonymous clients have no share.
+The members of SDK groups have such shares of ${bytesOf('core/group/group-table', 'ADMISSION_BYTES_MAX')} in \`__eastguard_assignments\`. The errors are those above. Anonymous clients have no share.
 
 ### Kafka groups
 
@@ -296,5 +316,9 @@ ${table(HTTP)}
 ## Security
 
 ${table(SECURITY)}
+
+## Between brokers
+
+${table(BROKERS)}
 `
 }
