@@ -106,7 +106,7 @@ test('a broker that waits for its peers logs that and stops on request', async (
   assert.deepEqual(codes, [0, 0, 0])
   await cluster.start(broker(2))
   await broker(2).begun()
-  await assert.rejects(broker(2).ready(500), /was not ready/)
+  await assert.rejects(broker(2).ready(500), /not within 500 ms/)
   assert.equal(await broker(2).end('SIGTERM'), 0)
 })
 
