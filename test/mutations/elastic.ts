@@ -48,7 +48,7 @@ export const ELASTIC_MUTATIONS: readonly JudgedMutation[] = [
   },
   {
     name: 'keep the staged state of a parent range',
-    judge: ELASTIC,
+    judge: { file: 'test/integration/broker/elastic/cleanup.test.js', test: 'parents' },
     file: 'src/broker/maintenance/storage-garbage-collector.js',
     find: '?? NO_STATE',
     replace: '',

@@ -40,6 +40,15 @@ test("an aborted split's staged states are removed, and those of its retry are k
       assert.deepEqual(await rangesWithState(lastProcess.disk), [1, 2])
   }))
 
+test("a merge removes its parents' staged states", () =>
+  withTopic({}, async ({ admin, machines, sleep }) => {
+    await admin.splitRange('t', 0)
+    await admin.mergeRanges('t', 1, 2)
+    await sleep(15_000)
+    for (const { lastProcess } of machines)
+      assert.deepEqual(await rangesWithState(lastProcess.disk), [3])
+  }))
+
 test('a range directory is removed when retention drops the range', () =>
   withTopic({ retentionMs: 5000 }, async ({ client, admin, machines, sleep }, active) => {
     const expectDirectories = async (ranges: readonly number[]): Promise<void> => {
