@@ -1,5 +1,6 @@
 // Seeded changes to valid input, for fuzzing decoders.
 
+import { Truncated } from '../../src/base/cursor.ts'
 import type { Prng } from '../../src/base/prng.ts'
 
 const EDGES = [0, 1, 2, 0x7f, 0x80, 0xfe, 0xff]
@@ -26,4 +27,14 @@ export function damaged(rng: Prng, valid: Uint8Array): Uint8Array {
     ])()
   }
   return Uint8Array.from(bytes)
+}
+
+/** What `read` returns, or undefined if it refuses malformed input. Any other error is thrown. */
+export function unlessTruncated<T>(read: () => T): T | undefined {
+  try {
+    return read()
+  } catch (error) {
+    if (error instanceof Truncated) return undefined
+    throw error
+  }
 }

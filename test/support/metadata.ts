@@ -2,8 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { type Prng, prng } from '../../src/base/prng.ts'
-import type { Command, CommandOf, GivenEnd } from '../../src/core/metadata/commands.ts'
-import { type ResultOf } from '../../src/core/metadata/commands.ts'
+import type { Command, CommandOf, GivenEnd, ResultOf } from '../../src/core/metadata/commands.ts'
 import { apply } from '../../src/core/metadata/machine.ts'
 import type { PolicyChanges } from '../../src/core/metadata/policy-codec.ts'
 import { lastSegment } from '../../src/core/metadata/topic.ts'

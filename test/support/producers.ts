@@ -34,3 +34,12 @@ export function entryOf(made: Made, entryNumber: number, baseOffset: number, tim
     batch: batchOf(made),
   }
 }
+
+/** An entry of one record. */
+export function entryWith(
+  batch: Uint8Array,
+  place: Pick<Entry, 'entryNumber' | 'baseOffset'> & Partial<Entry>,
+): Entry {
+  const unused = { logTimeMs: 0, highWatermark: 0, leastKeyHash: 0, greatestKeyHash: 0 }
+  return { partition: 0, recordCount: 1, ...unused, ...place, batch }
+}

@@ -1,8 +1,7 @@
 // Runs a test on a simulated cluster in virtual time.
 
 import { Cluster, type ClusterSetup, settingsOf } from '../../src/sim/cluster.ts'
-import type { NetworkConditions } from '../../src/sim/world.ts'
-import { simWorld } from '../../src/sim/world.ts'
+import { type NetworkConditions, simWorld } from '../../src/sim/world.ts'
 import { hashes } from './access.ts'
 import { driven } from './virtual-time.ts'
 

@@ -1,6 +1,7 @@
 // Control links on a simulated network. Nodes exchange numbered messages and record what arrives.
 
 import assert from 'node:assert/strict'
+import fc from 'fast-check'
 import { ControlTransport } from '../../../src/broker/transport/control/control-transport.ts'
 import {
   CONTROL_TRANSPORT_SETTINGS,
@@ -53,8 +54,6 @@ export function startNumber(bootCount: number, copy: number = 0): Start {
 /** Remembers as a data directory does, with what it takes for a disk. */
 export class Memory implements StartMemory {
   readonly starts: Map<NodeId, Start> = new Map()
-  /** What was news. */
-  readonly kept: Start[] = []
   keep: () => Promise<void> = () => Promise.resolve()
 
   lastStartOf(node: NodeId): Start | undefined {
@@ -65,7 +64,6 @@ export class Memory implements StartMemory {
     const known = this.starts.get(node)
     if (known !== undefined && known.bootCount >= start.bootCount) return Promise.resolve()
     this.starts.set(node, start)
-    this.kept.push(start)
     return this.keep()
   }
 }
@@ -209,6 +207,25 @@ export function nameOf(node: NodeId): string {
   return String.fromCodePoint(Number.parseInt(node.slice(0, 2), 16))
 }
 
+interface LinkFault {
+  readonly kind: 'cut' | 'cutOneWay' | 'reset' | 'resetAfter' | 'halfOpen' | 'pause' | 'slow'
+  readonly who: number
+  readonly other: number
+  readonly bytes: number
+  readonly forMs: number
+}
+
+/** A fault between two of three nodes. */
+export function linkFault(bytesMax: number): fc.Arbitrary<LinkFault> {
+  return fc.record({
+    kind: fc.constantFrom('cut', 'cutOneWay', 'reset', 'resetAfter', 'halfOpen', 'pause', 'slow'),
+    who: fc.nat(2),
+    other: fc.nat(1),
+    bytes: fc.integer({ min: 1, max: bytesMax }),
+    forMs: fc.oneof(fc.nat(300), fc.nat(8000)),
+  })
+}
+
 export abstract class LinkNet<N extends LinkNode, Options> extends SimNet {
   readonly nodes: N[] = []
 
@@ -229,6 +246,34 @@ export abstract class LinkNet<N extends LinkNode, Options> extends SimNet {
     return node
   }
 
+  /** Injects the faults one after another while `load` runs, and then heals the network. */
+  async inject(
+    faults: readonly LinkFault[],
+    { leastBytesPerMs, everyMs }: { leastBytesPerMs: number; everyMs: number },
+    load: () => void,
+  ): Promise<void> {
+    const { network } = this.world
+    for (const { kind, who, other, bytes, forMs } of faults) {
+      const one = this.nodes[who] as N
+      const two = this.nodes[(who + 1 + other) % 3] as N
+      if (kind === 'cut' || kind === 'cutOneWay') network.cut(one.name, two.name)
+      if (kind === 'cut') network.cut(two.name, one.name)
+      if (kind === 'reset') network.resetConnections(one.name)
+      if (kind === 'resetAfter') network.resetAfter(one.name, two.name, bytes)
+      if (kind === 'halfOpen') network.halfOpen(one.name, two.name)
+      if (kind === 'slow')
+        network.change(one.name, two.name, { bytesPerMs: leastBytesPerMs + bytes / 40 })
+      if (kind === 'pause') one.process.pause()
+      for (let passed = 0; passed < forMs; passed += everyMs) {
+        load()
+        await this.run(everyMs)
+      }
+      if (kind === 'pause') one.process.resume({ timersFirst: bytes % 2 === 0 })
+      if (bytes % 3 === 0) network.calm()
+    }
+    network.calm()
+  }
+
   /** Starts `a` with the options, and `b` with the defaults. */
   async withPair<Self extends LinkNet<N, Options>>(
     this: Self,
@@ -244,6 +289,14 @@ export class Net extends LinkNet<Node, NodeOptions> {
     await node.peers.listen(address)
     return node
   }
+}
+
+/** Brokers `a` and `b`, after message number `first` has opened the link from `a`. */
+export async function linkedPair(seed: number, first: number, options?: NodeOptions) {
+  const pair = await new Net(seed).withPair(options)
+  pair.a.send(pair.b, first)
+  await pair.net.run(100)
+  return pair
 }
 
 /** For a transport over real sockets. */

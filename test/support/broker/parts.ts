@@ -2,8 +2,7 @@
 
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { BackgroundBudget } from '../../../src/broker/common/background-budget.ts'
-import type { BrokerOptions } from '../../../src/broker/common/options.ts'
-import { REPLICATION_DEFAULTS } from '../../../src/broker/common/options.ts'
+import { type BrokerOptions, REPLICATION_DEFAULTS } from '../../../src/broker/common/options.ts'
 import { WallClocks } from '../../../src/broker/common/wall-clocks.ts'
 import type { NodeId } from '../../../src/model/ids.ts'
 import { MIB, POLICY_DEFAULTS } from '../../../src/model/topic/policy.ts'

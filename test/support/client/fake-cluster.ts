@@ -243,6 +243,11 @@ export class FakeCluster {
     this.segments[partition]?.push({ replicas, firstOffset })
   }
 
+  moveAndSpread(partition: number, replicas: readonly number[]): void {
+    this.move(partition, replicas)
+    this.spread()
+  }
+
   /** Everybody hears of everything, but those that lag. */
   spread(): void {
     for (const member of this.members) member.hear()

@@ -23,6 +23,8 @@ export interface World {
   sleep(ms: number): Promise<void>
   /** Runs time until the promise has settled; its value or its error. */
   until<T>(promise: Promise<T>): Promise<T>
+  /** Closes the client. */
+  [Symbol.asyncDispose](): Promise<void>
 }
 
 export const ADDRESS = { host: 'broker', port: 2921 }
@@ -32,6 +34,12 @@ export async function world(seed: number = 1, options: ClientOptions = {}): Prom
   const broker = new FakeBroker(clock, ADDRESS)
   await broker.start(network.streams('broker'))
   return { ...running(seed, clock, network, { seeds: ['broker:2921'], ...options }), broker }
+}
+
+/** With a topic `t` of so many partitions. */
+export async function topicWorld(partitions: number, options?: ClientOptions) {
+  const w = await world(1, options)
+  return { ...w, topic: w.broker.create('t', partitions) }
 }
 
 export interface ClusterWorld extends Omit<World, 'broker'> {
@@ -69,23 +77,22 @@ function running(
     compute: simCompute,
     log: simLog(),
   })
+  const until: World['until'] = async (promise) => {
+    let settled = false
+    const done = (): void => {
+      settled = true
+    }
+    promise.then(done, done)
+    await clock.runUntil(() => settled, settle)
+    return promise
+  }
   return {
     clock,
     network,
     client,
     pass: (ms) => clock.advance(ms, settle),
-    sleep: (ms) =>
-      new Promise((resolve) => {
-        clock.after(ms, resolve)
-      }),
-    until: async (promise) => {
-      let settled = false
-      const done = (): void => {
-        settled = true
-      }
-      promise.then(done, done)
-      await clock.runUntil(() => settled, settle)
-      return promise
-    },
+    sleep: (ms) => new Promise((resolve) => clock.after(ms, resolve)),
+    until,
+    [Symbol.asyncDispose]: () => until(client.close()),
   }
 }

@@ -8,8 +8,7 @@ import { CONSUMER_GROUP_HEARTBEAT } from '../../../src/wire/kafka/messages/consu
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts'
 import type { Decoded, Encodable } from '../../../src/wire/kafka/schema.ts'
-import type { RawClient } from './raw-client.ts'
-import { connectKafka } from './raw-client.ts'
+import { connectKafka, type RawClient } from './raw-client.ts'
 import { errorName } from './raw-transaction.ts'
 
 export type Heartbeat = Encodable<typeof CONSUMER_GROUP_HEARTBEAT.request>

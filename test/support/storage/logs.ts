@@ -77,3 +77,9 @@ export async function idleLog(): Promise<{ w: World; log: RecordLog }> {
   await settle()
   return { w, log }
 }
+
+/** Appends the record that `payloadOf` gives for the next number, and syncs it. */
+export function appendSynced(log: RecordLog): Promise<void> {
+  log.append(KIND, payloadOf(log.nextLsn))
+  return log.sync()
+}

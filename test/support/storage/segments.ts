@@ -1,6 +1,7 @@
 // Test harness: a segment engine on a simulated disk, a fake WAL whose syncs the test controls, and
 // a reference model that answers reads from a list of all appended entries.
 
+import assert from 'node:assert/strict'
 import { putI64, putU32 } from '../../../src/base/bytes.ts'
 import { maxTimestamp, placeBatch, setBatchCrc } from '../../../src/model/batch/header.ts'
 import { topicId } from '../../../src/model/ids.ts'
@@ -157,6 +158,11 @@ export class Model {
     return entry
   }
 
+  /** Entries of one record each, which go to the first `partitions` in turn. */
+  makeMany(count: number, bytes: number, partitions: number = 1): Entry[] {
+    return Array.from({ length: count }, (_, i) => this.make(i % partitions, bytes))
+  }
+
   read(partition: number, offset: number, maxBytes: number, highWatermark: number): Entry[] {
     const found: Entry[] = []
     let bytes = 0
@@ -241,4 +247,25 @@ export function withSegment(...args: Parameters<typeof rig>): {
 } {
   const r = rig(...args)
   return { r, segment: r.engine.create(KEY, LISTENER), model: new Model() }
+}
+
+/** Opens the segment `KEY` as a start with an empty WAL does. */
+export function reopen({ engine }: Rig): Promise<StoredSegment> {
+  return engine.open(KEY, { topicName: 't', walFirst: undefined })
+}
+
+/** The segment must serve the partition from its start as the model does up to `highWatermark`. */
+export async function assertServes(
+  segment: SegmentLog,
+  model: Model,
+  partition: number,
+  highWatermark: number,
+) {
+  const expected = model.read(partition, 0, 1 << 20, highWatermark)
+  assert.deepEqual(plain(await segment.read(partition, 0, 1 << 20)), plain(expected))
+}
+
+/** A scan of the segment must return exactly these entries. */
+export async function assertHolds(segment: SegmentLog, entries: readonly Entry[], note?: string) {
+  assert.deepEqual(plain(await scanAll(segment)), plain(entries), note)
 }
