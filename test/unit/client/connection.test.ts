@@ -3,11 +3,10 @@ import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
 import { code } from '../../support/client/error-code.ts'
 import type { Fate } from '../../support/client/fake-broker.ts'
-import { ADDRESS, world } from '../../support/client/world.ts'
+import { ADDRESS, topicWorld, world } from '../../support/client/world.ts'
 
 test('a client connects on first use and shares one connection among all requests', async () => {
-  const w = await world()
-  w.broker.create('t', 2)
+  await using w = await topicWorld(2)
   await w.pass(1000)
   assert.equal(w.broker.accepted, 0)
   const admin = w.client.admin()
@@ -20,31 +19,27 @@ test('a client connects on first use and shares one connection among all request
   )
   await w.until(w.client.producer().send({ topic: 't', value: 'x' }))
   assert.equal(w.broker.accepted, 1)
-  await w.until(w.client.close())
 })
 
 test('a call waits for a broker that has not started yet', async () => {
-  const w = await world()
-  w.broker.create('t', 2)
+  await using w = await topicWorld(2)
   await w.broker.stop()
   const described = w.client.admin().describeTopic('t')
   await w.pass(3000)
   await w.broker.start(w.network.streams(ADDRESS.host))
   assert.equal((await w.until(described)).policy.partitions, 2)
-  await w.until(w.client.close())
 })
 
 test('a call to a stopped broker fails with CONNECTION_FAILED within its timeout', async () => {
-  const w = await world()
+  await using w = await world()
   await w.broker.stop()
   const described = w.client.admin().describeTopic('t', { timeoutMs: 700 })
   await assert.rejects(w.until(described), code('CONNECTION_FAILED'))
   assert.ok(w.clock.monotonic() <= 700, `${w.clock.monotonic()} ms`)
-  await w.until(w.client.close())
 })
 
 test('the client backs off between connection attempts', async () => {
-  const w = await world()
+  await using w = await world()
   await w.broker.stop()
   let attempts = 0
   const streams = w.network.streams(ADDRESS.host)
@@ -58,11 +53,10 @@ test('the client backs off between connection attempts', async () => {
   assert.ok(attempts >= 8 && attempts <= 30, `${attempts} attempts in ten seconds`)
   await assert.rejects(w.until(described))
   await listener.close()
-  await w.until(w.client.close())
 })
 
 test('an aborted client call rejects at once with ABORTED', async () => {
-  const w = await world()
+  await using w = await world()
   await w.broker.stop()
   const abort = new AbortController()
   const described = w.client.admin().describeTopic('t', { signal: abort.signal })
@@ -72,7 +66,6 @@ test('an aborted client call rejects at once with ABORTED', async () => {
   abort.abort(new Error('enough'))
   await assert.rejects(described, code('ABORTED'))
   assert.equal(w.clock.monotonic(), before)
-  await w.until(w.client.close())
 })
 
 test('closing the client fails pending calls with CLOSED', async () => {
@@ -86,19 +79,17 @@ test('closing the client fails pending calls with CLOSED', async () => {
 })
 
 test('the client refuses a broker whose cluster id differs from the first handshake', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   const admin = w.client.admin()
   await w.until(admin.describeTopic('t'))
   await w.broker.stop()
   w.broker.clusterId = 'd'.repeat(32)
   await w.broker.start(w.network.streams(ADDRESS.host))
   await assert.rejects(w.until(admin.describeTopic('t')), code('CLUSTER_MISMATCH'))
-  await w.until(w.client.close())
 })
 
 test('a peer that speaks another protocol is distinguished from an unreachable one', async () => {
-  const w = await world()
+  await using w = await world()
   await w.broker.stop()
   const listener = await w.network.streams(ADDRESS.host).listen(ADDRESS, (connection) => {
     connection.handle({ onData: () => undefined, onClose: () => undefined })
@@ -109,11 +100,10 @@ test('a peer that speaks another protocol is distinguished from an unreachable o
     /not an EastGuard broker/.test(error.message),
   )
   await listener.close()
-  await w.until(w.client.close())
 })
 
 test('a broker that never answers the handshake is left after each connect timeout, until the call fails', async () => {
-  const w = await world(1, { connectTimeoutMs: 200 })
+  await using w = await world(1, { connectTimeoutMs: 200 })
   await w.broker.stop()
   const openMs: number[] = []
   const listener = await w.network.streams(ADDRESS.host).listen(ADDRESS, (connection) => {
@@ -126,29 +116,24 @@ test('a broker that never answers the handshake is left after each connect timeo
   assert.ok(openMs.length >= 2 && openMs.every((ms) => ms > 190 && ms < 210), openMs.join())
   assert.ok(w.clock.monotonic() <= 1000)
   await listener.close()
-  await w.until(w.client.close())
 })
 
 test('the client tries the next seed when a seed is unreachable', async () => {
-  const w = await world(1, { seeds: ['nobody:1', 'broker:2921'] })
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1, { seeds: ['nobody:1', 'broker:2921'] })
   assert.equal((await w.until(w.client.admin().describeTopic('t'))).name, 't')
-  await w.until(w.client.close())
 })
 
 test('deleting a topic succeeds when the answer to the first attempt was lost', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   const fates: Fate[] = [{ kind: 'reset', stored: true }]
   w.broker.fate = () => fates.shift() ?? { kind: 'answer' }
   await w.until(w.client.admin().deleteTopic('t'))
   assert.equal(w.broker.deletions, 1)
   await assert.rejects(w.until(w.client.admin().deleteTopic('t')), code('UNKNOWN_TOPIC'))
-  await w.until(w.client.close())
 })
 
 test('retries of createTopic reuse the same creation token', async () => {
-  const w = await world()
+  await using w = await world()
   const fates: Fate[] = [{ kind: 'reset', stored: true }]
   w.broker.fate = () => fates.shift() ?? { kind: 'answer' }
   const view = await w.until(w.client.admin().createTopic('new'))
@@ -156,7 +141,6 @@ test('retries of createTopic reuse the same creation token', async () => {
   assert.equal(w.broker.tokens.length, 2)
   assert.equal(new Set(w.broker.tokens).size, 1)
   await assert.rejects(w.client.admin().createTopic('a/b'), code('INVALID_TOPIC_NAME'))
-  await w.until(w.client.close())
 })
 
 test('invalid seeds and timeouts are refused when the client is created', async () => {

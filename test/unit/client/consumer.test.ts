@@ -6,7 +6,7 @@ import { prng } from '../../../src/base/prng.ts'
 import type { Consumer, ConsumerOptions, ConsumerRecord } from '../../../src/client/api.ts'
 import { code } from '../../support/client/error-code.ts'
 import type { FakePartition } from '../../support/client/fake-log.ts'
-import { ADDRESS, type World, world } from '../../support/client/world.ts'
+import { ADDRESS, topicWorld, type World, world } from '../../support/client/world.ts'
 import { seedCount } from '../../support/seed-count.ts'
 
 type Batches = readonly (readonly string[])[]
@@ -47,13 +47,16 @@ async function read(w: World, records: AsyncIterable<ConsumerRecord>): Promise<s
   }
 }
 
+async function nextText(w: World, next: Promise<IteratorResult<ConsumerRecord>>): Promise<string> {
+  return textOf((await w.until(next)).value as ConsumerRecord)
+}
+
 function textOf(record: ConsumerRecord): string {
   return Buffer.from(record.value ?? []).toString()
 }
 
 test('a consumer with stopAtEnd reads all partitions up to the end offsets at its start', async () => {
-  const w = await world()
-  w.broker.create('t', 3)
+  await using w = await topicWorld(3)
   await fill(w, 't', 0, [['a', 'b'], ['c']])
   await fill(w, 't', 2, [['x']])
   const consumer = w.client.consumer({ topic: 't', stopAtEnd: true })
@@ -69,37 +72,24 @@ test('a consumer with stopAtEnd reads all partitions up to the end offsets at it
     'x',
   ])
   assert.equal(consumer.position(0), 3)
-  await w.until(w.client.close())
 })
 
 test('a consumer with stopAtEnd ends at once on an empty topic', async () => {
-  const w = await world()
-  w.broker.create('t', 2)
+  await using w = await topicWorld(2)
   assert.deepEqual(await read(w, w.client.consumer({ topic: 't', stopAtEnd: true })), [])
-  await w.until(w.client.close())
 })
 
 test('a consumer starts at the requested position: earliest, latest, offset, offsets, time', async () => {
-  const w = await world()
-  w.broker.create('t', 2)
+  await using w = await topicWorld(2)
   await fill(w, 't', 0, [
     ['0', '1', '2'],
     ['3', '4'],
   ])
   await fill(w, 't', 1, [['x']])
-  const from = async (
-    start: Parameters<World['client']['consumer']>[0]['from'],
-  ): Promise<string[]> =>
-    read(
-      w,
-      w.client.consumer({
-        topic: 't',
-        partitions: [0],
-        stopAtEnd: true,
-        ...(start === undefined ? {} : { from: start }),
-      }),
-    )
-  assert.deepEqual(await from(undefined), ['0', '1', '2', '3', '4'])
+  const options = { topic: 't', partitions: [0], stopAtEnd: true }
+  const from = (start: NonNullable<ConsumerOptions['from']>) =>
+    read(w, w.client.consumer({ ...options, from: start }))
+  assert.deepEqual(await read(w, w.client.consumer(options)), ['0', '1', '2', '3', '4'])
   assert.deepEqual(await from('earliest'), ['0', '1', '2', '3', '4'])
   assert.deepEqual(await from('latest'), [])
   assert.deepEqual(await from({ offset: 1 }), ['1', '2', '3', '4'])
@@ -107,29 +97,25 @@ test('a consumer starts at the requested position: earliest, latest, offset, off
   assert.deepEqual(await from({ offsets: { 1: 1 }, otherwise: 'latest' }), [])
   assert.deepEqual(await from({ timestampMs: 1002 }), ['2', '3', '4'])
   assert.deepEqual(await from({ timestampMs: 9999 }), [])
-  await w.until(w.client.close())
 })
 
 test('a consumer at the tail gets records as they come, and break ends its stream at the broker', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   const consumer = w.client.consumer({ topic: 't', from: 'latest' })
   const iterator = consumer[Symbol.asyncIterator]()
   const next = iterator.next()
   await w.pass(100)
   assert.equal(w.broker.openStreams, 1)
   await fill(w, 't', 0, [['now']])
-  assert.equal(textOf((await w.until(next)).value as ConsumerRecord), 'now')
+  assert.equal(await nextText(w, next), 'now')
   await iterator.return?.()
   await w.pass(10)
   assert.equal(w.broker.openStreams, 0)
   assert.equal((await w.until(iterator.next())).done, true)
-  await w.until(w.client.close())
 })
 
 test('consumer prefetching is bounded, and all records still arrive', async () => {
-  const w = await world()
-  const topic = w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   const value = (i: number): string => `${i}`.padStart(1000, ' ')
   await fill(
     w,
@@ -139,18 +125,16 @@ test('consumer prefetching is bounded, and all records still arrive', async () =
   )
   const consumer = w.client.consumer({ topic: 't', stopAtEnd: true, prefetchBytes: 5000 })
   const iterator = consumer[Symbol.asyncIterator]()
-  const batch = topic.partitions[0]?.batches[0]?.batch as Uint8Array
+  const batch = w.topic.partitions[0]?.batches[0]?.batch as Uint8Array
   await w.until(iterator.next())
   await w.pass(1000)
   const pushed = w.broker.pushedBytes
   assert.ok(pushed <= 5000 + 2 * batch.length, `${pushed} bytes`)
   assert.equal((await read(w, consumer)).length, 99)
-  await w.until(w.client.close())
 })
 
 test('a consumer with a key span returns only keys that hash into it, and reaches the end offset', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   const keys = Array.from({ length: 60 }, (_, i) => `key ${i}`)
   await fill(
     w,
@@ -164,21 +148,19 @@ test('a consumer with a key span returns only keys that hash into it, and reache
   const expected = keys.flatMap((key) => [key, `${key} bis`]).filter(inSpan)
   assert.deepEqual(await read(w, consumer), expected)
   assert.equal(consumer.position(0), 120)
-  await w.until(w.client.close())
 })
 
 test('paused partitions deliver nothing while others continue, and resume skips no records', async () => {
-  const w = await world()
-  w.broker.create('t', 2)
+  await using w = await topicWorld(2)
   await fill(w, 't', 0, [['a0', 'a1'], ['a2']])
   await fill(w, 't', 1, [['b0', 'b1']])
   const consumer = w.client.consumer({ topic: 't', stopAtEnd: true })
   const iterator = consumer[Symbol.asyncIterator]()
-  const first = textOf((await w.until(iterator.next())).value as ConsumerRecord)
+  const first = await nextText(w, iterator.next())
   assert.equal(first, 'a0')
   consumer.pause([0])
-  assert.equal(textOf((await w.until(iterator.next())).value as ConsumerRecord), 'b0')
-  assert.equal(textOf((await w.until(iterator.next())).value as ConsumerRecord), 'b1')
+  assert.equal(await nextText(w, iterator.next()), 'b0')
+  assert.equal(await nextText(w, iterator.next()), 'b1')
   let came = false
   const next = iterator.next()
   void next.then(() => {
@@ -187,34 +169,30 @@ test('paused partitions deliver nothing while others continue, and resume skips 
   await w.pass(5000)
   assert.equal(came, false)
   consumer.resume()
-  assert.equal(textOf((await w.until(next)).value as ConsumerRecord), 'a1')
+  assert.equal(await nextText(w, next), 'a1')
   assert.deepEqual(await read(w, consumer), ['a2'])
-  await w.until(w.client.close())
 })
 
 test('seek moves back or ahead to any offset, before or during iteration', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   await fill(w, 't', 0, [['0', '1', '2', '3'], ['4']])
   const consumer = w.client.consumer({ topic: 't', stopAtEnd: true })
   consumer.seek(0, 2)
   const iterator = consumer[Symbol.asyncIterator]()
-  assert.equal(textOf((await w.until(iterator.next())).value as ConsumerRecord), '2')
+  assert.equal(await nextText(w, iterator.next()), '2')
   for (const offset of [3, 0, 2, 0, 3]) {
     consumer.seek(0, offset)
-    assert.equal(textOf((await w.until(iterator.next())).value as ConsumerRecord), `${offset}`)
+    assert.equal(await nextText(w, iterator.next()), `${offset}`)
   }
   consumer.seek(0, 4)
-  assert.equal(textOf((await w.until(iterator.next())).value as ConsumerRecord), '4')
+  assert.equal(await nextText(w, iterator.next()), '4')
   consumer.seek(0, 1)
   assert.equal(consumer.position(0), 1)
   assert.deepEqual(await read(w, consumer), ['1', '2', '3', '4'])
-  await w.until(w.client.close())
 })
 
 test('batches() yields the records with the next offset of each batch', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   await fill(w, 't', 0, [['0', '1', '2', '3'], ['4']])
   const consumer = w.client.consumer({ topic: 't', from: { offset: 1 }, stopAtEnd: true })
   const iterator = consumer.batches()[Symbol.asyncIterator]()
@@ -224,15 +202,13 @@ test('batches() yields the records with the next offset of each batch', async ()
   assert.equal(consumer.position(0), 4)
   assert.deepEqual((await w.until(iterator.next())).value?.records.map(textOf), ['4'])
   assert.equal((await w.until(iterator.next())).done, true)
-  await w.until(w.client.close())
 })
 
 test('batches() splits a large batch into parts of at most 4096 records', async () => {
-  const w = await world()
-  const topic = w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   const all = Array.from({ length: 10_000 }, (_, i) => `${i}`)
   await fill(w, 't', 0, [all, ['last']])
-  assert.equal(topic.partitions[0]?.batches.length, 2)
+  assert.equal(w.topic.partitions[0]?.batches.length, 2)
   const consumer = w.client.consumer({ topic: 't', from: { offset: 1 }, stopAtEnd: true })
   const values: string[] = []
   for (const iterator = consumer.batches()[Symbol.asyncIterator](); ; ) {
@@ -244,12 +220,10 @@ test('batches() splits a large batch into parts of at most 4096 records', async 
     assert.equal(consumer.position(0), values.length + 1)
   }
   assert.deepEqual(values, [...all.slice(1), 'last'])
-  await w.until(w.client.close())
 })
 
 test('a seek or an abort discards the remaining parts of a large batch', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   const all = Array.from({ length: 10_000 }, (_, i) => `${i}`)
   await fill(w, 't', 0, [all])
   const abort = new AbortController()
@@ -266,11 +240,10 @@ test('a seek or an abort discards the remaining parts of a large batch', async (
   assert.equal(await first(), '3')
   abort.abort()
   await assert.rejects(w.until(iterator.next()), code('ABORTED'))
-  await w.until(w.client.close())
 })
 
 test('an offset that retention removed fails or resets according to onOffsetOutOfRange', async () => {
-  const w = await world()
+  await using w = await world()
   await fillAndTrim(w)
   const consumer = (how?: 'earliest' | 'latest'): AsyncIterable<ConsumerRecord> =>
     w.client.consumer({
@@ -282,11 +255,10 @@ test('an offset that retention removed fails or resets according to onOffsetOutO
   await assert.rejects(read(w, consumer()), code('OFFSET_OUT_OF_RANGE'))
   assert.deepEqual(await read(w, consumer('earliest')), ['1', '2'])
   assert.deepEqual(await read(w, consumer('latest')), [])
-  await w.until(w.client.close())
 })
 
 test('an offset past the end fails with the valid range, or resets according to onOffsetOutOfRange', async () => {
-  const w = await world()
+  await using w = await world()
   await fillAndTrim(w)
   const consumer = (offset: number, options: Partial<ConsumerOptions>): Consumer =>
     w.client.consumer({ topic: 't', from: { offset }, ...options })
@@ -312,12 +284,10 @@ test('an offset past the end fails with the valid range, or resets according to 
     read(w, consumer(4, { stopAtEnd, onOffsetOutOfRange: how }))
   assert.deepEqual(await asked('earliest'), ['1', '2'])
   assert.deepEqual(await asked('latest'), [])
-  await w.until(w.client.close())
 })
 
 test('a consumer gives typed errors for unknown topics and partitions, bad arguments and aborts', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   await assert.rejects(read(w, w.client.consumer({ topic: 'no' })), code('UNKNOWN_TOPIC'))
   const partitions = [1]
   const other = w.client.consumer({ topic: 't', partitions })
@@ -331,25 +301,21 @@ test('a consumer gives typed errors for unknown topics and partitions, bad argum
   await w.pass(100)
   abort.abort()
   await assert.rejects(w.until(waiting), code('ABORTED'))
-  await w.until(w.client.close())
 })
 
 test('deleting the topic ends its consumers with UNKNOWN_TOPIC after the records already received', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   await fill(w, 't', 0, [['0']])
   const iterator = w.client.consumer({ topic: 't' })[Symbol.asyncIterator]()
-  assert.equal(textOf((await w.until(iterator.next())).value as ConsumerRecord), '0')
+  assert.equal(await nextText(w, iterator.next()), '0')
   const next = iterator.next()
   next.catch(() => undefined)
   w.broker.delete('t')
   await assert.rejects(w.until(next), code('UNKNOWN_TOPIC'))
-  await w.until(w.client.close())
 })
 
 test('a consumer waits for a stopped broker until unavailableTimeoutMs, then fails', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   await fill(w, 't', 0, [['0']])
   const consumer = w.client.consumer({ topic: 't', unavailableTimeoutMs: 5000 })
   const iterator = consumer[Symbol.asyncIterator]()
@@ -360,10 +326,9 @@ test('a consumer waits for a stopped broker until unavailableTimeoutMs, then fai
   await w.pass(3000)
   await w.broker.start(w.network.streams(ADDRESS.host))
   await fill(w, 't', 0, [['1']])
-  assert.equal(textOf((await w.until(next)).value as ConsumerRecord), '1')
+  assert.equal(await nextText(w, next), '1')
   await w.broker.stop()
   await assert.rejects(w.until(iterator.next()), code('CONNECTION_FAILED'))
-  await w.until(w.client.close())
 })
 
 test('a consumer logs an unreadable partition after a few seconds, even if no broker responds', async () => {
@@ -371,8 +336,9 @@ test('a consumer logs an unreadable partition after a few seconds, even if no br
   const say = (message: string): void => {
     told.push(message)
   }
-  const w = await world(1, { log: { debug: () => {}, info: say, warn: say, error: say } })
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1, {
+    log: { debug: () => {}, info: say, warn: say, error: say },
+  })
   await fill(w, 't', 0, [['0']])
   const iterator = w.client.consumer({ topic: 't' })[Symbol.asyncIterator]()
   await w.until(iterator.next())
@@ -383,20 +349,17 @@ test('a consumer logs an unreadable partition after a few seconds, even if no br
   await w.pass(4000)
   assert.equal(told.length, 1)
   assert.match(told[0] ?? '', /^partition 0 of 't' could not be read for [56] s, still retrying/)
-  await w.until(w.client.close())
 })
 
 test('a consumer fails on a batch with a bad checksum, even with onUnreadable set to skip', async () => {
-  const w = await world()
-  const topic = w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   await fill(w, 't', 0, [['abc']])
-  const bytes = topic.partitions[0]?.batches[0]?.batch as Uint8Array
+  const bytes = w.topic.partitions[0]?.batches[0]?.batch as Uint8Array
   bytes[bytes.length - 2] = (bytes.at(-2) ?? 0) ^ 1
   const reading = read(w, w.client.consumer({ topic: 't', stopAtEnd: true }))
   await assert.rejects(reading, code('DECODE_FAILED'))
   const skipping = w.client.consumer({ topic: 't', stopAtEnd: true, onUnreadable: 'skip' })
   await assert.rejects(read(w, skipping), /checksum/)
-  await w.until(w.client.close())
 })
 
 test('property: a consumer gets each record once and in order when connections break at random [long]', async () => {

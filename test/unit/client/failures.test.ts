@@ -1,9 +1,12 @@
-// When brokers are down, client errors give the cause reported by the surviving brokers rather than
-// "connection refused".
+// Calls while brokers are down. Their errors give the cause that the surviving brokers report,
+// rather than "connection refused".
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { EastGuardError } from '../../../src/base/errors.ts'
+import { EastGuardError } from '../../../src/base/errors.ts'
+import type { Cluster } from '../../../src/client/network/cluster.ts'
+import { deliveryTimeout } from '../../../src/client/producer/errors.ts'
+import type { Lane } from '../../../src/client/producer/lane.ts'
 import { code } from '../../support/client/error-code.ts'
 import { type ClusterWorld, clusterWorld } from '../../support/client/world.ts'
 
@@ -21,17 +24,16 @@ async function loseMost({ cluster }: ClusterWorld): Promise<void> {
 }
 
 test('the error from a live broker is reported, whichever seed is tried last', async () => {
-  const w = await started()
+  await using w = await started()
   await loseMost(w)
   for (let timeoutMs = 1000; timeoutMs <= 5000; timeoutMs += 250) {
     const described = w.client.admin().describeTopic('t', { timeoutMs })
     await assert.rejects(w.until(described), code('METADATA_UNAVAILABLE'), `${timeoutMs} ms`)
   }
-  await w.until(w.client.close())
 })
 
 test('a seed may take more than two seconds to respond, even when other seeds exist', async () => {
-  const w = await started()
+  await using w = await started()
   await loseMost(w)
   w.cluster.member(0).broker.searchMs = 2600
   const admin = w.client.admin()
@@ -39,11 +41,10 @@ test('a seed may take more than two seconds to respond, even when other seeds ex
     w.until(admin.describeTopic('t', { timeoutMs: 5000 })),
     code('METADATA_UNAVAILABLE'),
   )
-  await w.until(w.client.close())
 })
 
 test('a consumer that times out fails with the underlying METADATA_UNAVAILABLE error', async () => {
-  const w = await started()
+  await using w = await started()
   const consumer = w.client.consumer({
     topic: 't',
     partitions: [1],
@@ -54,11 +55,10 @@ test('a consumer that times out fails with the underlying METADATA_UNAVAILABLE e
   await w.pass(1000)
   await loseMost(w)
   await assert.rejects(w.until(next), code('METADATA_UNAVAILABLE'))
-  await w.until(w.client.close())
 })
 
 test("a producer's timeout error gives the cluster's reason why the partition is unavailable", async () => {
-  const w = await started(2)
+  await using w = await started(2)
   const why = 'too few brokers: 1 can hold a segment that needs 2'
   const issue = { topic: 't', range: 1, segment: 0, kind: 'unavailable', why } as const
   for (const { broker } of w.cluster.members) broker.issues = [issue]
@@ -73,11 +73,10 @@ test("a producer's timeout error gives the cluster's reason why the partition is
     assert.equal(error.hint, 'start broker 2')
     return code('TIMEOUT')(error)
   })
-  await w.until(w.client.close())
 })
 
 test('end offset lookups and reads name the replica that is down', async () => {
-  const w = await started()
+  await using w = await started()
   const running = w.client.consumer({ topic: 't', partitions: [1], unavailableTimeoutMs: 10_000 })
   const next = running[Symbol.asyncIterator]().next()
   next.catch(() => {})
@@ -92,11 +91,10 @@ test('end offset lookups and reads name the replica that is down', async () => {
   const late = w.client.consumer({ topic: 't', stopAtEnd: true, idleTimeoutMs: 5000 })
   await assert.rejects(w.until(late[Symbol.asyncIterator]().next()), alone)
   await assert.rejects(w.until(w.client.admin().listOffsets('t', 'latest')), alone)
-  await w.until(w.client.close())
 })
 
 test('a consumer that starts while a partition is unavailable retries for unavailableTimeoutMs', async () => {
-  const w = await started()
+  await using w = await started()
   const producer = w.client.producer({ lingerMs: 0 })
   await w.until(producer.send({ topic: 't', partition: 1, value: 'x' }))
   await w.cluster.down(1)
@@ -112,31 +110,53 @@ test('a consumer that starts while a partition is unavailable retries for unavai
   await w.pass(70_000)
   await w.cluster.up(1)
   assert.deepEqual(await w.until(results), ['CONNECTION_FAILED', 0, 0])
-  await w.until(w.client.close())
 })
 
 test('a failed offset lookup names the broker that is down, not the last redirect', async () => {
-  const w = await started(2)
+  await using w = await started(2)
   // 2 has heard nothing of it, and 3, which leads, is down.
   w.cluster.member(1).lags = true
-  w.cluster.move(1, [2, 1])
-  w.cluster.spread()
+  w.cluster.moveAndSpread(1, [2, 1])
   await w.cluster.down(2)
   const listed = w.client.admin().listOffsets('t', 'latest', { partitions: [1], timeoutMs: 5000 })
   await assert.rejects(w.until(listed), (error: EastGuardError) => {
     assert.match(error.message, /stored on brokers 2 and 3, of which broker 3 is down$/)
     return code('CONNECTION_FAILED')(error)
   })
-  await w.until(w.client.close())
 })
 
 test("a producer's error quotes NOT_LEADER when no broker knows the new leader", async () => {
-  const w = await started(3)
+  await using w = await started(3)
   for (const { broker } of w.cluster.members) broker.refuse = () => 'NOT_LEADER'
   const producer = w.client.producer({ lingerMs: 0, deliveryTimeoutMs: 5000 })
   await assert.rejects(
     w.until(producer.send({ topic: 't', value: 'x' })),
     /stored on brokers 1, 2 and 3: refused: NOT_LEADER/,
   )
-  await w.until(w.client.close())
+})
+
+test('a delivery timeout names the silent leader even if the route lookup also timed out', async () => {
+  await using w = await clusterWorld({ brokers: 3, partitions: 1, replicationFactor: 3 })
+  const real = Reflect.get(w.client, 'cluster') as Cluster
+  const route = await w.until(real.route('t', { atMs: Infinity, signal: undefined }))
+  const lane = { topic: { route }, queue: { partition: 0 } } as Lane
+  const lookupError = (): EastGuardError => new EastGuardError('TIMEOUT', 'a seed is silent')
+  const cluster = { lookupError } as unknown as Cluster
+  assert.match(deliveryTimeout(cluster, 5, 't', undefined, lane).message, /got no answer from/)
+  assert.match(deliveryTimeout(cluster, 5, 't').message, /a seed is silent/)
+})
+
+test('each broker describes its own replicas; brokers that are down, unresponsive or hold none are omitted', async () => {
+  await using w = await clusterWorld({ brokers: 5, partitions: 1, replicationFactor: 4 })
+  const admin = w.client.admin()
+  const topic = await w.until(admin.describeTopic('t'))
+  await w.cluster.down(1)
+  w.cluster.member(2).broker.setDeaf(true)
+  const beganMs = w.clock.monotonic()
+  const views = await w.until(admin.describeReplicas(topic))
+  assert.deepEqual(
+    [...views.keys()].toSorted(),
+    [0, 3].map((i) => w.cluster.member(i).node),
+  )
+  assert.ok(w.clock.monotonic() - beganMs < 3100)
 })

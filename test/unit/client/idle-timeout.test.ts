@@ -46,30 +46,28 @@ async function filled(): Promise<ClusterWorld> {
 }
 
 test('a consumer that has caught up ends without an error at its idle timeout, or earlier with stopAtEnd', async () => {
-  const w = await filled()
+  await using w = await filled()
   const all = await read(w, {})
   assert.deepEqual([all.values.toSorted(), all.error], [['0', '1'], undefined])
   assert.ok(all.tookMs >= IDLE_MS && all.tookMs < IDLE_MS + 1000, `${all.tookMs} ms`)
   const none = await read(w, { from: 'latest' })
   assert.deepEqual([none.values, none.error], [[], undefined])
   assert.ok((await read(w, { stopAtEnd: true })).tookMs < 1000)
-  await w.until(w.client.close())
 })
 
 for (const stopAtEnd of [true, false]) {
   test(`a consumer fails within its idle timeout when a partition cannot be read${stopAtEnd ? ' and its end is not known' : ''}`, async () => {
-    const w = await filled()
+    await using w = await filled()
     await w.cluster.down(1)
     const { values, error, tookMs } = await read(w, { stopAtEnd })
     assert.deepEqual(values, [])
     assert.ok(error !== undefined && /'t'/.test(error.message), error?.message)
     assert.ok(tookMs <= IDLE_MS, `${tookMs} ms`)
-    await w.until(w.client.close())
   })
 }
 
 test('an idle consumer fails with an error naming the partition that became unavailable', async () => {
-  const w = await filled()
+  await using w = await filled()
   const reading = read(w, {})
   await w.pass(1000)
   await w.cluster.down(1)
@@ -77,5 +75,4 @@ test('an idle consumer fails with an error naming the partition that became unav
   assert.deepEqual(values.toSorted(), ['0', '1'])
   assert.match(error?.message ?? '', /partition 1 of 't' to its end/)
   assert.ok(tookMs <= IDLE_MS + 1000, `${tookMs} ms`)
-  await w.until(w.client.close())
 })

@@ -1,9 +1,10 @@
-// The requests and the work of a client that uses many topics.
+// The requests and the work of a client that uses many topics or partitions.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { PartitionQueue } from '../../../src/client/producer/partition-queue.ts'
-import { type World, world } from '../../support/client/world.ts'
+import { readAll } from '../../support/client/read.ts'
+import { topicWorld, type World, world } from '../../support/client/world.ts'
 
 function createTopics({ broker }: World, count: number): string[] {
   return Array.from({ length: count }, (_, i) => broker.create(`t${i}`, 1).name)
@@ -90,4 +91,30 @@ test('a flush and the deadline check do not visit idle topics', async (t) => {
   w.broker.fate = () => ({ kind: 'answer', delayMs: 2500 })
   await w.until(Promise.all([producer.send({ topic: 't0', value: 'x' }), producer.flush()]))
   assert.deepEqual([closes.mock.callCount(), checks.mock.callCount()], [1, 2])
+})
+
+/** More than one request may list. The broker refuses larger requests. */
+const PARTITIONS = 2500
+
+test('listOffsets returns all partitions in order when they exceed the limit of one request', async () => {
+  const w = await topicWorld(PARTITIONS)
+  const found = await w.until(w.client.admin().listOffsets('t', 'latest'))
+  assert.deepEqual(
+    found.map(({ partition }) => partition),
+    Array.from({ length: PARTITIONS }, (_, partition) => partition),
+  )
+})
+
+test('a consumer reads more partitions than a request may list', async () => {
+  const w = await topicWorld(PARTITIONS)
+  const producer = w.client.producer()
+  const written = [0, 999, 1000, 2499]
+  for (const partition of written) {
+    await w.until(producer.send({ topic: 't', partition, value: 'x' }))
+  }
+  const read = (await w.until(readAll(w.client, 't'))).map(({ partition }) => partition)
+  assert.deepEqual(
+    read.sort((a, b) => a - b),
+    written,
+  )
 })

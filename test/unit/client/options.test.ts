@@ -5,10 +5,12 @@ import type {
   ClientLog,
   ClientOptions,
   ConsumerOptions,
+  CreateTopicOptions,
+  PolicyChanges,
   ProducerOptions,
 } from '../../../src/client/api.ts'
 import { code } from '../../support/client/error-code.ts'
-import { world } from '../../support/client/world.ts'
+import { topicWorld, world } from '../../support/client/world.ts'
 
 function refusal(message: string): (error: EastGuardError) => boolean {
   return (error) => {
@@ -70,8 +72,7 @@ test('producer and consumer options are validated on construction', async () => 
 })
 
 test('the acks option accepts 0 and 1 as numbers', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   for (const [acks, offset] of [
     [0, -1],
     [1, 1],
@@ -81,7 +82,6 @@ test('the acks option accepts 0 and 1 as numbers', async () => {
     const place = await w.until(w.client.producer({ acks }).send({ topic: 't', value: 'x' }))
     assert.equal(place.offset, offset, `acks ${acks}`)
   }
-  await w.until(w.client.close())
 })
 
 test('console works as a logger and receives reports of persistent failures', async () => {
@@ -96,4 +96,48 @@ test('console works as a logger and receives reports of persistent failures', as
   assert.ok(told.length > 0)
   await w.until(w.client.close())
   await (await world(1, { log: console })).client.close()
+})
+
+test('an unknown policy key or createTopic option is refused with a suggestion before any request', async () => {
+  await using w = await world()
+  const admin = w.client.admin()
+  const create = (options: object): Promise<unknown> =>
+    w.until(admin.createTopic('new', options as CreateTopicOptions))
+  const alter = (changes: object): Promise<unknown> =>
+    w.until(admin.alterTopic('new', changes as PolicyChanges))
+  const refused = (call: Promise<unknown>, message: string): Promise<void> =>
+    assert.rejects(call, refusal(message))
+  await refused(
+    create({ policy: { replication_factor: 2 } }),
+    "a policy has no 'replication_factor'; did you mean replicationFactor?",
+  )
+  await refused(
+    alter({ min_insync_replicas: 1 }),
+    "a policy has no 'min_insync_replicas'; did you mean minInsyncReplicas?",
+  )
+  await refused(
+    alter({ retentionsMs: 1 }),
+    "a policy has no 'retentionsMs'; did you mean retentionMs?",
+  )
+  await refused(alter({ compaction: true }), "a policy has no 'compaction'; use partitions, ")
+  await refused(
+    create({ ifNotExist: true }),
+    "createTopic has no 'ifNotExist'; did you mean ifNotExists?",
+  )
+  assert.deepEqual(w.broker.tokens, [])
+})
+
+test('send refuses a misspelt record field, and accepts a consumed record unchanged', async () => {
+  await using w = await topicWorld(1)
+  const producer = w.client.producer()
+  const misspelt = { topic: 't', value: 'no', header: { a: 'b' } }
+  await assert.rejects(w.until(producer.send(misspelt)), {
+    code: 'INVALID_ARGUMENT',
+    message: "a record has no 'header'; did you mean headers?",
+  })
+  await w.until(producer.send({ topic: 't', value: 'yes' }))
+  const read = await w.until(w.client.consumer({ topic: 't' })[Symbol.asyncIterator]().next())
+  assert.ok(read.done !== true)
+  await w.until(producer.send(read.value))
+  assert.deepEqual(w.broker.values(w.topic, 0), ['yes', 'yes'])
 })

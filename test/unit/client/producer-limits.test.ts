@@ -4,11 +4,10 @@ import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
 import { code } from '../../support/client/error-code.ts'
-import { world } from '../../support/client/world.ts'
+import { topicWorld } from '../../support/client/world.ts'
 
 test('a full buffer makes send wait and bounds the data in flight', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   w.broker.fate = () => ({ kind: 'answer', delayMs: 100 })
   const bufferBytes = 20_000
   const producer = w.client.producer({ bufferBytes, maxBatchBytes: 4000, lingerMs: 0 })
@@ -23,12 +22,10 @@ test('a full buffer makes send wait and bounds the data in flight', async () => 
   assert.ok(w.broker.receivedBytes <= bufferBytes + 4000, `${w.broker.receivedBytes} bytes`)
   await w.until(Promise.all(sends))
   assert.equal(settled, 200)
-  await w.until(w.client.close())
 })
 
 test('a send that waits for buffer space can be aborted, and its record is never sent', async () => {
-  const w = await world()
-  const topic = w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   w.broker.fate = () => ({ kind: 'answer', delayMs: 100 })
   const producer = w.client.producer({ bufferBytes: 1100, lingerMs: 0 })
   const first = producer.send({ topic: 't', value: 'x'.repeat(1000) })
@@ -39,13 +36,11 @@ test('a send that waits for buffer space can be aborted, and its record is never
   await assert.rejects(second, code('ABORTED', false))
   await w.until(first)
   await w.until(producer.close())
-  assert.equal(w.broker.values(topic, 0).length, 1)
-  await w.until(w.client.close())
+  assert.equal(w.broker.values(w.topic, 0).length, 1)
 })
 
 test('many sends with the same abort signal add one listener and remove it afterwards', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   const producer = w.client.producer()
   const { signal } = new AbortController()
   let added = 0
@@ -65,12 +60,10 @@ test('many sends with the same abort signal add one listener and remove it after
   )
   assert.equal(added, 1)
   assert.equal(getEventListeners(signal, 'abort').length, 0)
-  await w.until(w.client.close())
 })
 
 test('an abort signal rejects all calls that use it, and no other calls', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   await w.broker.stop()
   const producer = w.client.producer({ deliveryTimeoutMs: 1000 })
   const abort = new AbortController()
@@ -87,12 +80,10 @@ test('an abort signal rejects all calls that use it, and no other calls', async 
   await rejected
   assert.equal(getEventListeners(signal, 'abort').length, 0)
   await assert.rejects(w.until(other), code('TIMEOUT', false))
-  await w.until(w.client.close())
 })
 
 test('the timeout error of a record names the unresponsive broker or the last error', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   const told = async (idempotent: boolean, what: RegExp): Promise<void> => {
     const producer = w.client.producer({ deliveryTimeoutMs: 1000, idempotent })
     await assert.rejects(w.until(producer.send({ topic: 't', value: 'x' })), what)
@@ -101,12 +92,10 @@ test('the timeout error of a record names the unresponsive broker or the last er
   await told(false, /got no answer from broker:2921 within deliveryTimeoutMs/)
   w.broker.cutOff = true
   await told(true, /the last attempt ended with METADATA_UNAVAILABLE: no leader answers/)
-  await w.until(w.client.close())
 })
 
 test('expired records time out wherever they are queued', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   await w.broker.stop()
   const producer = w.client.producer({ deliveryTimeoutMs: 500, bufferBytes: 2000 })
   const sends = Array.from({ length: 5 }, () =>
@@ -117,5 +106,4 @@ test('expired records time out wherever they are queued', async () => {
     assert.ok(outcome.status === 'rejected' && code('TIMEOUT', false)(outcome.reason))
   }
   assert.ok(w.clock.monotonic() < 700, `${w.clock.monotonic()} ms`)
-  await w.until(w.client.close())
 })

@@ -4,19 +4,20 @@ import fc from 'fast-check'
 import { CODECS } from '../../../src/base/compression/codecs.ts'
 import type { EastGuardError, ErrorCode } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
-import type { ConsumerRecord, RecordPlace } from '../../../src/client/api.ts'
+import type { RecordPlace } from '../../../src/client/api.ts'
 import { readRecords } from '../../../src/model/batch/decode.ts'
 import { producerEpoch, recordCount } from '../../../src/model/batch/header.ts'
 import { partitionOf } from '../../../src/model/topic/partitioner.ts'
+import { ACKS } from '../../../src/model/topic/policy.ts'
 import { code } from '../../support/client/error-code.ts'
 import type { Fate } from '../../support/client/fake-broker.ts'
 import { FakePartition, type FakeTopic } from '../../support/client/fake-log.ts'
-import { type World, world } from '../../support/client/world.ts'
+import { readAll } from '../../support/client/read.ts'
+import { topicWorld, type World, world } from '../../support/client/world.ts'
 import { seedCount } from '../../support/seed-count.ts'
 
 test('send resolves to the position of the record, which is stored with all its fields', async () => {
-  const w = await world()
-  const topic = w.broker.create('t', 4)
+  await using w = await topicWorld(4)
   const producer = w.client.producer()
   const place = await w.until(
     producer.send({
@@ -29,7 +30,7 @@ test('send resolves to the position of the record, which is stored with all its 
   )
   const partition = partitionOf(Buffer.from('k'), 4)
   assert.deepEqual(place, { partition, offset: 0, timestamp: 12_345 })
-  const { batch } = (topic.partitions[partition] as FakePartition).batches[0] as {
+  const { batch } = (w.topic.partitions[partition] as FakePartition).batches[0] as {
     batch: Uint8Array
   }
   const [record] = readRecords(batch)
@@ -37,63 +38,50 @@ test('send resolves to the position of the record, which is stored with all its 
   assert.equal(Buffer.from(record?.value ?? []).toString(), 'v')
   assert.equal(record?.headers.length, 2)
   assert.equal(record?.headers[1]?.value, null)
-  await w.until(w.client.close())
 })
 
 test('consumed headers, including repeated keys, can be sent again unchanged', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   const headers = ['a', 'b', 'a'].map((key, i) => ({ key, value: Buffer.from(`${i}`) }))
   const producer = w.client.producer()
   await w.until(producer.send({ topic: 't', value: 'first', headers }))
-  const read = async (): Promise<ConsumerRecord[]> => {
-    const records: ConsumerRecord[] = []
-    for await (const one of w.client.consumer({ topic: 't', stopAtEnd: true })) records.push(one)
-    return records
-  }
-  const [first] = await w.until(read())
+  const [first] = await w.until(readAll(w.client, 't'))
   assert.ok(first !== undefined)
   await w.until(producer.send({ topic: 't', value: 'second', headers: first.headers }))
-  const seen = (await w.until(read())).map((record) =>
+  const seen = (await w.until(readAll(w.client, 't'))).map((record) =>
     record.headers.map(({ key, value }) => `${key}${Buffer.from(value ?? []).toString()}`),
   )
   assert.deepEqual(seen, [
     ['a0', 'b1', 'a2'],
     ['a0', 'b1', 'a2'],
   ])
-  await w.until(w.client.close())
 })
 
 test('records sent together leave in one frame with one batch per partition', async () => {
-  const w = await world()
-  const topic = w.broker.create('t', 4)
+  await using w = await topicWorld(4)
   const producer = w.client.producer()
   const sends = Array.from({ length: 400 }, (_, i) =>
     producer.send({ topic: 't', value: `${i}`, partition: i % 4 }),
   )
   await w.until(Promise.all(sends))
   assert.equal(w.broker.produceFrames, 1)
-  for (const partition of topic.partitions) assert.equal(partition.batches.length, 1)
-  await w.until(w.client.close())
+  for (const partition of w.topic.partitions) assert.equal(partition.batches.length, 1)
 })
 
 test('records without a key stick to one partition per batch and spread over batches', async () => {
-  const w = await world()
-  const topic = w.broker.create('t', 4)
+  await using w = await topicWorld(4)
   const producer = w.client.producer({ maxBatchRecords: 10 })
   const sends = Array.from({ length: 400 }, (_, i) => producer.send({ topic: 't', value: `${i}` }))
   await w.until(Promise.all(sends))
-  for (const { batches } of topic.partitions) {
+  for (const { batches } of w.topic.partitions) {
     assert.equal(batches.length, 10)
     for (const { batch } of batches) assert.equal(recordCount(batch), 10)
   }
-  await w.until(w.client.close())
 })
 
 test('a batch is sent when it reaches maxBatchBytes, maxBatchRecords or lingerMs', async () => {
-  const w = await world()
-  const topic = w.broker.create('t', 1)
-  const batches = (): number => (topic.partitions[0] as FakePartition).batches.length
+  await using w = await topicWorld(1)
+  const batches = (): number => (w.topic.partitions[0] as FakePartition).batches.length
   const long = w.client.producer({ lingerMs: 10_000, maxBatchRecords: 3, maxBatchBytes: 1000 })
   const first = long.send({ topic: 't', value: 'x' })
   await w.pass(1000)
@@ -110,35 +98,20 @@ test('a batch is sent when it reaches maxBatchBytes, maxBatchRecords or lingerMs
   await w.pass(10_000)
   await w.until(Promise.all(large))
   assert.equal(batches(), 3)
-  await w.until(w.client.close())
 })
 
 for (const codec of CODECS) {
   test(`batches compressed with ${codec} are consumed unchanged`, async () => {
-    const w = await world()
-    const topic = w.broker.create('t', 1)
+    await using w = await topicWorld(1)
     const producer = w.client.producer({ codec })
     const values = Array.from({ length: 500 }, (_, i) => `the value of record ${i}`)
     await w.until(producer.sendBatch(values.map((value) => ({ topic: 't', value }))))
-    const stored = topic.partitions[0]?.batches[0]?.batch as Uint8Array
+    const stored = w.topic.partitions[0]?.batches[0]?.batch as Uint8Array
     if (codec !== 'none') assert.ok(stored.length < 12_000, `${stored.length} bytes`)
-    const read: string[] = []
-    for await (const { value } of drive(w, w.client.consumer({ topic: 't', stopAtEnd: true }))) {
-      read.push(Buffer.from(value ?? []).toString())
-    }
-    assert.deepEqual(read, values)
-    await w.until(w.client.close())
+    const read = await w.until(readAll(w.client, 't'))
+    const texts = read.map(({ value }) => Buffer.from(value ?? []).toString())
+    assert.deepEqual(texts, values)
   })
-}
-
-/** Iterates while virtual time runs. */
-export async function* drive<T>(w: World, records: AsyncIterable<T>): AsyncGenerator<T> {
-  const iterator = records[Symbol.asyncIterator]()
-  for (;;) {
-    const result = await w.until(iterator.next())
-    if (result.done === true) return
-    yield result.value
-  }
 }
 
 interface Sent {
@@ -275,34 +248,29 @@ test('property: rejected and expired batches leave gaps, but nothing is duplicat
 })
 
 test('the producer bumps its epoch when the broker has lost its state, and loses no records', async () => {
-  const w = await world()
-  const topic = w.broker.create('t', 1)
-  const log = topic.partitions[0] as FakePartition
+  await using w = await topicWorld(1)
+  const log = w.topic.partitions[0] as FakePartition
   const producer = w.client.producer()
   await w.until(producer.send({ topic: 't', value: '0' }))
   log.producers.clear()
   const place = await w.until(producer.send({ topic: 't', value: '1' }))
   assert.equal(place.offset, 1)
   assert.equal(producerEpoch(log.batches[1]?.batch as Uint8Array), 1)
-  assert.deepEqual(w.broker.values(topic, 0), ['0', '1'])
-  await w.until(w.client.close())
+  assert.deepEqual(w.broker.values(w.topic, 0), ['0', '1'])
 })
 
 test('a send fails after a few attempts if the broker refuses every sequence number', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   w.broker.refuse = () => 'OUT_OF_ORDER_SEQUENCE'
   const producer = w.client.producer()
   const sent = producer.send({ topic: 't', value: '0' })
   await assert.rejects(w.until(sent), code('OUT_OF_ORDER_SEQUENCE', false))
   assert.ok(w.broker.produceFrames <= 5, `${w.broker.produceFrames} attempts`)
-  await w.until(w.client.close())
 })
 
 test('a batch whose answer was lost is never sent under a new epoch', async () => {
-  const w = await world(1, { requestTimeoutMs: 200 })
-  const topic = w.broker.create('t', 1)
-  const log = topic.partitions[0] as FakePartition
+  await using w = await topicWorld(1, { requestTimeoutMs: 200 })
+  const log = w.topic.partitions[0] as FakePartition
   const producer = w.client.producer()
   await w.until(producer.send({ topic: 't', value: '0' }))
   const fates: Fate[] = [{ kind: 'silence', stored: true }]
@@ -314,14 +282,12 @@ test('a batch whose answer was lost is never sent under a new epoch', async () =
   log.producers.clear()
   await assert.rejects(w.until(doubtful), code('OUT_OF_ORDER_SEQUENCE', true))
   await w.until(producer.send({ topic: 't', value: '2' }))
-  assert.deepEqual(w.broker.values(topic, 0), ['0', '1', '2'])
-  await w.until(w.client.close())
+  assert.deepEqual(w.broker.values(w.topic, 0), ['0', '1', '2'])
 })
 
 test('a batch that fails after an earlier batch timed out reports the error from the broker', async () => {
   // Short back-offs, so that the second batch is sent before the first one times out.
-  const w = await world(1, { backoffMaxMs: 100 })
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1, { backoffMaxMs: 100 })
   const producer = w.client.producer({ deliveryTimeoutMs: 1000 })
   await w.until(producer.send({ topic: 't', value: '0' }))
   w.broker.refuse = () => 'NOT_ENOUGH_REPLICAS'
@@ -329,11 +295,10 @@ test('a batch that fails after an earlier batch timed out reports the error from
   await w.pass(500)
   const behind = producer.send({ topic: 't', value: '2' })
   await assert.rejects(w.until(behind), /may or may not be stored.*ended with NOT_ENOUGH_REPLICAS/)
-  await w.until(w.client.close())
 })
 
 test('a record above the batch size limit is rejected at once', async () => {
-  const w = await world()
+  await using w = await world()
   w.broker.create('t', 1, { maxMessageBytes: 2048 })
   const producer = w.client.producer({ maxBatchBytes: 4096 })
   const big = (bytes: number): Promise<RecordPlace> =>
@@ -342,12 +307,10 @@ test('a record above the batch size limit is rejected at once', async () => {
   await assert.rejects(w.until(big(3000)), code('RECORD_TOO_LARGE', false))
   await w.until(big(1900))
   assert.equal(w.broker.produceFrames, 1)
-  await w.until(w.client.close())
 })
 
 test('send gives typed errors for unknown topics and partitions, bad arguments and a closed producer', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  const w = await topicWorld(1)
   const producer = w.client.producer()
   const fails = (send: Promise<unknown>, expected: ErrorCode): Promise<void> =>
     assert.rejects(w.until(send), code(expected, false))
@@ -363,12 +326,11 @@ test('send gives typed errors for unknown topics and partitions, bad arguments a
 })
 
 test('a producer discovers an added partition and keeps the order of records sent to it', async () => {
-  const w = await world()
-  const topic = w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   const producer = w.client.producer()
   await w.until(producer.send({ topic: 't', value: '', partition: 0 }))
-  topic.policy = { ...topic.policy, partitions: 3 }
-  topic.partitions.push(new FakePartition(), new FakePartition())
+  w.topic.policy = { ...w.topic.policy, partitions: 3 }
+  w.topic.partitions.push(new FakePartition(), new FakePartition())
   const places = await w.until(
     Promise.all([0, 1, 2].map(() => producer.send({ topic: 't', value: '', partition: 2 }))),
   )
@@ -380,12 +342,10 @@ test('a producer discovers an added partition and keeps the order of records sen
     w.until(producer.send({ topic: 't', value: '', partition: 3 })),
     code('UNKNOWN_PARTITION', false),
   )
-  await w.until(w.client.close())
 })
 
 test('deleting a topic fails its pending and later sends, until its name is created again', async () => {
-  const w = await world()
-  w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   const producer = w.client.producer()
   await w.until(producer.send({ topic: 't', value: '0' }))
   const pending = producer.send({ topic: 't', value: 'pending' })
@@ -395,12 +355,10 @@ test('deleting a topic fails its pending and later sends, until its name is crea
   const again = w.broker.create('t', 1)
   await w.until(producer.send({ topic: 't', value: '2' }))
   assert.deepEqual(w.broker.values(again, 0), ['2'])
-  await w.until(w.client.close())
 })
 
 test('flush sends lingering records at once, and close sends all remaining records', async () => {
-  const w = await world()
-  const topic = w.broker.create('t', 2)
+  const w = await topicWorld(2)
   const producer = w.client.producer({ lingerMs: 100_000 })
   const settled: number[] = []
   const send = (i: number): void => {
@@ -413,12 +371,11 @@ test('flush sends lingering records at once, and close sends all remaining recor
   for (let i = 10; i < 20; i++) send(i)
   await w.until(w.client.close())
   assert.equal(settled.length, 20)
-  assert.equal(w.broker.values(topic, 0).length + w.broker.values(topic, 1).length, 20)
+  assert.equal(w.broker.values(w.topic, 0).length + w.broker.values(w.topic, 1).length, 20)
 })
 
 test('a send with acks=0 resolves with offset -1, and the record is stored', async () => {
-  const w = await world()
-  const topic = w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   const producer = w.client.producer({ acks: '0' })
   const places = await w.until(
     producer.sendBatch([
@@ -431,18 +388,31 @@ test('a send with acks=0 resolves with offset -1, and the record is stored', asy
     [-1, -1],
   )
   await w.pass(10)
-  assert.deepEqual(w.broker.values(topic, 0), ['a', 'b'])
-  await w.until(w.client.close())
+  assert.deepEqual(w.broker.values(w.topic, 0), ['a', 'b'])
 })
 
 test('a producer with acks=1 keeps the record order across retries without sequence numbers', async () => {
-  const w = await world()
-  const topic = w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   let refusals = 3
   w.broker.refuse = () => (refusals-- > 0 ? 'NOT_READY' : undefined)
   const producer = w.client.producer({ acks: '1', maxBatchRecords: 1 })
   const values = Array.from({ length: 20 }, (_, i) => `${i}`)
   await w.until(Promise.all(values.map((value) => producer.send({ topic: 't', value }))))
-  assert.deepEqual(w.broker.values(topic, 0), values)
-  await w.until(w.client.close())
+  assert.deepEqual(w.broker.values(w.topic, 0), values)
+})
+
+const ON_THE_WIRE = { '0': 0, '1': 1, all: 255 }
+
+test('a producer uses its configured acks, or otherwise the default of each topic', async () => {
+  await using w = await world()
+  for (const acksDefault of ACKS) w.broker.create(acksDefault, 1, { acksDefault })
+  for (const acks of [undefined, ...ACKS]) {
+    const producer = w.client.producer(acks === undefined ? {} : { acks })
+    for (const topic of ACKS) {
+      const { offset } = await w.until(producer.send({ topic, value: 'v' }))
+      await w.pass(10)
+      assert.equal(w.broker.acks, ON_THE_WIRE[acks ?? topic])
+      assert.equal(offset === -1, (acks ?? topic) === '0')
+    }
+  }
 })

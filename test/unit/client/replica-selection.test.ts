@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { prng } from '../../../src/base/prng.ts'
+import type { ConsumerOptions } from '../../../src/client/consumer/api.ts'
 import { code } from '../../support/client/error-code.ts'
 import { type ClusterWorld, clusterWorld } from '../../support/client/world.ts'
 import { seedCount } from '../../support/seed-count.ts'
@@ -25,10 +26,7 @@ interface Reader {
 }
 
 /** Reads on in the background; offsets must follow one another in each partition. */
-function reader(
-  w: ClusterWorld,
-  options: Partial<Parameters<ClusterWorld['client']['consumer']>[0]> = {},
-): Reader {
+function reader(w: ClusterWorld, options: Partial<ConsumerOptions> = {}): Reader {
   const consumer = w.client.consumer({ topic: 't', ...options })
   const found: Reader = { values: [], error: undefined }
   const next = new Map<number, number>()
@@ -60,7 +58,7 @@ test('a consumer prefers a replica on its host, then in its rack, and spreads pa
     [{ hostLabel: 'elsewhere', rackLabel: 'rack 1' }, [1, 3]],
     [{}, [0, 1, 2, 3]],
   ] as const) {
-    const w = await clusterWorld(shape, 1, options)
+    await using w = await clusterWorld(shape, 1, options)
     const { values } = reader(w)
     await w.pass(100)
     const counts = new Map<number, number>()
@@ -77,12 +75,11 @@ test('a consumer prefers a replica on its host, then in its rack, and spreads pa
     await fill(w, 'a')
     await w.pass(100)
     assert.deepEqual(values, ['a'])
-    await w.until(w.client.close())
   }
 })
 
 test('readers of one partition spread over equally near replicas', async () => {
-  const w = await clusterWorld(SHAPE)
+  await using w = await clusterWorld(SHAPE)
   for (let i = 0; i < 30; i++) reader(w)
   await w.pass(100)
   const counts = w.cluster.members.map(({ broker }) => broker.streams.readersOf(0))
@@ -90,11 +87,10 @@ test('readers of one partition spread over equally near replicas', async () => {
     counts.every((count) => count >= 5),
     counts.join(),
   )
-  await w.until(w.client.close())
 })
 
 test('a partition whose broker dies resumes at the same offset on another replica, without affecting others', async () => {
-  const w = await clusterWorld({ brokers: 3, partitions: 3, replicationFactor: 3 })
+  await using w = await clusterWorld({ brokers: 3, partitions: 3, replicationFactor: 3 })
   const { values } = reader(w)
   await fill(w, '0', '1')
   await w.pass(100)
@@ -104,11 +100,10 @@ test('a partition whose broker dies resumes at the same offset on another replic
   await w.pass(100)
   assert.notDeepEqual(readFrom(w), [index])
   assert.equal(readFrom(w).length, 1)
-  w.cluster.move(
+  w.cluster.moveAndSpread(
     0,
     [0, 1, 2].filter((other) => other !== index),
   )
-  w.cluster.spread()
   await fill(w, '2')
   await w.pass(100)
   assert.deepEqual(values, ['0', '1', '2'])
@@ -116,19 +111,17 @@ test('a partition whose broker dies resumes at the same offset on another replic
     if (other !== index)
       assert.equal(broker.accepted, accepted[other], 'no connection was made anew')
   }
-  await w.until(w.client.close())
 })
 
 test('each historical segment is read from its own replicas', async () => {
-  const w = await clusterWorld({ ...SHAPE, replicationFactor: 1, brokers: 4 })
+  await using w = await clusterWorld({ ...SHAPE, replicationFactor: 1, brokers: 4 })
   await fill(w, '0', '1')
   for (const [index, value] of [
     [1, '2'],
     [2, '3'],
     [3, '4'],
   ] as const) {
-    w.cluster.move(0, [index])
-    w.cluster.spread()
+    w.cluster.moveAndSpread(0, [index])
     await fill(w, value)
   }
   const all = reader(w)
@@ -136,11 +129,10 @@ test('each historical segment is read from its own replicas', async () => {
   await w.pass(1000)
   assert.deepEqual(all.values, ['0', '1', '2', '3', '4'])
   assert.deepEqual(some.values, ['1', '2', '3', '4'])
-  await w.until(w.client.close())
 })
 
 test('a consumer trusts OFFSET_OUT_OF_RANGE only from the leader, not from a lagging replica', async () => {
-  const w = await clusterWorld(SHAPE, 1, { hostLabel: 'host 1' })
+  await using w = await clusterWorld(SHAPE, 1, { hostLabel: 'host 1' })
   await fill(w, '0')
   Object.assign(w.cluster.member(1), { lags: true, lies: true })
   await fill(w, '1', '2')
@@ -151,16 +143,14 @@ test('a consumer trusts OFFSET_OUT_OF_RANGE only from the leader, not from a lag
   await w.pass(1000)
   assert.ok(code('OFFSET_OUT_OF_RANGE')(beyond.error as never))
   assert.deepEqual(read.error, undefined)
-  await w.until(w.client.close())
 })
 
 test('a reader backs off in a redirect loop and continues once a replica is up to date', async () => {
-  const w = await clusterWorld({ ...SHAPE, replicationFactor: 1 })
+  await using w = await clusterWorld({ ...SHAPE, replicationFactor: 1 })
   await fill(w, '0')
   // 1 believes that 0 has it, 0 knows that 1 does.
   w.cluster.member(1).lags = true
-  w.cluster.move(0, [1])
-  w.cluster.spread()
+  w.cluster.moveAndSpread(0, [1])
   const read = reader(w, { from: { offset: 1 } })
   await w.pass(10_000)
   assert.deepEqual(read.error, undefined)
@@ -171,11 +161,10 @@ test('a reader backs off in a redirect loop and continues once a replica is up t
   await fill(w, '1')
   await w.pass(2000)
   assert.deepEqual(read.values, ['1'])
-  await w.until(w.client.close())
 })
 
 test('a consumer switches replicas when its replica goes silent without closing the connection', async () => {
-  const w = await clusterWorld(SHAPE, 1, { hostLabel: 'host 1' })
+  await using w = await clusterWorld(SHAPE, 1, { hostLabel: 'host 1' })
   const { values } = reader(w)
   await fill(w, '0')
   await w.pass(20_000)
@@ -191,11 +180,10 @@ test('a consumer switches replicas when its replica goes silent without closing 
   await fill(w, '1')
   await w.pass(10_000)
   assert.deepEqual(values, ['0', '1'])
-  await w.until(w.client.close())
 })
 
 test('a consumer returns to the nearest replica after that replica recovers', async () => {
-  const w = await clusterWorld(SHAPE, 1, { hostLabel: 'host 1' })
+  await using w = await clusterWorld(SHAPE, 1, { hostLabel: 'host 1' })
   const { values } = reader(w)
   await fill(w, '0')
   await w.pass(100)
@@ -210,7 +198,6 @@ test('a consumer returns to the nearest replica after that replica recovers', as
   await fill(w, '2')
   await w.pass(1000)
   assert.deepEqual(values, ['0', '1', '2'])
-  await w.until(w.client.close())
 })
 
 test('property: each record is stored and consumed once, in order, while leaders move and brokers fail [long]', async () => {
@@ -227,7 +214,10 @@ const RECORDS = 150
 async function underFaults(seed: number): Promise<void> {
   const chance = prng(seed)
   const shape = { brokers: BROKERS, partitions: PARTITIONS, replicationFactor: 2 }
-  const w = await clusterWorld(seed % 2 === 0 ? shape : { ...shape, replicationFactor: 3 }, seed)
+  await using w = await clusterWorld(
+    seed % 2 === 0 ? shape : { ...shape, replicationFactor: 3 },
+    seed,
+  )
   const { cluster } = w
   const producer = w.client.producer({ maxBatchRecords: 3, lingerMs: 0 })
   const consumer = w.client.consumer({ topic: 't', prefetchBytes: 400 })
@@ -271,7 +261,6 @@ async function underFaults(seed: number): Promise<void> {
   )
   await w.until(reading)
   assert.deepEqual(read, sent)
-  await w.until(w.client.close())
 }
 
 /** One thing goes wrong, or right again. */
@@ -300,7 +289,7 @@ async function trouble({ cluster }: ClusterWorld, chance: ReturnType<typeof prng
 }
 
 test('data from lost streams counts towards the buffer limit of a reader that switches brokers', async () => {
-  const w = await clusterWorld(SHAPE)
+  await using w = await clusterWorld(SHAPE)
   await fill(w, ...Array.from({ length: 40 }, () => 'x'.repeat(1000)))
   const consumer = w.client.consumer({ topic: 't', prefetchBytes: 5000 })
   await w.until(consumer[Symbol.asyncIterator]().next())
@@ -312,17 +301,12 @@ test('data from lost streams counts towards the buffer limit of a reader that sw
   const pushed = w.cluster.members.reduce((sum, { broker }) => sum + broker.pushedBytes, 0)
   // The credit, what one batch may go beyond it, and one more for each new stream.
   assert.ok(pushed <= 5000 + 6 * 1100, `${pushed} bytes`)
-  await w.until(w.client.close())
 })
 
 test('a partition that leaves a stream does not take its credit from the others', async () => {
-  const w = await clusterWorld({ brokers: 2, partitions: 2, replicationFactor: 1 })
-  const place = (partition: number, broker: number): void => {
-    w.cluster.move(partition, [broker])
-    w.cluster.spread()
-  }
-  place(0, 0)
-  place(1, 0)
+  await using w = await clusterWorld({ brokers: 2, partitions: 2, replicationFactor: 1 })
+  w.cluster.moveAndSpread(0, [0])
+  w.cluster.moveAndSpread(1, [0])
   const consumer = w.client.consumer({ topic: 't', prefetchBytes: 5000 })
   const partitions: number[] = []
   void (async () => {
@@ -333,9 +317,8 @@ test('a partition that leaves a stream does not take its credit from the others'
   })()
   await w.pass(100)
   await fill(w, ...Array.from({ length: 5 }, () => 'x'.repeat(1000)))
-  place(0, 1)
+  w.cluster.moveAndSpread(0, [1])
   await w.until(w.client.producer().send({ topic: 't', partition: 1, value: 'other' }))
   await w.pass(10_000)
   assert.deepEqual(partitions, [0, 0, 0, 0, 0, 1])
-  await w.until(w.client.close())
 })

@@ -19,7 +19,7 @@ async function startAlone(w: Omit<ClusterWorld, 'cluster'>, host: string): Promi
 }
 
 test('no write reaches a wiped first seed that has started its own cluster', async () => {
-  const w = await clusterWorld(SHAPE, 1, { seeds: ['b0', 'b1', 'b2'] })
+  await using w = await clusterWorld(SHAPE, 1, { seeds: ['b0', 'b1', 'b2'] })
   await w.cluster.member(0).broker.stop()
   const wiped = await startAlone(w, 'b0')
   const admin = w.client.admin()
@@ -42,43 +42,39 @@ test('no write reaches a wiped first seed that has started its own cluster', asy
   }
   assert.deepEqual([wiped.produceFrames, [...wiped.topics.keys()]], [0, ['t']])
   assert.equal((await w.until(admin.describeCluster())).clusterId, wiped.clusterId)
-  await w.until(w.client.close())
 })
 
 test('a running client skips a seed that comes back wiped', async () => {
-  const w = await clusterWorld(SHAPE, 1, { seeds: ['b0', 'b1', 'b2'] })
+  await using w = await clusterWorld(SHAPE, 1, { seeds: ['b0', 'b1', 'b2'] })
   const { clusterId } = await w.until(w.client.admin().describeCluster())
   await w.cluster.member(0).broker.stop()
   await startAlone(w, 'b0')
   assert.equal((await w.until(w.client.admin().describeCluster())).clusterId, clusterId)
-  await w.until(w.client.close())
 })
 
 test('the cluster with most of the seeds takes writes, and its members are not probed', async () => {
   const { log, warnings } = warningLog()
-  const w = await clusterWorld(SHAPE, 1, { seeds: ['b0', 'b1', 'old'], log })
+  await using w = await clusterWorld(SHAPE, 1, { seeds: ['b0', 'b1', 'old'], log })
   await startAlone(w, 'old')
   assert.equal((await w.until(w.client.producer().send(RECORD))).offset, 0)
   assert.match(warnings.join(), /ignoring old:2921/)
   assert.equal(w.cluster.member(1).broker.accepted, 0)
-  await w.until(w.client.close())
 })
 
 test('a second seed address of the same cluster is probed only once', async () => {
   const { log, warnings } = warningLog()
-  const w = await world(1, { seeds: ['broker', 'alias'], log })
+  await using w = await world(1, { seeds: ['broker', 'alias'], log })
   const alias = await startAlone(w, 'alias')
   alias.clusterId = w.broker.clusterId
   await w.until(w.client.admin().createTopic('t'))
   await w.pass(60_000)
   await w.until(w.client.producer().send(RECORD))
   assert.deepEqual([alias.accepted, warnings], [1, []])
-  await w.until(w.client.close())
 })
 
 test('an unresponsive seed causes a client warning and is probed again later', async () => {
   const { log, warnings } = warningLog()
-  const w = await world(1, { seeds: ['broker', 'other'], log })
+  await using w = await world(1, { seeds: ['broker', 'other'], log })
   const other = await startAlone(w, 'other')
   other.setDeaf(true)
   await w.until(w.client.admin().createTopic('t'))
@@ -86,5 +82,4 @@ test('an unresponsive seed causes a client warning and is probed again later', a
   other.setDeaf(false)
   await w.pass(10_000)
   await assert.rejects(w.until(w.client.producer().send(RECORD)), code('CLUSTER_MISMATCH', false))
-  await w.until(w.client.close())
 })

@@ -2,19 +2,19 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardError, SendResult } from '../../../src/index.ts'
 import { FakePartition } from '../../support/client/fake-log.ts'
+import { readAll } from '../../support/client/read.ts'
 import { warningLog } from '../../support/client/warnings.ts'
-import { world } from '../../support/client/world.ts'
+import { topicWorld } from '../../support/client/world.ts'
 
 for (const path of ['a known topic', 'a topic lookup', 'a full buffer', 'a new partition']) {
   test(`send and sendBatch capture key, value and headers with ${path}`, async () => {
-    const w = await world()
-    const topic = w.broker.create('t', 2)
+    await using w = await topicWorld(2)
     const producer = w.client.producer(path === 'a full buffer' ? { bufferBytes: 100 } : {})
     if (path !== 'a topic lookup')
       await w.until(producer.send({ topic: 't', partition: 0, value: '' }))
     const partition = path === 'a new partition' ? 2 : 1
-    topic.partitions.push(new FakePartition())
-    topic.policy = { ...topic.policy, partitions: 3 }
+    w.topic.partitions.push(new FakePartition())
+    w.topic.policy = { ...w.topic.policy, partitions: 3 }
     const bytes = Buffer.alloc(3)
     const expected = Array.from({ length: 200 }, (_, i) => String(100 + i))
     const sends = expected.map((text, i) => {
@@ -25,25 +25,16 @@ for (const path of ['a known topic', 'a topic lookup', 'a full buffer', 'a new p
     })
     bytes.fill(0)
     await w.until(Promise.all(sends))
-    const stored: string[] = []
-    const read = async (): Promise<void> => {
-      for await (const { key, value, headers } of w.client.consumer({
-        topic: 't',
-        partitions: [partition],
-        stopAtEnd: true,
-      })) {
-        stored.push(Buffer.from(key ?? headers[0]?.value ?? value ?? []).toString())
-      }
-    }
-    await w.until(read())
+    const records = await w.until(readAll(w.client, 't', { partitions: [partition] }))
+    const stored = records.map(({ key, value, headers }) =>
+      Buffer.from(key ?? headers[0]?.value ?? value ?? []).toString(),
+    )
     assert.deepEqual(stored, expected)
-    await w.until(w.client.close())
   })
 }
 
 test('a failed sendBatch reports the outcome of each record', async () => {
-  const w = await world()
-  const topic = w.broker.create('t', 1)
+  await using w = await topicWorld(1)
   const producer = w.client.producer({ deliveryTimeoutMs: 1000 })
   const records = ['t', 'missing', 't'].map((name, i) => ({ topic: name, value: `v${i}` }))
   const outcome =
@@ -61,20 +52,18 @@ test('a failed sendBatch reports the outcome of each record', async () => {
     w.until(producer.sendBatch(records)),
     outcome(['stored 0', 'failed UNKNOWN_TOPIC', 'stored 1'], 2, false),
   )
-  assert.deepEqual(w.broker.values(topic, 0), ['v0', 'v2'])
+  assert.deepEqual(w.broker.values(w.topic, 0), ['v0', 'v2'])
   w.broker.fate = () => ({ kind: 'silence', stored: true })
   await assert.rejects(
     w.until(producer.sendBatch(records)),
     outcome(['unknown TIMEOUT', 'failed UNKNOWN_TOPIC', 'unknown TIMEOUT'], 0, true),
   )
-  await w.until(w.client.close())
 })
 
 for (const state of ['down', 'silent', 'down after the topic lookup']) {
   test(`send warns once after 5 s when the only broker is ${state}`, async () => {
     const { log, warnings } = warningLog()
-    const w = await world(1, { log })
-    w.broker.create('t', 1)
+    await using w = await topicWorld(1, { log })
     if (state === 'down after the topic lookup')
       await w.until(w.client.admin().listOffsets('t', 'latest'))
     if (state === 'silent') w.broker.setDeaf(true)
@@ -89,6 +78,5 @@ for (const state of ['down', 'silent', 'down after the topic lookup']) {
     else await w.broker.start(w.network.streams('broker'))
     assert.equal((await w.until(sent)).offset, 0)
     assert.equal(warnings.length, 1)
-    await w.until(w.client.close())
   })
 }

@@ -10,8 +10,7 @@ async function scattered(successors: readonly (readonly number[])[]): Promise<Cl
   const producer = w.client.producer({ lingerMs: 0 })
   for (const [timestamp, replicas] of successors.entries()) {
     await w.until(producer.send({ topic: 't', value: 'r', timestamp }))
-    w.cluster.move(0, replicas)
-    w.cluster.spread()
+    w.cluster.moveAndSpread(0, replicas)
   }
   return w
 }
@@ -22,14 +21,13 @@ async function search(w: ClusterWorld, timestampMs: number): Promise<number | un
 }
 
 test('a timestamp lookup moves between brokers without back-off while it makes progress', async () => {
-  const w = await scattered(Array.from({ length: 40 }, (_, i) => [(i + 1) % 3, (i + 2) % 3]))
+  await using w = await scattered(Array.from({ length: 40 }, (_, i) => [(i + 1) % 3, (i + 2) % 3]))
   assert.equal(await search(w, 38), 38)
   assert.equal(await search(w, 99), 40)
-  await w.until(w.client.close())
 })
 
 test('a timestamp lookup skips an unreachable replica, and fails when all are unreachable', async () => {
-  const w = await scattered([
+  await using w = await scattered([
     [2, 3],
     [0, 1],
   ])
@@ -38,13 +36,11 @@ test('a timestamp lookup skips an unreachable replica, and fails when all are un
   await w.cluster.down(2)
   await w.cluster.down(3)
   await assert.rejects(search(w, 1), { code: 'CONNECTION_FAILED' })
-  await w.until(w.client.close())
 })
 
 test('a timestamp lookup times out at its deadline even while making progress', async () => {
-  const w = await scattered(Array.from({ length: 40 }, (_, i) => [(i + 1) % 3, (i + 2) % 3]))
+  await using w = await scattered(Array.from({ length: 40 }, (_, i) => [(i + 1) % 3, (i + 2) % 3]))
   await search(w, 38)
   const found = w.client.admin().listOffsets('t', { timestampMs: 38 }, { timeoutMs: 2 })
   await assert.rejects(w.until(found), { code: 'TIMEOUT' })
-  await w.until(w.client.close())
 })

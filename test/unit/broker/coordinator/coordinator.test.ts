@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
-import { describe, it } from 'node:test'
+import { describe, it, test } from 'node:test'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import type { SegmentKey } from '../../../../src/model/segment/key.ts'
 import { node } from '../../../support/metadata.ts'
-import { World } from './world.ts'
+import { World, withTopic } from './world.ts'
 
 const { leaseGraceMs, leaseTtlMs, fenceWaitMs } = SEGMENT_TIMING
 
@@ -46,9 +46,7 @@ describe('a segment leader', () => {
   })
 
   it('is replaced once its metadata has lagged for longer than a lease', async () => {
-    const world = new World(2)
-    const topicId = world.create('a', [2, 1])
-    await world.run(500)
+    const { world, topicId } = await withTopic(2, [2, 1])
     world.machine(2).stalledAtIndex = world.state.appliedIndex
     await world.run(3 * leaseGraceMs)
     assert.deepEqual(world.rolls, [], 'an idle log leaves nothing to apply')
@@ -58,9 +56,7 @@ describe('a segment leader', () => {
   })
 
   it('whose disk sync is stuck loses its lease and is replaced', async () => {
-    const world = new World(2)
-    const topicId = world.create('a', [2, 1])
-    await world.run(500)
+    const { world, topicId } = await withTopic(2, [2, 1])
     world.machine(2).oldestSyncMs = SEGMENT_TIMING.replicaAckTimeoutMs + 1
     await world.run(leaseTtlMs)
     assert.equal(leased(world, 2, topicId), false)
@@ -96,9 +92,7 @@ describe('a broker whose disk is full', () => {
   })
 
   it('counts as a replica of its sealed segments until its replacement has copied them', async () => {
-    const world = new World(4)
-    const topicId = world.create('a', [1, 2, 3], 2)
-    await world.run(500)
+    const { world, topicId } = await withTopic(4, [1, 2, 3], 2)
     world.machine(1).giveEnd(keyOf(world, topicId), 0, 'full')
     await world.run(3000)
     assert.equal(world.sealed(topicId)?.digest, 'd')
@@ -135,18 +129,14 @@ describe('a broker whose disk is full', () => {
 
 describe('a coordinator', () => {
   it('that may have been deposed renews no leases', async () => {
-    const world = new World(2)
-    const topicId = world.create('a', [1])
-    await world.run(500)
+    const { world, topicId } = await withTopic(2, [1])
     world.unsure.add(node(1))
     await world.run(leaseTtlMs)
     assert.equal(leased(world, 1, topicId), false)
   })
 
   it('does not fence a leader whose lease it was unable to renew', async () => {
-    const world = new World(2)
-    const topicId = world.create('a', [2, 1])
-    await world.run(500)
+    const { world, topicId } = await withTopic(2, [2, 1])
     world.unsure.add(node(1))
     await world.run(2 * leaseGraceMs)
     world.unsure.clear()
@@ -168,9 +158,7 @@ describe('a coordinator', () => {
   })
 
   it('renews no lease for a segment that it has fenced', async () => {
-    const world = new World(2)
-    const topicId = world.create('a', [2])
-    await world.run(500)
+    const { world, topicId } = await withTopic(2, [2])
     world.cut.add(node(2))
     await world.run(leaseGraceMs + 300)
     assert.deepEqual(new Set(world.fenced(1)), new Set([`${topicId}/0/1`]))
@@ -183,9 +171,7 @@ describe('a coordinator', () => {
   })
 
   it('that was paused does not treat brokers that sent requests meanwhile as unresponsive', async () => {
-    const world = new World(3)
-    world.create('a', [2, 3])
-    await world.run(500)
+    const { world } = await withTopic(3, [2, 3])
     const machine = world.machine(1)
     machine.paused = true
     await world.run(leaseGraceMs * 2)
@@ -195,12 +181,10 @@ describe('a coordinator', () => {
   })
 
   it('that is deposed stops fencing, and the new coordinator takes over', async () => {
-    const world = new World(3)
-    world.create('a', [2])
-    await world.run(500)
+    const { world } = await withTopic(3, [2])
     world.cut.add(node(2))
     await world.run(leaseGraceMs + 300)
-    for (const shard of world.leaders.keys()) world.leaders[shard] = { node: node(3), term: 2 }
+    world.elect(3)
     await world.run(100)
     const before = world.fenced(1).length
     await world.run(leaseGraceMs + 3000)
@@ -262,7 +246,7 @@ describe('lease expiry', () => {
     const world = new World(3)
     const topicId = world.create('a', [2, 3], 1)
     await world.run(1000)
-    for (const shard of world.leaders.keys()) world.leaders[shard] = { node: node(3), term: 2 }
+    world.elect(3)
     await world.run(5000)
     assert.deepEqual(world.rolls, [])
     assert.equal(leased(world, 2, topicId), true)
@@ -275,7 +259,7 @@ describe('lease expiry', () => {
     world.cut.add(node(2))
     await world.run(1500)
     const elected = world.clock.monotonic()
-    for (const shard of world.leaders.keys()) world.leaders[shard] = { node: node(3), term: 2 }
+    world.elect(3)
     await world.run(5000)
     const [roll] = world.rolls
     assert.ok(roll !== undefined && roll.atMs >= elected + leaseGraceMs, JSON.stringify(roll))
@@ -289,8 +273,7 @@ describe('a restarted broker', () => {
     const topics = Array.from({ length: 300 }, (_, i) => world.create(`t${i}`, [2, 1]))
     await world.run(1000)
     const machine = world.machine(2)
-    world.stop(machine)
-    world.start(machine)
+    world.restart(machine)
     const waited = topics.at(-1) as TopicId
     machine.waited.add(`${waited}/0/1`)
     machine.control?.hooks.onProducerBlocked(keyOf(world, waited))
@@ -304,13 +287,11 @@ describe('a restarted broker', () => {
 
 describe('a coordinator that is deposed', () => {
   it('does not complete a pending roll, and the new coordinator performs it', async () => {
-    const world = new World(3)
-    const topicId = world.create('a', [2])
-    await world.run(500)
+    const { world, topicId } = await withTopic(3, [2])
     world.machine(2).giveEnd(keyOf(world, topicId), 0, 'full')
     // It has been staged, and is being proposed.
     await world.run(9)
-    for (const shard of world.leaders.keys()) world.leaders[shard] = { node: node(3), term: 2 }
+    world.elect(3)
     await world.run(20)
     assert.deepEqual(world.rolls, [])
     world.machine(2).giveEnd(keyOf(world, topicId), 0, 'full')
@@ -324,11 +305,8 @@ describe('a coordinator that is deposed', () => {
 
 describe('a broker that dies and returns', () => {
   it('leaves and rejoins the replica set without moving the other replicas', async () => {
-    const world = new World(3)
-    const topicId = world.create('a', [1, 2, 3], 2)
-    await world.run(500)
-    world.cut.add(node(3))
-    world.dead.add(node(3))
+    const { world, topicId } = await withTopic(3, [1, 2, 3], 2)
+    world.lose(3)
     await world.run(2000)
     assert.deepEqual(world.replicasOf(topicId), [1, 2])
     world.cut.delete(node(3))
@@ -339,17 +317,15 @@ describe('a broker that dies and returns', () => {
 })
 
 describe('a sealed segment', () => {
-  async function rolled(world: World, replicas: readonly number[]): Promise<TopicId> {
-    const topicId = world.create('a', replicas, 2)
-    await world.run(500)
-    world.machine(replicas[0] as number).giveEnd(keyOf(world, topicId), 0, 'full')
+  async function rolled(brokers: number) {
+    const { world, topicId } = await withTopic(brokers, [1, 2, 3], 2)
+    world.machine(1).giveEnd(keyOf(world, topicId), 0, 'full')
     await world.run(50)
-    return topicId
+    return { world, topicId }
   }
 
   it('is settled when all of its replicas have it', async () => {
-    const world = new World(3)
-    const topicId = await rolled(world, [1, 2, 3])
+    const { world, topicId } = await rolled(3)
     const { lacks } = world.machine(3)
     lacks.add(`${topicId}/0/1`)
     await world.run(1000)
@@ -360,12 +336,10 @@ describe('a sealed segment', () => {
   })
 
   it('is not settled by a response from a previous run of a replica', async () => {
-    const world = new World(3)
-    const topicId = await rolled(world, [1, 2, 3])
+    const { world, topicId } = await rolled(3)
     const restarted = world.machine(3)
     restarted.lacks.add(`${topicId}/0/1`)
-    world.stop(restarted)
-    world.start(restarted)
+    world.restart(restarted)
     await world.run(1000)
     const key = { topicId, range: 0, segment: 1 }
     const answer = { kind: 'whole', digest: 'd' } as const
@@ -380,11 +354,9 @@ describe('a sealed segment', () => {
   })
 
   it('gets a replacement for a dead replica only after the repair delay', async () => {
-    const world = new World(4)
-    const topicId = await rolled(world, [1, 2, 3])
+    const { world, topicId } = await rolled(4)
     await world.run(3000)
-    world.cut.add(node(3))
-    world.dead.add(node(3))
+    world.lose(3)
     world.machine(4).lacks.add(`${topicId}/0/1`)
     await world.run(SEGMENT_TIMING.repairDelayMs - 1000)
     assert.deepEqual(world.sealed(topicId)?.replicas.map(Number), [1, 2, 3])
@@ -396,8 +368,7 @@ describe('a sealed segment', () => {
   })
 
   it('is moved off a draining broker, as is the open segment', async () => {
-    const world = new World(4)
-    const topicId = await rolled(world, [1, 2, 3])
+    const { world, topicId } = await rolled(4)
     await world.run(3000)
     world.command({ kind: 'SetNodeRole', nodeId: node(2), role: 'draining' })
     await world.run(30_000)
@@ -405,4 +376,113 @@ describe('a sealed segment', () => {
       assert.deepEqual(new Set(replicas.map(Number)), new Set([1, 3, 4]))
     }
   })
+})
+
+describe('a sealed segment with a lost replica and no replacement broker', () => {
+  it('is settled by the remaining replicas', async () => {
+    const { world, topicId } = await withTopic(3, [1, 2, 3], 2)
+    world.lose(3)
+    await world.run(3000)
+    assert.deepEqual(world.replicasOf(topicId), [1, 2])
+    await world.run(100_000)
+    assert.equal(world.sealed(topicId)?.digest, 'd')
+  })
+
+  it('does not delay the settling of other segments', async () => {
+    const world = new World(3)
+    const topics = Array.from({ length: 100 }, (_, i) => world.create(`t${i}`, [1, 2, 3], 2))
+    await world.run(500)
+    for (const topicId of topics) {
+      world.machine(3).lacks.add(`${topicId}/0/1`)
+      world.machine(1).giveEnd({ topicId, range: 0, segment: 1 }, 0, 'full')
+    }
+    await world.run(10_000)
+    world.lose(3)
+    await world.run(70_000)
+    const other = world.create('other', [1, 2], 2)
+    await world.run(500)
+    world.machine(1).giveEnd({ topicId: other, range: 0, segment: 1 }, 0, 'full')
+    await world.run(10_000)
+    assert.equal(world.sealed(other)?.digest, 'd')
+  })
+})
+
+describe('a replica that gets a repeated inspect request while it reads a segment', () => {
+  it('responds that it is still reading, and reads the segment only once', async () => {
+    const world = new World(2)
+    const topicId = world.create('a', [1, 2], 2)
+    const machine = world.machine(2)
+    let reads = 0
+    machine.inspect = () => new Promise(() => void reads++)
+    await world.run(500)
+    world.machine(1).giveEnd({ topicId, range: 0, segment: 1 }, 0, 'full')
+    await world.run(2000)
+    const said = machine.sent.flatMap(({ message }) =>
+      message.kind === 'inspect-answer' ? [message.answer] : [],
+    )
+    assert.deepEqual(said.at(-1), { kind: 'reading', digested: 0 })
+    assert.equal(reads, 1)
+  })
+})
+
+describe('altering a topic policy', () => {
+  it('unblocks a range with too few brokers when min_insync_replicas is lowered', async () => {
+    const { world, topicId } = await withTopic(2, [1, 2], 2)
+    world.lose(2)
+    await world.run(5000)
+    assert.deepEqual(world.rolls, [])
+    world.command({ kind: 'AlterTopic', topicId, changes: { minInsyncReplicas: 1 } })
+    await world.run(5000)
+    assert.deepEqual(world.replicasOf(topicId), [1])
+  })
+
+  it('adds replicas to open and recently sealed segments when the replication factor is raised', async () => {
+    const { world, topicId } = await withTopic(3, [1, 2], 2)
+    world.machine(1).giveEnd({ topicId, range: 0, segment: 1 }, 0, 'full')
+    await world.run(3000)
+    world.command({ kind: 'AlterTopic', topicId, changes: { replicationFactor: 3 } })
+    await world.run(60_000)
+    assert.deepEqual(new Set(world.replicasOf(topicId)), new Set([1, 2, 3]))
+    assert.deepEqual(new Set(world.sealed(topicId)?.replicas.map(Number)), new Set([1, 2, 3]))
+  })
+
+  it('settles a segment with too few live replicas when min_insync_replicas is lowered', async () => {
+    const { world, topicId } = await withTopic(2, [1, 2], 2)
+    world.machine(2).lacks.add(`${topicId}/0/1`)
+    world.machine(1).giveEnd({ topicId, range: 0, segment: 1 }, 0, 'full')
+    await world.run(3000)
+    world.lose(2)
+    await world.run(70_000)
+    assert.equal(world.sealed(topicId)?.digest, '')
+    world.command({ kind: 'AlterTopic', topicId, changes: { minInsyncReplicas: 1 } })
+    await world.run(30_000)
+    assert.equal(world.sealed(topicId)?.digest, 'd')
+  })
+})
+
+function logged(world: World, line: string): void {
+  const lines = world.machine(1).log.lines.map(({ message }) => message)
+  assert.ok(lines.includes(line), `'${line}' is not among:\n${lines.join('\n')}`)
+}
+
+test('a planned roll and each replica change of the sealed segment are logged with a reason', async () => {
+  const { world, topicId } = await withTopic(3, [2])
+  world.machine(2).giveEnd({ topicId, range: 0, segment: 1 }, 0, 'old')
+  await world.run(1000)
+  logged(world, 'rolled a segment: old')
+  world.command({ kind: 'AlterTopic', topicId, changes: { replicationFactor: 2 } })
+  await world.run(5000)
+  logged(world, 'adding a replica to a sealed segment: it is on 1 of 2 brokers')
+  world.command({ kind: 'SetNodeRole', nodeId: node(2), role: 'draining' })
+  await world.run(3000)
+  logged(world, `adding a replica to a sealed segment: ${node(2)} is drained or removed`)
+  logged(world, `removing a replica from a sealed segment: ${node(2)} is drained or removed`)
+})
+
+test('a fail-over is logged with the reason why the leader failed', async () => {
+  const { world } = await withTopic(2, [2, 1])
+  world.cut.add(node(2))
+  await world.run(4000)
+  logged(world, 'fencing a segment because its leader failed: its lease expired')
+  logged(world, 'rolled a segment: leader-failed')
 })

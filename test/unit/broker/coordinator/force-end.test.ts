@@ -8,22 +8,18 @@ import type { Topic } from '../../../../src/core/metadata/types.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import { redirectIn } from '../../../../src/model/topic/redirect.ts'
 import { node } from '../../../support/metadata.ts'
-import { World } from './world.ts'
+import { World, withTopic } from './world.ts'
 
 const DOUBT = 'part of its log is lost'
 
 /** The leader has started again and is not sure; the other replica is away. */
 async function stuck(): Promise<{ world: World; topicId: TopicId }> {
-  const world = new World(3)
-  const topicId = world.create('a', [2, 3])
+  const { world, topicId } = await withTopic(3, [2, 3])
   const text = `${topicId}/0/1`
-  await world.run(500)
-  world.cut.add(node(3))
-  world.dead.add(node(3))
+  world.lose(3)
   world.machine(2).entries.set(text, 7)
   world.machine(2).doubts.set(text, DOUBT)
-  world.stop(world.machine(2))
-  world.start(world.machine(2))
+  world.restart(world.machine(2))
   await world.run(20_000)
   assert.deepEqual(world.rolls, [])
   return { world, topicId }
@@ -83,12 +79,9 @@ describe('a forced end', () => {
   })
 
   it('is refused during a fail-over that can still find the end', async () => {
-    const world = new World(3)
-    const topicId = world.create('a', [2, 3])
-    await world.run(500)
+    const { world, topicId } = await withTopic(3, [2, 3])
     world.machine(3).entries.set(`${topicId}/0/1`, 7)
-    world.cut.add(node(2))
-    world.dead.add(node(2))
+    world.lose(2)
     while (world.rolls.length === 0) {
       assert.equal(refusal(() => force(world, 1, topicId, 1, 5)).code, 'END_NOT_FORCED')
       await world.run(50)
@@ -97,9 +90,7 @@ describe('a forced end', () => {
   })
 
   it('is refused for a healthy range', async () => {
-    const world = new World(2)
-    const topicId = world.create('a', [2, 1])
-    await world.run(500)
+    const { world, topicId } = await withTopic(2, [2, 1])
     assert.equal(refusal(() => force(world, 1, topicId, -1, -1)).code, 'END_NOT_FORCED')
     assert.equal(refusal(() => force(world, 1, topicId, 1, 0)).code, 'END_NOT_FORCED')
     await world.run(500)

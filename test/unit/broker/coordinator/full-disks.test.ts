@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { NodeId } from '../../../../src/model/ids.ts'
 import { keyText, type SegmentKey } from '../../../../src/model/segment/key.ts'
 import { node } from '../../../support/metadata.ts'
 import { World } from './world.ts'
@@ -24,6 +25,12 @@ async function endsOnce(world: World, { topicId }: SegmentKey): Promise<void> {
   assert.equal(world.rolls.length, 1)
 }
 
+function endsAfterFailure(world: World, key: SegmentKey, failed: { node: NodeId; why: string }[]) {
+  const given = { attempt: 0, end: END, highWatermark: 4, failed, why: 'follower-failed' } as const
+  world.machine(1).control?.hooks.onEndProposed(key, given)
+  return endsOnce(world, key)
+}
+
 test('a single broker with a full disk seals a segment that has reached its age limit', async () => {
   const [world, key] = await filled([1], [1])
   world.machine(1).giveEnd(key, 0, 'old')
@@ -32,35 +39,28 @@ test('a single broker with a full disk seals a segment that has reached its age 
 
 test('a single broker that restarts with a full disk seals its open segment', async () => {
   const [world, key] = await filled([1], [1])
-  world.stop(world.machine(1))
-  world.start(world.machine(1))
+  world.restart(world.machine(1))
   await endsOnce(world, key)
 })
 
 test('with two of three disks full, a full broker leads the next segment so that it stays empty', async () => {
   const [world, key] = await filled([1, 2, 3], [2, 3])
   const failed = [{ node: node(3), why: 'full' }]
-  const given = { attempt: 0, end: END, highWatermark: 4, failed, why: 'follower-failed' } as const
-  world.machine(1).control?.hooks.onEndProposed(key, given)
-  await endsOnce(world, key)
+  await endsAfterFailure(world, key, failed)
   assert.deepEqual(world.replicasOf(key.topicId), [2, 1])
 })
 
 test('a full follower that has failed is used again only to reach the minimum', async () => {
   const [world, key] = await filled([1, 2, 3], [2, 3])
   const failed = [2, 3].map((number) => ({ node: node(number), why: 'full' }))
-  const given = { attempt: 0, end: END, highWatermark: 4, failed, why: 'follower-failed' } as const
-  world.machine(1).control?.hooks.onEndProposed(key, given)
-  await endsOnce(world, key)
+  await endsAfterFailure(world, key, failed)
   assert.deepEqual(world.replicasOf(key.topicId), [3, 2, 1])
 })
 
 test('with all disks full, the next segment does not wait for a follower that has crashed', async () => {
   const [world, key] = await filled([1, 2, 3], [1, 2, 3])
   const failed = [{ node: node(3), why: 'its connection is closed' }]
-  const given = { attempt: 0, end: END, highWatermark: 4, failed, why: 'follower-failed' } as const
-  world.machine(1).control?.hooks.onEndProposed(key, given)
-  await endsOnce(world, key)
+  await endsAfterFailure(world, key, failed)
   assert.deepEqual(world.replicasOf(key.topicId), [1, 2])
 })
 

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { prng } from '../../../../src/base/prng.ts'
+import { LeaseRenewer } from '../../../../src/broker/control/lease-renewer.ts'
+import type { ControlOptions } from '../../../../src/broker/coordinator/types.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
+import { SimClock } from '../../../../src/sim/ports/clock.ts'
+import { simRandom } from '../../../../src/sim/ports/random.ts'
 import { node } from '../../../support/metadata.ts'
+import { settle } from '../../../support/virtual-time.ts'
 import { World } from './world.ts'
 
 async function requestsIn(world: World, ms: number): Promise<number> {
@@ -39,4 +45,71 @@ test('an idle leader that is cut off is replaced on time, and only after its lea
     assert.ok(waitedMs <= SEGMENT_TIMING.leaseGraceMs + 150, `${waitedMs} ms`)
     assert.equal(world.machine(2).control?.leased({ topicId, range: 0, segment: 1 }), false)
   }
+})
+
+/** For the renewal rate of a lease with writes, by the number of coordinators in the cluster. */
+class ActiveLeader {
+  coordinators = 32
+  oldestSyncMs = 0
+  isAnswered = true
+  readonly renewer: LeaseRenewer
+  private readonly clock = new SimClock()
+  private requests = 0
+
+  constructor() {
+    const options = {
+      ports: { clock: this.clock, random: simRandom(prng(1)) },
+      boot: 1,
+      metadata: { onChange: () => () => {} },
+      shards: {
+        count: 64,
+        leaderOf: (shard: number) => ({ node: node(1 + (shard % this.coordinators)), term: 1 }),
+      },
+      timing: SEGMENT_TIMING,
+      leaseSyncMs: 100,
+      oldestSyncMs: () => this.oldestSyncMs,
+      diskFull: () => false,
+      replicas: {
+        ledShards: () => [{ shard: 0, index: 1 }],
+        unfitSegments: () => [],
+        isActive: () => true,
+      },
+    }
+    this.renewer = new LeaseRenewer(options as unknown as ControlOptions, (to, request) => {
+      assert.ok(request.kind === 'lease-request')
+      this.requests++
+      const { seq, shards } = request
+      if (this.isAnswered)
+        this.renewer.onResponse(to, { kind: 'lease-answer', seq, shards, withheld: [] })
+    })
+  }
+
+  /** Requests in two seconds, once the rate has settled. */
+  async rate(): Promise<number> {
+    await this.clock.advance(2450, settle)
+    this.requests = 0
+    await this.clock.advance(2000, settle)
+    return this.requests
+  }
+}
+
+test('with over 32 coordinators, an active lease is renewed at the idle interval', async () => {
+  const leader = new ActiveLeader()
+  assert.equal(await leader.rate(), 20)
+  leader.coordinators = 33
+  assert.equal(await leader.rate(), 5)
+  assert.ok(leader.renewer.hasAllLeases())
+  leader.coordinators = 32
+  assert.equal(await leader.rate(), 20)
+})
+
+test('in a large cluster, a slow sync or a failed renewal restores the full rate', async () => {
+  const leader = new ActiveLeader()
+  leader.coordinators = 33
+  leader.oldestSyncMs = SEGMENT_TIMING.replicaAckTimeoutMs
+  assert.equal(await leader.rate(), 20)
+  leader.oldestSyncMs = 0
+  assert.equal(await leader.rate(), 5)
+  leader.isAnswered = false
+  assert.equal(await leader.rate(), 20)
 })

@@ -133,8 +133,7 @@ async function withQueuedRolls(
   const topics = Array.from({ length: count }, (_, i) => world.create(`t${i}`, [2, 1, 3], 2))
   await world.run(500)
   world.machine(2).stageMs = 5
-  world.cut.add(node(3))
-  world.dead.add(node(3))
+  world.lose(3)
   while (frozen(world) === 0) await world.run(10)
   return { world, topics }
 }

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { placeRanges } from '../../../../src/broker/coordinator/placement/new-ranges.ts'
-import { nodeId } from '../../../../src/model/ids.ts'
+import { node } from '../../../support/metadata.ts'
 
 const NOTHING = { held: 0, led: 0 }
 
 function places(count: number) {
   return Array.from({ length: count }, (_, i) => ({
-    node: nodeId(String(i + 1).padStart(32, '0')),
+    node: node(i + 1),
     hostLabel: `h${i}`,
     rackLabel: '',
   }))

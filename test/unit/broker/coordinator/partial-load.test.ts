@@ -220,7 +220,7 @@ for (const size of [10, 50]) {
     cluster.run(60_000)
     t.diagnostic(`${cluster.moves} moves; gaps: ${cluster.gap(3)}, ${cluster.gap(1)}`)
     // The margin is 10 % of the mean write rate, which is that of 60 replicas.
-    assert.ok(cluster.gap(3) <= 6 && cluster.gap(1) <= 2)
+    assertEven(cluster)
     const table = new LoadTable()
     for (const [id, { replicas }] of cluster.open)
       table.set(id, { replicas, rate: RATE, rotates: false })
@@ -240,12 +240,8 @@ for (const size of [10, 50]) {
     cluster.dead.add(node(size))
     cluster.run(9000)
     const expected = cluster.shares(3)
-    for (const { placer } of cluster.brokers.slice(0, -1)) {
-      assert.deepEqual(
-        cluster.nodes.map((nodeId) => placer.cluster.of(nodeId).held),
-        expected,
-      )
-    }
+    for (const observer of cluster.nodes.slice(0, -1))
+      assert.deepEqual(cluster.sharesSeenBy(observer), expected)
   })
 }
 

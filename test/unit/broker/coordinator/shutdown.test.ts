@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { node } from '../../../support/metadata.ts'
-import { World } from './world.ts'
+import { World, withTopic } from './world.ts'
 
 describe('brokers that shut down', () => {
   it('hand over leadership and leave their open segments first', async () => {
@@ -11,12 +11,8 @@ describe('brokers that shut down', () => {
     const followed = world.create('c', [1, 2])
     await world.run(500)
     let done = false
-    void world
-      .machine(2)
-      .control?.drain(3000)
-      .then(() => {
-        done = true
-      })
+    const drained = world.machine(2).control?.drain(3000)
+    void drained?.then(() => (done = true))
     await world.run(1000)
     assert.equal(done, true)
     assert.deepEqual(world.machine(2).led(), [])
@@ -36,9 +32,7 @@ describe('brokers that shut down', () => {
   })
 
   it('do not wait for a handover when all other brokers are also stopping', async () => {
-    const world = new World(2)
-    world.create('a', [1, 2], 2)
-    await world.run(500)
+    const { world } = await withTopic(2, [1, 2], 2)
     const drained: number[] = []
     for (const { control } of world.machines) {
       void control?.drain(30_000).then(() => drained.push(world.clock.monotonic()))
@@ -64,24 +58,16 @@ describe('brokers that shut down', () => {
   })
 
   it('do not wait for a handover in a single-broker cluster', async () => {
-    const world = new World(1)
-    world.create('a', [1])
-    await world.run(500)
+    const { world } = await withTopic(1, [1])
     let done = false
-    void world
-      .machine(1)
-      .control?.drain(3000)
-      .then(() => {
-        done = true
-      })
+    const drained = world.machine(1).control?.drain(3000)
+    void drained?.then(() => (done = true))
     await world.run(1)
     assert.equal(done, true)
   })
 
   it('wait for a slow handover to complete', async () => {
-    const world = new World(3)
-    const topicId = world.create('a', [2, 1, 3], 2)
-    await world.run(500)
+    const { world, topicId } = await withTopic(3, [2, 1, 3], 2)
     const machine = world.machine(2)
     machine.stageMs = 3000
     const drained = machine.control?.drain(10_000).then(() => world.replicasOf(topicId))

@@ -235,7 +235,7 @@ export class World {
 
   // Machines.
 
-  start(machine: Machine): void {
+  private start(machine: Machine): void {
     const { node: nodeId } = machine
     const boot = ++machine.boot
     for (const { key, segment } of this.openSegments()) {
@@ -296,6 +296,22 @@ export class World {
     }
   }
 
+  /** Isolates the broker, and has the others declare it dead. */
+  lose(number: number): void {
+    this.cut.add(node(number))
+    this.dead.add(node(number))
+  }
+
+  /** Makes the broker the leader of every shard, in term 2. */
+  elect(number: number): void {
+    this.leaders.fill({ node: node(number), term: 2 })
+  }
+
+  restart(machine: Machine): void {
+    this.stop(machine)
+    this.start(machine)
+  }
+
   resume(machine: Machine): void {
     machine.paused = false
     for (const run of machine.put.splice(0)) run()
@@ -307,13 +323,7 @@ export class World {
     this.listeners.delete(machine.node)
   }
 
-  private seen(): readonly {
-    node: NodeId
-    hostLabel: string
-    rackLabel: string
-    alive: boolean
-    boot: number
-  }[] {
+  private seen() {
     return this.machines.map(({ node: nodeId, boot }) => ({
       node: nodeId,
       hostLabel: nodeId,
@@ -379,4 +389,12 @@ export class World {
       })
     })
   }
+}
+
+/** So many brokers, half a second after the creation of a topic on `replicas`. */
+export async function withTopic(brokers: number, replicas: readonly number[], least?: number) {
+  const world = new World(brokers)
+  const topicId = world.create('a', replicas, least)
+  await world.run(500)
+  return { world, topicId }
 }

@@ -5,13 +5,12 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { type RecoveryDeps, settleRecovered } from '../../../../src/broker/maintenance/recovery.ts'
 import { segmentFacts } from '../../../../src/broker/metadata/segment-facts.ts'
-import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
+import { emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { MetadataState } from '../../../../src/core/metadata/types.ts'
 import { type NodeId, nodeId, topicId } from '../../../../src/model/ids.ts'
-import { POLICY_DEFAULTS } from '../../../../src/model/topic/policy.ts'
 import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 import { type MemoryLog, MemoryStore } from '../../../support/broker/memory-store.ts'
-import { createTopic } from '../../../support/metadata.ts'
+import { createTopic, placement, policy, run } from '../../../support/metadata.ts'
 import { LISTENER } from '../../../support/storage/segments.ts'
 
 const NODES: readonly NodeId[] = ['a', 'b', 'c'].map((digit) => nodeId(digit.repeat(32)))
@@ -19,19 +18,9 @@ const TOPIC = topicId('1'.repeat(32))
 
 function topicOn(replicas: readonly NodeId[]): MetadataState {
   const state = emptyState()
-  const { result } = apply(
-    state,
-    createTopic({
-      topicId: TOPIC,
-      name: 'orders',
-      creationToken: '2'.repeat(32),
-      policy: { ...POLICY_DEFAULTS, replicationFactor: replicas.length, minInsyncReplicas: 1 },
-      placement: [{ replicas, token: '', stateDigest: '' }],
-      timeMs: 1,
-    }),
-    1,
-  )
-  assert.ok(result.ok)
+  const chosen = policy({ replicationFactor: replicas.length })
+  const placed = [placement('', replicas)]
+  assert.ok(run(state, createTopic({ topicId: TOPIC, policy: chosen, placement: placed })).ok)
   return state
 }
 

@@ -4,39 +4,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Truncated } from '../../../../src/base/cursor.ts'
 import { prng } from '../../../../src/base/prng.ts'
-import { openClusterPort } from '../../../../src/broker/membership/cluster-port.ts'
-import { KeyRefusals } from '../../../../src/broker/transport/encryption/refusals.ts'
 import type { Streams } from '../../../../src/ports/streams.ts'
-import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
-import type { ProcessPorts } from '../../../../src/sim/process.ts'
 import { readPacket } from '../../../../src/wire/swim/packet.ts'
 import { Node, numbered, Net as PeerNet } from '../../../support/broker/control-transport.ts'
-import { addressOf, agreed, type Broker, keysOf, Net, PORT } from './support.ts'
+import { addressOf, agreed, type Broker, keysOf, Net, openPort, PORT, recorded } from './support.ts'
 
 const KEY = 'the key of the cluster'
 const OTHER = 'the key of another one'
 const WITH_KEY = { clusterKeys: [KEY] } as const
 const WITH_OTHER = { clusterKeys: [OTHER] } as const
-
-/** Keeps every packet that a broker sends. */
-function recorded(packets: Uint8Array[]): (ports: ProcessPorts) => ProcessPorts {
-  return (ports) => ({
-    ...ports,
-    datagrams: {
-      bind: async (address, onPacket) => {
-        const socket = await ports.datagrams.bind(address, onPacket)
-        return {
-          address: socket.address,
-          send: (packet, to) => {
-            packets.push(packet.slice())
-            socket.send(packet, to)
-          },
-          close: () => socket.close(),
-        }
-      },
-    },
-  })
-}
 
 /** Found dead, or back from it. */
 function warnings(brokers: readonly Broker[]): readonly string[] {
@@ -191,17 +167,7 @@ test('control links use encrypted connections, and a broker with another key can
           const node = nodes.find((one) => one.name === name)
           assert.ok(node !== undefined)
           const { ports } = node.process
-          const port = await openClusterPort(
-            {
-              ports: { ...ports, streams: real },
-              clusterKeys: keysOf(ports, keys),
-              keyRefusals: new KeyRefusals({ log: ports.log, metrics: simMetrics() }),
-              syncTimeoutMs: 5000,
-              onPacket: () => {},
-              onSync: () => undefined,
-            },
-            address,
-          )
+          const port = await openPort({ ...ports, streams: real }, address, keysOf(ports, keys))
           dial = (to, options) => port.streams.connect(to, options)
           return port.streams.listen(address, onConnection)
         },

@@ -2,22 +2,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { prng } from '../../../../src/base/prng.ts'
-import {
-  type ClusterPort,
-  openClusterPort,
-} from '../../../../src/broker/membership/cluster-port.ts'
 import { requestSync } from '../../../../src/broker/membership/request-sync.ts'
 import { syncFrame } from '../../../../src/broker/membership/sync-frames.ts'
-import { KeyRefusals } from '../../../../src/broker/transport/encryption/refusals.ts'
 import type { Address, Connection, Streams } from '../../../../src/ports/streams.ts'
-import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import type { SimProcess } from '../../../../src/sim/process.ts'
 import { simWorld } from '../../../../src/sim/world.ts'
 import { errorFrame } from '../../../../src/wire/native/header.ts'
 import { FRAME, frameOf, pingFrame } from '../../../../src/wire/peer/frame.ts'
 import { SYNC_BYTES_MAX, writeSyncRequest } from '../../../../src/wire/swim/sync.ts'
 import { Node, numbered, Net as PeerNet } from '../../../support/broker/control-transport.ts'
-import { addressOf, agreed, type Broker, idOf, Net, PORT } from './support.ts'
+import { addressOf, agreed, type Broker, idOf, Net, openPort, PORT, recorded } from './support.ts'
 
 /** The data received on an inbound connection, and how the connection ended. */
 class Dialled {
@@ -200,32 +194,15 @@ test('a seed that is a client port is logged with a hint to use the cluster_port
 })
 
 /** A broker that joins on a disk on which nothing is written before `write` is called. */
-async function slowJoiner(
-  net: Net,
-): Promise<{ readonly broker: Broker; readonly write: () => void; readonly sent: () => number }> {
+async function slowJoiner(net: Net) {
   let write: (() => void) | undefined
-  let sent = 0
+  const packets: Uint8Array[] = []
   const broker = await net.start('b', ['a'], {
-    slowDisk: () =>
-      new Promise((resolve) => {
-        write = resolve
-      }),
-    ports: (ports) => ({
-      ...ports,
-      datagrams: {
-        bind: async (address, onPacket) => {
-          const socket = await ports.datagrams.bind(address, onPacket)
-          const send: typeof socket.send = (packet, to) => {
-            sent++
-            socket.send(packet, to)
-          }
-          return { address: socket.address, send, close: () => socket.close() }
-        },
-      },
-    }),
+    slowDisk: () => new Promise((resolve) => (write = resolve)),
+    ports: recorded(packets),
   })
   await net.until('it is told the cluster', () => write !== undefined)
-  return { broker, write: () => write?.(), sent: () => sent }
+  return { broker, write: () => write?.(), sent: () => packets.length }
 }
 
 test('a joining broker sends no packets before it has persisted the cluster identity', async () => {
@@ -298,21 +275,6 @@ test('a sync request that arrives byte by byte gets a response', async () => {
 
 // The port itself.
 
-function openPort(process: SimProcess, address: Address): Promise<ClusterPort> {
-  const { ports } = process
-  return openClusterPort(
-    {
-      ports,
-      clusterKeys: undefined,
-      keyRefusals: new KeyRefusals({ log: ports.log, metrics: simMetrics() }),
-      syncTimeoutMs: 5000,
-      onPacket: () => {},
-      onSync: () => undefined,
-    },
-    address,
-  )
-}
-
 test('control links share the cluster port with membership syncs', async () => {
   const net = new PeerNet(39)
   /** Of a machine: everything that listens goes through a cluster port. */
@@ -322,7 +284,7 @@ test('control links share the cluster port with membership syncs', async () => {
       listen: async (address, onConnection) => {
         const node = nodes.find((one) => one.name === name)
         assert.ok(node !== undefined)
-        const port = await openPort(node.process, address)
+        const port = await openPort(node.process.ports, address)
         return port.streams.listen(address, onConnection)
       },
     }),
@@ -354,7 +316,7 @@ test('an ephemeral cluster port uses a number that is free for both TCP and UDP'
   for (let port = 20_000; port < 20_003; port++) {
     await machine.ports.datagrams.bind({ host: 'a', port }, () => {})
   }
-  const { address } = await openPort(machine, { host: 'a', port: 0 })
+  const { address } = await openPort(machine.ports, { host: 'a', port: 0 })
   assert.ok(address !== undefined && address.port >= 20_003)
-  await assert.rejects(openPort(machine, address), /in use/)
+  await assert.rejects(openPort(machine.ports, address), /in use/)
 })

@@ -12,12 +12,17 @@ function others(all: readonly Broker[], name: string): readonly Broker[] {
   return all.filter((one) => one.name !== name)
 }
 
-test('a killed broker is declared dead in bounded time, and its address stays known', async () => {
-  const net = new Net(11)
-  const all = await net.cluster(FIVE)
-  const living = others(all, 'c')
+/** Five brokers, of which `c` was killed and has been declared dead. */
+async function withDeadBroker(seed: number) {
+  const net = new Net(seed)
+  const living = others(await net.cluster(FIVE), 'c')
   net.brokers.get('c')?.process.kill()
   await net.until('it is found dead', () => agreed(living), DEATH_MS)
+  return { net, living }
+}
+
+test('a killed broker is declared dead in bounded time, and its address stays known', async () => {
+  const { living } = await withDeadBroker(11)
   for (const one of living) {
     assert.deepEqual(one.members.addressOf(idOf('c')), { host: 'c', port: 2922 })
     assert.ok(one.log.includes('warn: a broker was declared dead after failed probes: c'))
@@ -27,11 +32,7 @@ test('a killed broker is declared dead in bounded time, and its address stays kn
 })
 
 test('a dead broker that restarts with a higher boot count is alive again on all brokers', async () => {
-  const net = new Net(12)
-  const all = await net.cluster(FIVE)
-  const living = others(all, 'c')
-  net.brokers.get('c')?.process.kill()
-  await net.until('it is found dead', () => agreed(living), DEATH_MS)
+  const { net, living } = await withDeadBroker(12)
   const again = await net.start('c', ['a', 'b'])
   await net.until('all see it', () => agreed([...living, again]), 5000)
   assert.equal(again.kept.boot, 2)

@@ -3,11 +3,14 @@
 
 import type { Address } from '../../../../src/base/address.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
+import { openClusterPort } from '../../../../src/broker/membership/cluster-port.ts'
 import { Members } from '../../../../src/broker/membership/members.ts'
 import { ClusterKeys } from '../../../../src/broker/transport/encryption/cluster-keys.ts'
-import type { SwimSettings, View } from '../../../../src/core/swim/types.ts'
+import { KeyRefusals } from '../../../../src/broker/transport/encryption/refusals.ts'
+import type { View } from '../../../../src/core/swim/types.ts'
 import type { ClusterIdentity } from '../../../../src/model/cluster/swim.ts'
 import { type NodeId, nodeId } from '../../../../src/model/ids.ts'
+import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import type { ProcessPorts, SimProcess } from '../../../../src/sim/process.ts'
 import type { World } from '../../../../src/sim/world.ts'
 import { metricOf, SimNet } from '../../../support/broker/sim-net.ts'
@@ -34,7 +37,6 @@ interface Kept {
 }
 
 export interface BrokerOptions {
-  readonly settings?: Partial<SwimSettings>
   readonly metadataShards?: number
   /** The first seals, all open. */
   readonly clusterKeys?: readonly [string, ...string[]]
@@ -72,7 +74,6 @@ export class Broker {
       peers: kept.peers,
       metadataShards: options.metadataShards ?? SHARDS,
       profile: profileAt(name, { cluster: addressOf(name), capacityBytes: 1e12 }),
-      settings: options.settings ?? {},
       clusterKeys: options.clusterKeys && keysOf(ports, options.clusterKeys),
       hooks: {
         onCluster: async (cluster, founder) => {
@@ -134,6 +135,36 @@ export function keysOf(
   [first, ...others]: readonly [string, ...string[]],
 ): ClusterKeys {
   return new ClusterKeys(ports, [utf8(first), ...others.map(utf8)])
+}
+
+/** Keeps every packet that a broker sends. */
+export function recorded(packets: Uint8Array[]): (ports: ProcessPorts) => ProcessPorts {
+  return (ports) => ({
+    ...ports,
+    datagrams: {
+      bind: async (address, onPacket) => {
+        const socket = await ports.datagrams.bind(address, onPacket)
+        return {
+          address: socket.address,
+          send: (packet, to) => {
+            packets.push(packet.slice())
+            socket.send(packet, to)
+          },
+          close: () => socket.close(),
+        }
+      },
+    },
+  })
+}
+
+/** A cluster port that ignores packets and syncs. */
+export function openPort(ports: ProcessPorts, address: Address, clusterKeys?: ClusterKeys) {
+  const keyRefusals = new KeyRefusals({ log: ports.log, metrics: simMetrics() })
+  const handlers = { onPacket: () => {}, onSync: () => undefined }
+  return openClusterPort(
+    { ports, clusterKeys, keyRefusals, syncTimeoutMs: 5000, ...handlers },
+    address,
+  )
 }
 
 function nameOf(node: NodeId): string {

@@ -10,7 +10,7 @@ import type { Disk } from '../../../../src/ports/disk.ts'
 import { simDisk } from '../../../../src/sim/ports/disk.ts'
 import { simLog } from '../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
-import { type Journal, openJournal } from '../../../../src/storage/journal/journal.ts'
+import { openJournal } from '../../../../src/storage/journal/journal.ts'
 import { isError } from '../../../support/client/error-code.ts'
 import { createTopic, given, placement } from '../../../support/metadata.ts'
 import { manualClock, seededRandom } from '../../../support/storage/ports.ts'
@@ -18,13 +18,7 @@ import { untilCrash } from '../../../support/storage/until-crash.ts'
 
 const SHARDS = 4
 
-interface Opened {
-  readonly log: ShardedLog
-  readonly journal: Journal
-  readonly failures: Error[]
-}
-
-async function open(disk: Disk, boot: number = 1, snapshotBytes: number = 1e6): Promise<Opened> {
+async function open(disk: Disk, boot: number = 1, snapshotBytes: number = 1e6) {
   const failures: Error[] = []
   const onFailed = (error: Error): void => void failures.push(error)
   const journal = await openJournal({

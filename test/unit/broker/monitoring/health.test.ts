@@ -8,7 +8,15 @@ import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { MetadataState } from '../../../../src/core/metadata/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
 import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
-import { createTopic, given, node, placement, policy, topic } from '../../../support/metadata.ts'
+import {
+  createTopic,
+  given,
+  node,
+  placement,
+  policy,
+  rollAt,
+  topic,
+} from '../../../support/metadata.ts'
 
 const [ONE, TWO, THREE] = [node(1), node(2), node(3)]
 
@@ -21,8 +29,7 @@ function stateWith(...placed: readonly (readonly NodeId[])[]): MetadataState {
   for (const [i, replicas] of placed.slice(1).entries()) {
     const range = state.topics.get(topic(1))?.ranges[0]
     assert.ok(range)
-    const end = { ...given(range, 1), tailFrom: 1 }
-    const roll = { kind: 'RollSegment', topicId: topic(1), ...end, timeMs: 1 } as const
+    const roll = rollAt(given(range, 1))
     assert.ok(apply(state, { ...roll, placement: placement('t', replicas) }, i + 2).result.ok)
   }
   return state
@@ -40,6 +47,7 @@ function issues(state: MetadataState, alive: readonly NodeId[], alerts: RangeAle
 }
 
 const ALL = [ONE, TWO, THREE]
+const KEY = { topicId: topic(1), range: 0, segment: 1 }
 
 test('no issues are reported while every segment has all its replicas online', () => {
   assert.deepEqual(issues(stateWith(ALL, ALL), ALL), [])
@@ -59,31 +67,27 @@ test('a range is unavailable without a live replica or enough brokers for a succ
 })
 
 test('a range with an alert is unavailable while a replica is down, and else under-replicated', () => {
-  const key = { topicId: topic(1), range: 0, segment: 1 }
-  const alert = { key, text: 'nobody could say where it ends' }
+  const alert = { key: KEY, text: 'nobody could say where it ends' }
   const [told] = issues(stateWith(ALL), [ONE, TWO], [alert])
   assert.equal(told, 'unavailable 1: nobody could say where it ends')
   assert.match(issues(stateWith(ALL), ALL, [alert])[0] ?? '', /^under-replicated 1: nobody/)
 })
 
 test('a range that cannot be sealed is unavailable even with all brokers up', () => {
-  const key = { topicId: topic(1), range: 0, segment: 1 }
-  const stuck = { key, text: 'nobody is sure', stuck: true }
+  const stuck = { key: KEY, text: 'nobody is sure', stuck: true }
   assert.deepEqual(issues(stateWith(ALL), ALL, [stuck]), ['unavailable 1: nobody is sure'])
 })
 
 test('a damaged local replica is reported, but an issue from the coordinator takes precedence', () => {
-  const key = { topicId: topic(1), range: 0, segment: 1 }
-  const here = { key, text: 'damaged here' }
+  const here = { key: KEY, text: 'damaged here' }
   assert.deepEqual(issues(stateWith(ALL), ALL, [here]), ['under-replicated 1: damaged here'])
-  const stuck = { key, text: 'nobody is sure', stuck: true }
+  const stuck = { key: KEY, text: 'nobody is sure', stuck: true }
   assert.deepEqual(issues(stateWith(ALL), ALL, [stuck, here]), ['unavailable 1: nobody is sure'])
 })
 
 test('a problem with a sealed segment is reported without hiding problems with the open one', () => {
-  const key = { topicId: topic(1), range: 0 }
-  const sealed = { key: { ...key, segment: 1 }, text: 'its replicas differ' }
-  const open = { key: { ...key, segment: 2 }, text: 'nobody could say where it ends' }
+  const sealed = { key: KEY, text: 'its replicas differ' }
+  const open = { key: { ...KEY, segment: 2 }, text: 'nobody could say where it ends' }
   const state = stateWith(ALL, ALL)
   assert.deepEqual(issues(state, ALL, [sealed]), ['under-replicated 1: its replicas differ'])
   assert.deepEqual(issues(state, [ONE, TWO], [sealed]), ['under-replicated 1: its replicas differ'])
@@ -118,6 +122,6 @@ test('a range is unavailable when a sealed segment has no live replica, regardle
   const state = stateWith([ONE, TWO], [node(4), node(5)], ALL)
   const nobody = ['unavailable 2: it cannot be read: no broker that holds it is alive']
   assert.deepEqual(issues(state, ALL), nobody)
-  const key = { topicId: topic(1), range: 0, segment: 2 }
+  const key = { ...KEY, segment: 2 }
   assert.deepEqual(issues(state, ALL, [{ key, text: 'as its coordinator says' }]), nobody)
 })

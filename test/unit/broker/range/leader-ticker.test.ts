@@ -4,16 +4,24 @@ import { LeaderTicker } from '../../../../src/broker/range/leader-ticker.ts'
 import { FollowerFailureDetector } from '../../../../src/core/segment/follower-failure-detector.ts'
 import { manualClock } from '../../../support/storage/ports.ts'
 
-test('a late tick reports how long the broker stalled, and a slightly late tick reports no stall', () => {
+function tickerAt(featureLevel: number) {
   const clock = manualClock()
-  const ticking = new LeaderTicker(
+  const detector = new FollowerFailureDetector(750)
+  return {
     clock,
-    new FollowerFailureDetector(750),
-    () => 0,
-    () => 2,
-  )
+    ticker: new LeaderTicker(
+      clock,
+      detector,
+      () => 0,
+      () => featureLevel,
+    ),
+  }
+}
+
+test('a late tick reports how long the broker stalled, and a slightly late tick reports no stall', () => {
+  const { clock, ticker } = tickerAt(2)
   const told: [number, number][] = []
-  ticking.add({
+  ticker.add({
     tick: (nowMs, stalledMs) => {
       told.push([nowMs, stalledMs])
       return true
@@ -26,17 +34,11 @@ test('a late tick reports how long the broker stalled, and a slightly late tick 
     [1090, 1000],
     [1115, 0],
   ])
-  ticking.stop()
+  ticker.stop()
 })
 
 test('a tick visits every replicating leader but only a few frozen ones, each in its turn', () => {
-  const clock = manualClock()
-  const ticker = new LeaderTicker(
-    clock,
-    new FollowerFailureDetector(750),
-    () => 0,
-    () => 2,
-  )
+  const { clock, ticker } = tickerAt(2)
   const leaders = Array.from({ length: 1010 }, () => ({
     ticks: 0,
     tick(): boolean {
@@ -53,13 +55,7 @@ test('a tick visits every replicating leader but only a few frozen ones, each in
 })
 
 test('at feature level 1 every frozen leader gets a tick in each half second', () => {
-  const clock = manualClock()
-  const ticker = new LeaderTicker(
-    clock,
-    new FollowerFailureDetector(750),
-    () => 0,
-    () => 1,
-  )
+  const { clock, ticker } = tickerAt(1)
   const ticked = new Set<number>()
   for (let n = 0; n < 3000; n++) ticker.addFrozen({ tick: () => ticked.add(n).has(n) })
   for (let tick = 0; tick < 20; tick++) clock.advance(25)

@@ -5,8 +5,11 @@ import { EastGuardError } from '../../../../src/base/errors.ts'
 import { CALLS_MAX } from '../../../../src/broker/rpc/call-server.ts'
 import { json } from '../../../../src/broker/rpc/json.ts'
 import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
-import type { DataLinkListener, FlowOptions } from '../../../../src/broker/transport/data/types.ts'
-import { NO_PEERS } from '../../../../src/broker/transport/data/types.ts'
+import {
+  type DataLinkListener,
+  type FlowOptions,
+  NO_PEERS,
+} from '../../../../src/broker/transport/data/types.ts'
 import { nodeId } from '../../../../src/model/ids.ts'
 import { simWorld } from '../../../../src/sim/world.ts'
 import { readDataMessage } from '../../../../src/wire/data/codec.ts'

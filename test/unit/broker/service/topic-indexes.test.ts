@@ -12,7 +12,15 @@ import type { MetadataState } from '../../../../src/core/metadata/types.ts'
 import { segmentsHeld } from '../../../../src/model/cluster/segments-held.ts'
 import { simWorld } from '../../../../src/sim/world.ts'
 import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
-import { createTopic, given, node, placement, policy, topic } from '../../../support/metadata.ts'
+import {
+  createTopic,
+  given,
+  node,
+  placement,
+  policy,
+  rollAt,
+  topic,
+} from '../../../support/metadata.ts'
 
 const CLOCK = Object.assign(simWorld(1).clock, { nextTurn: queueMicrotask })
 
@@ -41,14 +49,7 @@ class Metadata extends CompleteMetadata<MetadataState> {
             policy: policy({ partitions: 1 }),
             placement: [placement('', replicas)],
           })
-        : {
-            kind: 'RollSegment',
-            topicId,
-            ...given(range, 1),
-            tailFrom: 1,
-            timeMs: 1,
-            placement: placement('t', replicas),
-          },
+        : { ...rollAt(given(range, 1)), topicId, placement: placement('t', replicas) },
     )
   }
 }

@@ -1,5 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { EMPTY } from '../../../../../src/base/bytes.ts'
+import { requestContext } from '../../../../../src/broker/api.ts'
+import {
+  type GroupStore,
+  KafkaGroupCoordinator,
+} from '../../../../../src/broker/groups/kafka/coordinator.ts'
 import { compileCost } from '../../../../../src/broker/groups/kafka/pattern-cost.ts'
 import { toStored } from '../../../../../src/broker/groups/kafka/record.ts'
 import { GroupState } from '../../../../../src/core/kafka-group/consumer/group-state.ts'
@@ -11,6 +17,9 @@ import { BatchBuilder, NOT_IDEMPOTENT } from '../../../../../src/model/batch/enc
 import { NEW_CONSUMER_GROUP } from '../../../../../src/model/group/consumer-group.ts'
 import { topicId } from '../../../../../src/model/ids.ts'
 import type { Entry } from '../../../../../src/model/segment/entry.ts'
+import { simWorld } from '../../../../../src/sim/world.ts'
+import { MemoryMetadata } from '../../../../support/broker/harness.ts'
+import { joinRequest } from '../../../core/kafka-group/requests.ts'
 
 function setUp(topicCount: number, partitions: number) {
   const topics = new Map(
@@ -99,4 +108,35 @@ test("a pattern's cost multiplies nested repeats, wherever their count stands, a
     assert.ok(compileCost(`(${group}${open}){1000}`) >= 100_000, open)
   assert.ok(compileCost(`(${group}{10}){${'9'.repeat(400)}}`) > 100_000)
   assert.ok(compileCost('([a-z0-9-]+\\.){1,10}events(\\.[a-z0-9-]+){0,10}(\\.v[0-9]+){0,2}') < 200)
+})
+
+test("one user's unfinished joins leave room for the groups of others", async () => {
+  const world = simWorld(1)
+  const store = { load: async () => undefined, groupsIn: async () => [] } as unknown as GroupStore
+  const { api } = new KafkaGroupCoordinator(
+    world.process('broker').ports,
+    store,
+    {
+      leads: () => true,
+      requireLevel2: () => {},
+    },
+    new MemoryMetadata(),
+    { isAllLocal: () => true, read: async () => [] },
+  )
+  const join = async (name: string, group: string): Promise<string> => {
+    const principal = { name, method: 'test', tokenId: undefined, usedPassword: false }
+    const request = joinRequest({
+      group,
+      clientId: 'c',
+      sessionTimeoutMs: 10_000,
+      protocols: [{ name: 'p', metadata: EMPTY }],
+      requiresMemberId: true,
+    })
+    return (await api.join({ ...requestContext(), principal }, request)).status
+  }
+  for (let i = 0; i < 10_000; i++) await join('greedy', `g${i}`)
+  await assert.rejects(join('greedy', 'more'), /user 'greedy' already has 10000 active groups/)
+  assert.equal(await join('modest', 'other'), 'MEMBER_ID_REQUIRED')
+  await world.clock.advance(11_000, async () => {})
+  assert.equal(await join('greedy', 'more'), 'MEMBER_ID_REQUIRED')
 })

@@ -46,7 +46,6 @@ export class InvariantChecker {
   readonly violations: string[] = []
   readonly promises: Promises = new Promises()
   answered = 0
-  freshReads = 0
   /** By shard and index. */
   private readonly states = new Map<string, string>()
   /** By shard, index and term: its proposal, and the term of the one before. */

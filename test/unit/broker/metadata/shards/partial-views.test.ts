@@ -1,11 +1,123 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { ShardedLog } from '../../../../../src/broker/metadata/sharded-log.ts'
 import { stateAtEnd } from '../../../../../src/broker/metadata/shards/journaled-state.ts'
-import { type Command } from '../../../../../src/core/metadata/commands.ts'
+import type { Command } from '../../../../../src/core/metadata/commands.ts'
 import type { Topic } from '../../../../../src/core/metadata/types.ts'
+import type { MembersChange } from '../../../../../src/core/raft/types.ts'
+import { newTopicId, shardOfName } from '../../../../../src/model/cluster/shards.ts'
+import { clusterId } from '../../../../../src/model/ids.ts'
 import { OFFSETS_TOPIC } from '../../../../../src/model/topic/system-topics.ts'
-import { given, placement } from '../../../../support/metadata.ts'
-import { LIMITS, SHARD, ViewCluster } from './view-cluster.ts'
+import { createTopic, given, placement } from '../../../../support/metadata.ts'
+import { type Broker, SHARDS, World } from './world.ts'
+
+// A cluster for the tests of partial views. Its first broker hosts both shards at first.
+const SHARD = 1
+const LIMITS = { watchesMax: 2, expiryMs: 5000, minimumMs: 400 }
+
+class ViewCluster {
+  readonly world: World
+  private names = 0
+
+  private constructor(brokers: number) {
+    this.world = new World(1, brokers)
+    this.world.views = LIMITS
+  }
+
+  static async start(brokers: number, level = 2): Promise<ViewCluster> {
+    const cluster = new ViewCluster(brokers)
+    const { world } = cluster
+    for (const broker of world.brokers) world.start(broker)
+    await world.run(500)
+    const log = cluster.log(0)
+    const found = { clusterId: clusterId('c'.repeat(32)), shards: SHARDS, timeMs: 1 }
+    await cluster.finish(log.propose({ kind: 'FoundCluster', ...found }))
+    await cluster.finish(log.propose({ kind: 'AddNode', nodeId: cluster.broker(0).id }))
+    await cluster.setLevel(level)
+    return cluster
+  }
+
+  async setLevel(level: number): Promise<void> {
+    const nodeId = this.broker(0).id
+    await this.finish(this.log(0).propose({ kind: 'SetSupportedLevel', nodeId, level }))
+    await this.world.run(2000)
+  }
+
+  broker(i: number): Broker {
+    return this.world.brokers[i] as Broker
+  }
+
+  log(i: number): ShardedLog {
+    const { log } = this.broker(i)
+    assert.ok(log !== undefined)
+    return log
+  }
+
+  /** Runs the clock until `work` has settled. */
+  async finish<T>(work: Promise<T>): Promise<T> {
+    let isDone = false
+    const done = () => {
+      isDone = true
+    }
+    work.then(done, done)
+    assert.ok(await this.world.runUntil(() => isDone, 20_000), 'the work ends')
+    return await work
+  }
+
+  async until(what: string, isTrue: () => boolean, withinMs = 10_000): Promise<void> {
+    assert.ok(await this.world.runUntil(isTrue, withinMs), what)
+    assert.deepEqual(this.world.truth.violations, [])
+  }
+
+  /** An unused name in SHARD. */
+  name(): string {
+    for (;;) {
+      const name = `topic-${this.names++}`
+      if (shardOfName(name, SHARDS) === SHARD) return name
+    }
+  }
+
+  /** Proposes a topic through broker `by`, with its only replica on broker `holder`. */
+  async propose({
+    name = this.name(),
+    by = 0,
+    holder = 0,
+    creationToken = '',
+  } = {}): Promise<Topic> {
+    const topicId = newTopicId(name, this.world.chance.bytes(12))
+    const replicas = [placement('', [this.broker(holder).id])]
+    const command = createTopic({ name, topicId, placement: replicas, creationToken })
+    const result = await this.log(by).propose(command)
+    assert.ok(result.ok)
+    return result.answer.topic
+  }
+
+  create(options: Parameters<ViewCluster['propose']>[0] = {}): Promise<Topic> {
+    return this.finish(this.propose(options))
+  }
+
+  async delete({ topicId }: Topic, by = 0): Promise<void> {
+    assert.ok((await this.finish(this.log(by).propose({ kind: 'DeleteTopic', topicId }))).ok)
+  }
+
+  async change(kind: MembersChange['kind'], i: number, leader = 0): Promise<void> {
+    const { shards } = this.log(leader)
+    const node = this.broker(i).id
+    await this.until(kind, () => shards.change(SHARD, { kind, node }) === undefined)
+    await this.until('settled', () => shards.view(SHARD)?.settled === true)
+  }
+
+  async addVoters(...brokers: number[]): Promise<void> {
+    for (const i of brokers) await this.change('add-learner', i)
+    for (const i of brokers) await this.change('promote', i)
+  }
+}
+
+/** Two brokers, and the log of the one that is no member of the shards. */
+async function withView(level?: number) {
+  const cluster = await ViewCluster.start(2, level)
+  return { cluster, log: cluster.log(1) }
+}
 
 async function commandsApplied(cluster: ViewCluster, broker: number): Promise<number> {
   const text = await cluster.broker(broker).metrics.render()
@@ -13,8 +125,7 @@ async function commandsApplied(cluster: ViewCluster, broker: number): Promise<nu
 }
 
 test('a non-member has the topics that it holds, and applies no command of the others', async () => {
-  const cluster = await ViewCluster.start(2)
-  const log = cluster.log(1)
+  const { cluster, log } = await withView()
   const applied = await commandsApplied(cluster, 1)
   const held = await cluster.create({ holder: 1 })
   const other = await cluster.create()
@@ -95,8 +206,7 @@ test('a broker that holds only a tail of a topic gets the topic when it starts',
 })
 
 test('one watch covers absence, creation, deletion and a new topic of the same name', async () => {
-  const cluster = await ViewCluster.start(2)
-  const log = cluster.log(1)
+  const { cluster, log } = await withView()
   const name = cluster.name()
   assert.equal(await cluster.finish(log.load({ name })), undefined)
   assert.equal(log.topicNamed(name), 'absent')
@@ -118,8 +228,7 @@ test('a proposal through a view gets the result of the whole shard', async () =>
 })
 
 test('an unused topic becomes unknown, unless it is held, needed or in use by a request', async () => {
-  const cluster = await ViewCluster.start(2)
-  const log = cluster.log(1)
+  const { cluster, log } = await withView()
   const held = await cluster.create({ holder: 1 })
   const [unused, needed, pinned] = [
     await cluster.create(),
@@ -145,8 +254,7 @@ test('an unused topic becomes unknown, unless it is held, needed or in use by a 
 })
 
 test('above the limit, the least recently used watches end early', async () => {
-  const cluster = await ViewCluster.start(2)
-  const log = cluster.log(1)
+  const { cluster, log } = await withView()
   log.finishRecovery(() => false)
   await cluster.world.run(2 * LIMITS.expiryMs)
   const topics: Topic[] = []
@@ -157,8 +265,7 @@ test('above the limit, the least recently used watches end early', async () => {
 })
 
 test('a lost update is replaced, and later ones are not applied without it', async () => {
-  const cluster = await ViewCluster.start(2)
-  const log = cluster.log(1)
+  const { cluster, log } = await withView()
   const topic = await cluster.create({ holder: 1 })
   await cluster.finish(log.shards.readBarrier(SHARD))
   cluster.world.filter = (message) => message.kind !== 'view-update'
@@ -171,8 +278,7 @@ test('a lost update is replaced, and later ones are not applied without it', asy
 })
 
 test('a view that is behind the compacted log learns of deletions and new topics', async () => {
-  const cluster = await ViewCluster.start(2)
-  const log = cluster.log(1)
+  const { cluster, log } = await withView()
   const [deleted, kept] = [await cluster.create({ holder: 1 }), await cluster.create({ holder: 1 })]
   await cluster.finish(log.shards.readBarrier(SHARD))
   const index = log.appliedOf(SHARD)
@@ -189,8 +295,7 @@ test('a view that is behind the compacted log learns of deletions and new topics
 })
 
 test('a large change arrives in chunks, and is applied whole even if one is lost', async () => {
-  const cluster = await ViewCluster.start(2)
-  const log = cluster.log(1)
+  const { cluster, log } = await withView()
   cluster.world.crash(cluster.broker(1))
   const creationToken = 'x'.repeat(10_000)
   for (let i = 0; i < 100; i++) await cluster.create({ holder: 1, creationToken })
@@ -230,8 +335,7 @@ test('a new source continues the watches, and a member without a quorum still an
 })
 
 test('a broker has the whole shard while it is a member, each time that it becomes one', async () => {
-  const cluster = await ViewCluster.start(2)
-  const log = cluster.log(1)
+  const { cluster, log } = await withView()
   log.finishRecovery(() => false)
   const held = await cluster.create({ holder: 1 })
   await cluster.until('it arrives', () => log.localTopics().size === 1)
@@ -283,8 +387,7 @@ for (const level of [1, 2]) {
 }
 
 test('below feature level 2 a broker has every topic, and sends no new message', async () => {
-  const cluster = await ViewCluster.start(2, 1)
-  const log = cluster.log(1)
+  const { cluster, log } = await withView(1)
   log.finishRecovery(() => false)
   const kinds = new Set<string>()
   cluster.world.filter = ({ kind }) => kinds.add(kind).size > 0
@@ -301,8 +404,7 @@ test('below feature level 2 a broker has every topic, and sends no new message',
 })
 
 test('a topic on disk whose shard does not answer stays unknown until it does', async () => {
-  const cluster = await ViewCluster.start(2)
-  const log = cluster.log(1)
+  const { cluster, log } = await withView()
   const [present, deleted] = [await cluster.create(), await cluster.create()]
   await cluster.delete(deleted)
   cluster.world.cutOff(cluster.broker(1))
@@ -360,8 +462,7 @@ test('a view leaves a silent source although evictions keep subscribing it again
 })
 
 test('clients that use up the watches do not keep a topic from being staged or proposed', async () => {
-  const cluster = await ViewCluster.start(2)
-  const log = cluster.log(1)
+  const { cluster, log } = await withView()
   const { topicId } = await cluster.create()
   for (let i = 0; i < 100_010; i++) log.watch({ name: cluster.name() })
   await assert.rejects(log.load({ topicId }), { code: 'TOO_MANY_REQUESTS' })

@@ -6,20 +6,14 @@ import { ShardStateMachine } from '../../../../../src/broker/metadata/shards/sha
 import type { Refusal } from '../../../../../src/model/cluster/raft.ts'
 import type { NodeId } from '../../../../../src/model/ids.ts'
 import { node } from '../../../../support/metadata.ts'
-import { type ManualClock, manualClock } from '../../../../support/storage/ports.ts'
+import { manualClock } from '../../../../support/storage/ports.ts'
 
 const TERM = 3
 const COMMAND = Uint8Array.of(1, 2, 3)
 
-interface Asked {
-  readonly clock: ManualClock
-  readonly proposals: Proposals
-  readonly offers: (Offer & { readonly to: NodeId })[]
-  /** The code of the rejection. */
-  readonly outcome: Promise<string>
-}
+type Asked = ReturnType<typeof ask>
 
-function ask(onlyTerm?: number, leaderTerm: () => number = () => TERM): Asked {
+function ask(onlyTerm?: number, leaderTerm: () => number = () => TERM) {
   const clock = manualClock()
   const offers: (Offer & { readonly to: NodeId })[] = []
   const proposals = new Proposals({
@@ -35,6 +29,7 @@ function ask(onlyTerm?: number, leaderTerm: () => number = () => TERM): Asked {
       return undefined
     },
   })
+  // The code of the rejection.
   const outcome = proposals.propose(0, COMMAND, onlyTerm).then(
     () => 'answered',
     (error: unknown) => (error instanceof EastGuardError ? error.code : 'unknown'),
@@ -42,7 +37,7 @@ function ask(onlyTerm?: number, leaderTerm: () => number = () => TERM): Asked {
   return { clock, proposals, offers, outcome }
 }
 
-function refuse({ proposals, offers }: Asked, refusal: Refusal): void {
+function respond({ proposals, offers }: Asked, refusal: Refusal | undefined): void {
   const { number } = offers[0] as Offer
   const kind = 'propose-answer'
   proposals.onResponse({ kind, shard: 0, term: TERM, number, refusal, leader: undefined })
@@ -56,11 +51,11 @@ function pass({ clock, proposals }: Asked, ms: number): void {
 test('a proposal that is refused at every attempt fails with METADATA_UNAVAILABLE', async () => {
   const asked = ask()
   for (const refusal of ['leadership-is-leaving', 'not-leader'] as const) {
-    refuse(asked, refusal)
+    respond(asked, refusal)
     pass(asked, 100)
   }
   assert.equal(asked.offers.length, 3)
-  refuse(asked, 'too-much-under-way')
+  respond(asked, 'too-much-under-way')
   pass(asked, 2000)
   assert.equal(await asked.outcome, 'METADATA_UNAVAILABLE')
 })
@@ -70,7 +65,7 @@ test('a proposal that was sent twice and refused once fails with TIMEOUT, since 
     const asked = ask()
     pass(asked, 600)
     assert.equal(asked.offers.filter(({ term }) => term === TERM).length, 2)
-    refuse(asked, refusal)
+    respond(asked, refusal)
     pass(asked, 2000)
     assert.equal(await asked.outcome, 'TIMEOUT')
   }
@@ -94,7 +89,7 @@ test('a proposal bound to a Raft term is never sent in another term', async () =
 
   let term = TERM
   const refused = ask(TERM, () => term)
-  refuse(refused, 'not-leader')
+  respond(refused, 'not-leader')
   term++
   pass(refused, 100)
   assert.equal(refused.offers.length, 1)
@@ -123,14 +118,7 @@ test('a proposal bound to a Raft term is never sent in another term', async () =
 
 test('the leader lookup for an accepted proposal does not resend the command', async () => {
   const asked = ask()
-  asked.proposals.onResponse({
-    kind: 'propose-answer',
-    shard: 0,
-    term: TERM,
-    number: (asked.offers[0] as Offer).number,
-    refusal: undefined,
-    leader: undefined,
-  })
+  respond(asked, undefined)
   pass(asked, 600)
   assert.deepEqual(
     asked.offers.map(({ term, command }) => [term, command.length]),

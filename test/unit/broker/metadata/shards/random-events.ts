@@ -115,10 +115,7 @@ function read({ chance, truth }: World, log: ShardedLog, broker: NodeId): void {
   const same = ({ topicId }: { topicId: TopicId }): boolean => topicId === topic.topicId
   const expected = { there: there.filter(same), gone: gone.filter(same) }
   log.readBarrier({ topicId: topic.topicId }).then(
-    () => {
-      truth.freshReads++
-      truth.check(log, expected, broker)
-    },
+    () => truth.check(log, expected, broker),
     () => undefined,
   )
 }

@@ -16,8 +16,9 @@ const VNODES = 8
 
 interface Told
   extends Pick<ShardRebalancerOptions, 'nodeId'>,
-    Pick<ShardRebalancerOptions['shards'], 'change' | 'transferLeadership'> {
-  readonly nodes: () => ShardRebalancerOptions['registry']['nodes']
+    Partial<Pick<ShardRebalancerOptions['shards'], 'change' | 'transferLeadership'>> {
+  /** Default: those that are there. */
+  readonly registered?: readonly NodeId[]
   readonly there: readonly NodeId[]
   readonly voters: readonly NodeId[]
   readonly learners?: readonly NodeId[]
@@ -28,9 +29,12 @@ interface Told
 /** The keeper of shards that it leads, in a cluster that is still. */
 function rebalancerOf(
   clock: ManualClock,
-  { nodeId, nodes, there, voters, learners = [], count = 1, change, transferLeadership }: Told,
+  told: Told,
   overrides: Partial<ShardRebalancerOptions> = {},
 ): ShardRebalancer {
+  const { nodeId, there, registered = there, voters, learners = [], count = 1 } = told
+  const { change = () => 'no-such-member', transferLeadership = () => 'not-caught-up' } = told
+  const nodes = new Map(registered.map((id, number) => [id, { number, role: 'member' as const }]))
   const view: ShardView = {
     members: { voters, learners },
     settled: true,
@@ -55,7 +59,7 @@ function rebalancerOf(
     hasLocalTopics: () => false,
     mayLead: () => true,
     degraded: new DegradedBrokers(),
-    registry: { nodes: nodes(), cluster: undefined },
+    registry: { nodes, cluster: undefined },
     setVoters: async () => {},
     ...overrides,
   })
@@ -79,13 +83,12 @@ test('repeated leadership transfers of the same shard back off exponentially', a
     nodeId: self,
     there,
     voters: wanted,
-    change: () => 'no-such-member',
     transferLeadership: (_, to) => {
       assert.equal(to, best)
       handedAtMs.push(clock.monotonic())
       return undefined
     },
-    nodes: () => new Map(wanted.map((id, i) => [id, { node: id, number: i, role: 'member' }])),
+    registered: wanted,
   })
   await run(clock, 60_000)
   keeper.stop()
@@ -107,8 +110,7 @@ test('a newly started rebalancer gives unseen members the same grace period as m
       changedAtMs.push(clock.monotonic())
       return undefined
     },
-    transferLeadership: () => 'not-caught-up',
-    nodes: () => new Map(all.map((id, i) => [id, { number: i, role: 'member' }])),
+    registered: all,
   })
   await run(clock, 15_000)
   keeper.stop()
@@ -130,8 +132,6 @@ test('one rebalancer tick adds at most 32 learners, but promotes all existing le
       learners,
       count: 256,
       change: (_, change) => void begun.push(change.kind),
-      transferLeadership: () => 'not-caught-up',
-      nodes: () => new Map(there.map((id, i) => [id, { number: i, role: 'member' }])),
     })
     await run(clock, 500)
     keeper.stop()
@@ -155,8 +155,6 @@ async function stepTimes(
       voters,
       count: 256,
       change: () => void times.push(clock.monotonic()),
-      transferLeadership: () => 'not-caught-up',
-      nodes: () => new Map(there.map((id, i) => [id, { number: i, role: 'member' }])),
     },
     overrides,
   )

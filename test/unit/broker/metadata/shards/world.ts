@@ -216,3 +216,11 @@ export class World {
     this.lossy = 0
   }
 }
+
+/** So many brokers, `ms` after their start. */
+export async function started(brokers: number, ms: number = 500): Promise<World> {
+  const world = new World(1, brokers)
+  for (const broker of world.brokers) world.start(broker)
+  await world.run(ms)
+  return world
+}

@@ -24,10 +24,8 @@ describe('the boot id of a connecting broker', () => {
   })
 
   it('is persisted before the handshake completes, without delaying other peers', async () => {
-    const net = new Net(2)
-    const memory = new Memory()
-    const a = await net.start('a')
-    const b = await net.start('b', { memory })
+    const { net, a, b } = await new Net(2).withPair()
+    const { memory } = b
     const c = await net.start('c')
     c.send(b, 1)
     await net.until('it came', () => b.numbersFrom(c).length === 1)
@@ -50,10 +48,8 @@ describe('the boot id of a connecting broker', () => {
   })
 
   it('fails the handshake if it cannot be persisted, and a later attempt succeeds', async () => {
-    const net = new Net(3)
-    const memory = new Memory()
-    const a = await net.start('a')
-    const b = await net.start('b', { memory })
+    const { net, a, b } = await new Net(3).withPair()
+    const { memory } = b
     memory.keep = () => {
       memory.starts.clear()
       return Promise.reject(new Error('the disk is full'))
@@ -87,6 +83,14 @@ describe('the boot id of a connecting broker', () => {
 })
 
 describe('a broker restored from an older data directory', () => {
+  /** Broker `b`, which has met the fifth boot of `a`. */
+  async function knowingBootFive(seed: number) {
+    const net = new Net(seed)
+    const memory = new Memory()
+    memory.starts.set(idOf('a'), startNumber(5))
+    return { net, b: await net.start('b', { memory }), memory }
+  }
+
   const copies = {
     'with a lower boot count': startsTo(4),
     'with a diverged history and an equal boot count': startsTo(5, 5, 1),
@@ -94,10 +98,7 @@ describe('a broker restored from an older data directory', () => {
   }
   for (const [what, starts] of Object.entries(copies)) {
     it(`${what} is rejected, learns which peer rejected it, and stops sending`, async () => {
-      const net = new Net(5)
-      const memory = new Memory()
-      memory.starts.set(idOf('a'), startNumber(5))
-      const b = await net.start('b', { memory })
+      const { net, b, memory } = await knowingBootFive(5)
       const c = await net.start('c')
       const a = await net.start('a', { starts })
       a.send(c, 1)
@@ -120,10 +121,7 @@ describe('a broker restored from an older data directory', () => {
     })
 
     it(`${what} is also rejected by peers that dial it`, async () => {
-      const net = new Net(6)
-      const memory = new Memory()
-      memory.starts.set(idOf('a'), startNumber(5))
-      const b = await net.start('b', { memory })
+      const { net, b, memory } = await knowingBootFive(6)
       const a = await net.start('a', { starts })
       b.send(a, 1)
       await net.run(300)
@@ -135,10 +133,7 @@ describe('a broker restored from an older data directory', () => {
   }
 
   it('is accepted by boot count when its boot history is too short to compare', async () => {
-    const net = new Net(7)
-    const memory = new Memory()
-    memory.starts.set(idOf('a'), startNumber(5))
-    const b = await net.start('b', { memory })
+    const { net, b, memory } = await knowingBootFive(7)
     const starts = startsTo(60, 5, 1)
     const a = await net.start('a', { starts })
     a.send(b, 1)

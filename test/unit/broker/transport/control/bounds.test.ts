@@ -4,7 +4,12 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Streams } from '../../../../../src/ports/streams.ts'
 import { PEER_MESSAGE_BYTES_MAX } from '../../../../../src/wire/peer/frame.ts'
-import { Net, type Node, numbered } from '../../../../support/broker/control-transport.ts'
+import {
+  linkedPair,
+  Net,
+  type Node,
+  numbered,
+} from '../../../../support/broker/control-transport.ts'
 
 const KIB = 1024
 
@@ -39,9 +44,7 @@ describe('the queue for a peer that does not read', () => {
   })
 
   it('is counted as dropped when the link is lost', async () => {
-    const { net, a, b } = await new Net(2).withPair()
-    a.send(b, 0)
-    await net.run(100)
+    const { net, a, b } = await linkedPair(2, 0)
     b.process.pause()
     // The connection has enough after a MiB; what is sent then waits before it.
     for (let number = 1; number <= 10; number++) {
@@ -93,9 +96,7 @@ describe('a message sent while connecting', () => {
 
 describe('a control message', () => {
   it('over the frame size limit is dropped and reported, while other messages arrive', async () => {
-    const { net, a, b } = await new Net(6).withPair()
-    a.send(b, 0)
-    await net.run(100)
+    const { net, a, b } = await linkedPair(6, 0)
     const messages = [numbered(1), numbered(2, PEER_MESSAGE_BYTES_MAX), numbered(3)]
     assert.equal(a.peers.send(b.id, messages), false)
     await net.run(1000)
@@ -105,19 +106,20 @@ describe('a control message', () => {
   })
 
   it('just under the frame size limit is delivered', async () => {
-    const { net, a, b } = await new Net(6).withPair()
-    a.send(b, 0)
-    await net.run(100)
+    const { net, a, b } = await linkedPair(6, 0)
     assert.ok(a.peers.send(b.id, [numbered(1, PEER_MESSAGE_BYTES_MAX - 100), numbered(2)]))
     await net.run(2000)
     assert.deepEqual(b.numbersFrom(a), [0, 1, 2])
   })
 })
 
-/** Notes when each call began and how many were under way. */
-function watched(net: Net, calls: number[], most: { atOnce: number }): (real: Streams) => Streams {
+/** Brokers `a` and `b`. Notes when each dial of `a` began and how many were under way. */
+async function watched(seed: number) {
+  const net = new Net(seed)
+  const calls: number[] = []
+  const most = { atOnce: 0 }
   let underWay = 0
-  return (real) => ({
+  const streams = (real: Streams): Streams => ({
     listen: (address, onConnection) => real.listen(address, onConnection),
     connect: async (address, options) => {
       calls.push(net.now())
@@ -129,6 +131,7 @@ function watched(net: Net, calls: number[], most: { atOnce: number }): (real: St
       }
     },
   })
+  return { ...(await net.withPair({ streams })), calls, most }
 }
 
 async function sendFor(net: Net, from: Node, to: Node, ms: number): Promise<void> {
@@ -140,11 +143,7 @@ async function sendFor(net: Net, from: Node, to: Node, ms: number): Promise<void
 
 describe('connection attempts of a control link', () => {
   it('back off exponentially with jitter, up to two seconds, when they are refused', async () => {
-    const net = new Net(7)
-    const calls: number[] = []
-    const most = { atOnce: 0 }
-    const a = await net.start('a', { streams: watched(net, calls, most) })
-    const b = await net.start('b')
+    const { net, a, b, calls, most } = await watched(7)
     b.process.kill()
     await sendFor(net, a, b, 30_000)
     const pauses = calls.slice(1).map((at, i) => at - (calls[i] as number))
@@ -158,11 +157,7 @@ describe('connection attempts of a control link', () => {
   })
 
   it('that get no response time out after a second, one at a time', async () => {
-    const net = new Net(8)
-    const calls: number[] = []
-    const most = { atOnce: 0 }
-    const a = await net.start('a', { streams: watched(net, calls, most) })
-    const b = await net.start('b')
+    const { net, a, b, calls, most } = await watched(8)
     net.world.network.cut('a', 'b')
     await sendFor(net, a, b, 30_000)
     assert.ok(calls.length >= 10 && calls.length < 20, `${calls.length} dials`)
@@ -183,10 +178,7 @@ describe('connection attempts of a control link', () => {
   })
 
   it('stop when nothing more is sent to the peer', async () => {
-    const net = new Net(10)
-    const calls: number[] = []
-    const a = await net.start('a', { streams: watched(net, calls, { atOnce: 0 }) })
-    const b = await net.start('b')
+    const { net, a, b, calls } = await watched(10)
     a.send(b, 1)
     await net.run(100)
     b.process.kill()
@@ -198,10 +190,7 @@ describe('connection attempts of a control link', () => {
   })
 
   it('restart without back-off when a stable link is lost', async () => {
-    const net = new Net(18)
-    const calls: number[] = []
-    const a = await net.start('a', { streams: watched(net, calls, { atOnce: 0 }) })
-    const b = await net.start('b')
+    const { net, a, b, calls } = await watched(18)
     net.world.network.cut('a', 'b')
     await sendFor(net, a, b, 20_000)
     net.world.network.heal('a', 'b')
@@ -216,10 +205,7 @@ describe('connection attempts of a control link', () => {
   })
 
   it('back off when a peer accepts connections and drops them at once', async () => {
-    const net = new Net(11)
-    const calls: number[] = []
-    const a = await net.start('a', { streams: watched(net, calls, { atOnce: 0 }) })
-    const b = await net.start('b')
+    const { net, a, b, calls } = await watched(11)
     for (let passed = 0; passed < 10_000; passed += 5) {
       a.send(b, passed)
       await net.run(5)

@@ -4,7 +4,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { Net, type Node, numbered, RELEASED } from '../../../../support/broker/control-transport.ts'
+import {
+  linkedPair,
+  linkFault,
+  Net,
+  type Node,
+  numbered,
+  RELEASED,
+} from '../../../../support/broker/control-transport.ts'
 import { seedCount } from '../../../../support/seed-count.ts'
 
 function increasing(numbers: readonly number[]): boolean {
@@ -53,9 +60,7 @@ describe('a control link that is reset', () => {
   }
 
   it('reports that it went down and came back', async () => {
-    const { net, a, b } = await new Net(5).withPair()
-    a.send(b, 1)
-    await net.run(100)
+    const { net, a, b } = await linkedPair(5, 1)
     net.world.network.resetConnections('b')
     await net.run(2)
     assert.equal(a.peers.isConnected(b.id), false)
@@ -82,18 +87,14 @@ describe('a half-open connection', () => {
   })
 
   it('is detected although its dialer keeps sending', async () => {
-    const { net, a, b } = await new Net(8).withPair()
-    a.send(b, 0)
-    await net.run(100)
+    const { net, a, b } = await linkedPair(8, 0)
     net.world.network.halfOpen('b', 'a')
     await keepSending(net, a, b, 4200, { next: 1 }, 100)
     assert.deepEqual(a.events.slice(0, 2), ['b up', 'b down'])
   })
 
   it('from a released broker is closed by the accepting side when pings stop arriving', async () => {
-    const { net, a, b } = await new Net(9).withPair({ versions: RELEASED })
-    a.send(b, 1)
-    await net.run(100)
+    const { net, a, b } = await linkedPair(9, 1, { versions: RELEASED })
     a.process.powerOff({ keepUnsynced: true })
     await net.run(3000)
     assert.equal(await b.metric('connections'), 1)
@@ -147,9 +148,7 @@ describe('an unreachable peer', () => {
 
 describe('a slow link', () => {
   it('is not considered dead while bytes arrive', async () => {
-    const { net, a, b } = await new Net(12).withPair()
-    a.send(b, 0)
-    await net.run(100)
+    const { net, a, b } = await linkedPair(12, 0)
     net.world.network.change('a', 'b', { bytesPerMs: 20 })
     // Twenty seconds of data, with every ping queued after it.
     const bytes = 40_000
@@ -188,9 +187,7 @@ describe('a restarted broker', () => {
   })
 
   it('is reconnected at once, even though its host went down unnoticed', async () => {
-    const { net, a, b } = await new Net(15).withPair()
-    a.send(b, 1)
-    await net.run(100)
+    const { net, a, b } = await linkedPair(15, 1)
     b.process.powerOff({ keepUnsynced: true })
     await net.run(500)
     const again = await net.start('b', { bootCount: 2 })
@@ -204,45 +201,19 @@ describe('a restarted broker', () => {
 })
 
 describe('random faults between three brokers', () => {
-  const fault = fc.record({
-    kind: fc.constantFrom('cut', 'cutOneWay', 'reset', 'resetAfter', 'halfOpen', 'pause', 'slow'),
-    who: fc.nat(2),
-    other: fc.nat(1),
-    bytes: fc.integer({ min: 1, max: 400 }),
-    forMs: fc.oneof(fc.nat(300), fc.nat(8000)),
-  })
-
   it('never duplicate or reorder control messages, and delivery resumes afterwards', async () => {
     const holds = fc.asyncProperty(
       fc.nat(),
-      fc.array(fault, { minLength: 1, maxLength: 12 }),
+      fc.array(linkFault(400), { minLength: 1, maxLength: 12 }),
       async (seed, faults) => {
         const net = new Net(seed)
         const nodes = [await net.start('a'), await net.start('b'), await net.start('c')]
-        const { network } = net.world
         let number = 0
         const sendAll = (): void => {
           for (const from of nodes) for (const to of nodes) if (from !== to) from.send(to, number)
           number++
         }
-        for (const { kind, who, other, bytes, forMs } of faults) {
-          const one = nodes[who] as Node
-          const two = nodes[(who + 1 + other) % 3] as Node
-          if (kind === 'cut' || kind === 'cutOneWay') network.cut(one.name, two.name)
-          if (kind === 'cut') network.cut(two.name, one.name)
-          if (kind === 'reset') network.resetConnections(one.name)
-          if (kind === 'resetAfter') network.resetAfter(one.name, two.name, bytes)
-          if (kind === 'halfOpen') network.halfOpen(one.name, two.name)
-          if (kind === 'slow') network.change(one.name, two.name, { bytesPerMs: 2 + bytes / 40 })
-          if (kind === 'pause') one.process.pause()
-          for (let passed = 0; passed < forMs; passed += 50) {
-            sendAll()
-            await net.run(50)
-          }
-          if (kind === 'pause') one.process.resume({ timersFirst: bytes % 2 === 0 })
-          if (bytes % 3 === 0) network.calm()
-        }
-        network.calm()
+        await net.inject(faults, { leastBytesPerMs: 2, everyMs: 50 }, sendAll)
         // A half-open link is found in four seconds; a dial to a peer that did not answer in one, after two more.
         for (let passed = 0; passed < 12_000; passed += 50) {
           sendAll()

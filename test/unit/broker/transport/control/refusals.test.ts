@@ -16,6 +16,7 @@ import {
 import {
   CLUSTER,
   idOf,
+  linkedPair,
   Memory,
   Net,
   type Node,
@@ -84,6 +85,15 @@ function messageFrame(number: number): Uint8Array {
 
 function welcomeOf(nodeId: Node['id']): Uint8Array {
   return welcomeFrame({ version: PEER_VERSION, clusterId: CLUSTER, nodeId, starts: startsTo(1) })
+}
+
+/** Has `from` look for `to` at a fake peer, which responds to all data with `answers`. */
+async function misdirect(net: Net, from: Node, to: Node, answers: readonly Uint8Array[]) {
+  const address = { host: 'fake', port: 1 }
+  await net.world.network.streams('fake').listen(address, (connection) => {
+    connection.handle({ onData: () => connection.write(answers), onClose: () => {} })
+  })
+  from.addresses.set(to.id, address)
 }
 
 describe('a broker refuses a control connection', () => {
@@ -240,9 +250,7 @@ describe('a newer connection of a node', () => {
 
 describe('invalid frames on a control link', () => {
   it('close their connection at any stage, and affect no other connection', async () => {
-    const { net, a, b } = await new Net(5).withPair()
-    a.send(b, 0)
-    await net.run(100)
+    const { net, a, b } = await linkedPair(5, 0)
     let number = 1
     const flipped = fc.record({ at: fc.nat(), bit: fc.nat(7) })
     const garbage = fc.oneof(
@@ -351,10 +359,7 @@ describe('invalid frames on a control link', () => {
     ] as const) {
       const { net, a, b } = await new Net(7).withPair()
       const c = await net.start('c')
-      await net.world.network.streams('fake').listen({ host: 'fake', port: 1 }, (connection) => {
-        connection.handle({ onData: () => connection.write(answers), onClose: () => {} })
-      })
-      a.addresses.set(b.id, { host: 'fake', port: 1 })
+      await misdirect(net, a, b, answers)
       a.send(c, 1)
       a.send(b, 1)
       await net.run(100)
@@ -370,12 +375,7 @@ describe('invalid frames on a control link', () => {
     for (let seed = 1; seed <= 20; seed++) {
       const { net, a, b } = await new Net(seed).withPair()
       const refusal = refusalFrame({ reason: 'cluster', text: 'no' })
-      const welcomeOfB = welcomeOf(b.id)
-      await net.world.network.streams('fake').listen({ host: 'fake', port: 1 }, (connection) => {
-        const answer = Buffer.concat([refusal, welcomeOfB])
-        connection.handle({ onData: () => connection.write([answer]), onClose: () => {} })
-      })
-      a.addresses.set(b.id, { host: 'fake', port: 1 })
+      await misdirect(net, a, b, [Buffer.concat([refusal, welcomeOf(b.id)])])
       a.send(b, 1)
       await net.run(100)
       assert.deepEqual(a.events, [])
@@ -384,11 +384,7 @@ describe('invalid frames on a control link', () => {
 
   it('include a second welcome from the dialled peer, which closes the link', async () => {
     const { net, a, b } = await new Net(8).withPair()
-    const welcomeOfB = welcomeOf(b.id)
-    await net.world.network.streams('fake').listen({ host: 'fake', port: 1 }, (connection) => {
-      connection.handle({ onData: () => connection.write([welcomeOfB]), onClose: () => {} })
-    })
-    a.addresses.set(b.id, { host: 'fake', port: 1 })
+    await misdirect(net, a, b, [welcomeOf(b.id)])
     a.send(b, 1)
     await net.until('the link is lost', () => a.events.includes('b down'), 2000)
     assert.equal(await a.metric('bad_frames_total'), 1)

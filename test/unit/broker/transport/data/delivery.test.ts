@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
+import { linkFault } from '../../../../support/broker/control-transport.ts'
 import { DataNet, type DataNode, type Sender } from '../../../../support/broker/data-transport.ts'
 import { seedCount } from '../../../../support/seed-count.ts'
 
@@ -134,22 +135,13 @@ describe('a data connection that is reset', () => {
 })
 
 describe('random faults between three brokers', () => {
-  const fault = fc.record({
-    kind: fc.constantFrom('cut', 'cutOneWay', 'reset', 'resetAfter', 'halfOpen', 'pause', 'slow'),
-    who: fc.nat(2),
-    other: fc.nat(1),
-    bytes: fc.integer({ min: 1, max: 3000 }),
-    forMs: fc.oneof(fc.nat(300), fc.nat(8000)),
-  })
-
   it('do not prevent any entry from arriving exactly once and in order', async () => {
     const holds = fc.asyncProperty(
       fc.nat(),
-      fc.array(fault, { minLength: 1, maxLength: 10 }),
+      fc.array(linkFault(3000), { minLength: 1, maxLength: 10 }),
       async (seed, faults) => {
         const net = new DataNet(seed)
         const nodes = [await net.start('a'), await net.start('b'), await net.start('c')]
-        const { network } = net.world
         for (const from of nodes) {
           for (const to of nodes) {
             if (from === to) continue
@@ -160,24 +152,7 @@ describe('random faults between three brokers', () => {
         const appendAll = (): void => {
           for (const { senders } of nodes) for (const sender of senders) sender.append(1)
         }
-        for (const { kind, who, other, bytes, forMs } of faults) {
-          const one = nodes[who] as DataNode
-          const two = nodes[(who + 1 + other) % 3] as DataNode
-          if (kind === 'cut' || kind === 'cutOneWay') network.cut(one.name, two.name)
-          if (kind === 'cut') network.cut(two.name, one.name)
-          if (kind === 'reset') network.resetConnections(one.name)
-          if (kind === 'resetAfter') network.resetAfter(one.name, two.name, bytes)
-          if (kind === 'halfOpen') network.halfOpen(one.name, two.name)
-          if (kind === 'slow') network.change(one.name, two.name, { bytesPerMs: 20 + bytes / 40 })
-          if (kind === 'pause') one.process.pause()
-          for (let passed = 0; passed < forMs; passed += 100) {
-            appendAll()
-            await net.run(100)
-          }
-          if (kind === 'pause') one.process.resume({ timersFirst: bytes % 2 === 0 })
-          if (bytes % 3 === 0) network.calm()
-        }
-        network.calm()
+        await net.inject(faults, { leastBytesPerMs: 20, everyMs: 100 }, appendAll)
         await allArrive(net, 60_000)
         for (const node of nodes) assert.equal(await node.metric('bad_frames_total'), 0)
       },

@@ -5,13 +5,7 @@ import { describe, it } from 'node:test'
 import { segmentRefOf } from '../../../../../src/model/segment/key.ts'
 import { dataFrame } from '../../../../../src/wire/data/codec.ts'
 import { encodeEntries } from '../../../../../src/wire/data/entries.ts'
-import {
-  DataNet,
-  type DataNode,
-  keyOf,
-  quantile,
-  type Sender,
-} from '../../../../support/broker/data-transport.ts'
+import { DataNet, keyOf, quantile } from '../../../../support/broker/data-transport.ts'
 import { entryOf } from '../../../../support/wire/data-arbitraries.ts'
 
 const KIB = 1024
@@ -34,22 +28,13 @@ interface Link {
   readonly entryBytes: number
 }
 
-interface Pair {
-  readonly net: DataNet
-  readonly a: DataNode
-  readonly b: DataNode
-  readonly small: Sender
-  readonly large: Sender
-  readonly link: Link
-}
-
 function shape({ world }: DataNet, { bytesPerMs, latencyMs, syncMs }: Link): void {
   const backMs = latencyMs + syncMs
   world.network.change('a', 'b', { latencyMs: [latencyMs, latencyMs], bytesPerMs })
   world.network.change('b', 'a', { latencyMs: [backMs, backMs], bytesPerMs })
 }
 
-async function pairOn(link: Link, bulk = false): Promise<Pair> {
+async function pairOn(link: Link, bulk = false) {
   const { net, a, b } = await new DataNet(5).withPair()
   shape(net, link)
   const small = a.lead(b)
@@ -59,14 +44,7 @@ async function pairOn(link: Link, bulk = false): Promise<Pair> {
 }
 
 /** The small flow's p99, and the large one's share of what the link, or its window, carries. */
-async function saturate({
-  net,
-  a,
-  b,
-  small,
-  large,
-  link,
-}: Pair): Promise<{ readonly p99Ms: number; readonly share: number }> {
+async function saturate({ net, a, b, small, large, link }: Awaited<ReturnType<typeof pairOn>>) {
   const stepMs = WINDOW_BYTES / link.bytesPerMs
   const stepBytes = stepMs * Math.min(link.bytesPerMs, WINDOW_BYTES / link.latencyMs)
   const first = small.end

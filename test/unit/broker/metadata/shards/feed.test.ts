@@ -3,17 +3,22 @@ import { test } from 'node:test'
 import { FeedFollower } from '../../../../../src/broker/metadata/shards/feed-follower.ts'
 import { FeedSource } from '../../../../../src/broker/metadata/shards/feed-source.ts'
 import { RaftReplica } from '../../../../../src/broker/metadata/shards/raft-replica.ts'
+import { RaftScheduler } from '../../../../../src/broker/metadata/shards/raft-scheduler.ts'
 import { encodeShardSnapshot } from '../../../../../src/broker/metadata/shards/records.ts'
 import { ShardStateMachine } from '../../../../../src/broker/metadata/shards/shard-state-machine.ts'
 import { apply, emptyState } from '../../../../../src/core/metadata/machine.ts'
 import { encodeSnapshot } from '../../../../../src/core/metadata/snapshot.ts'
+import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../../../../src/model/cluster/shards.ts'
 import type { NodeId } from '../../../../../src/model/ids.ts'
+import { SimClock } from '../../../../../src/sim/ports/clock.ts'
 import { simDisk } from '../../../../../src/sim/ports/disk.ts'
 import { simLog } from '../../../../../src/sim/ports/log.ts'
-import { openJournal } from '../../../../../src/storage/journal/journal.ts'
+import { type Journal, openJournal } from '../../../../../src/storage/journal/journal.ts'
 import type { PeerMessage } from '../../../../../src/wire/peer/shards.ts'
-import { createTopic, node, topic } from '../../../../support/metadata.ts'
+import { createTopic, node, placement, topic } from '../../../../support/metadata.ts'
 import { type ManualClock, manualClock, seededRandom } from '../../../../support/storage/ports.ts'
+import { settling } from '../../../../support/virtual-time.ts'
+import { SHARDS, started } from './world.ts'
 
 const SHARD = 0
 const TOPICS = 4000
@@ -21,6 +26,7 @@ const TOPICS = 4000
 const PART_BYTES = 256 * 1024
 const SOURCE = node(1)
 const FOLLOWER = node(2)
+const NO_HOOKS = { changed: () => {}, applied: () => {}, advanced: () => {} }
 
 /** A member whose log is a snapshot and nothing else. */
 async function member(clock: ManualClock): Promise<{ replica: RaftReplica; data: Uint8Array }> {
@@ -66,11 +72,7 @@ async function member(clock: ManualClock): Promise<{ replica: RaftReplica; data:
 async function follow(linkMs: number, isLost: (message: number) => boolean): Promise<number> {
   const clock = manualClock()
   const { replica, data } = await member(clock)
-  const stateMachine = new ShardStateMachine(SHARD, {
-    changed: () => {},
-    applied: () => {},
-    advanced: () => {},
-  })
+  const stateMachine = new ShardStateMachine(SHARD, NO_HOOKS)
   const link: { at: number; message: PeerMessage }[] = []
   let messages = 0
   let parts = 0
@@ -129,11 +131,7 @@ test('only the lost chunks of a metadata snapshot are sent again', async () => {
 
 test('a feed follower contacts a new shard leader at once, even after a long silence from the old leader', () => {
   const clock = manualClock()
-  const stateMachine = new ShardStateMachine(SHARD, {
-    changed: () => {},
-    applied: () => {},
-    advanced: () => {},
-  })
+  const stateMachine = new ShardStateMachine(SHARD, NO_HOOKS)
   let leader = SOURCE
   const asked: NodeId[] = []
   const follower = new FeedFollower({
@@ -150,4 +148,49 @@ test('a feed follower contacts a new shard leader at once, even after a long sil
   follower.onLeaderChanged(SHARD)
   follower.tick(stateMachine)
   assert.equal(asked.at(-1), node(4))
+})
+
+test('the metadata feed delays only topic creations, and not to their proposer or replicas', async (t) => {
+  const world = await started(4, 3000)
+  const [leader, proposer, holder, other] = world.brokers
+  assert.ok(leader && proposer?.log && holder && other)
+  for (let shard = 0; shard < SHARDS; shard++) proposer.log.shards.onLeaderHint(shard, leader.id, 1)
+  const { mock } = t.mock.method(RaftScheduler.prototype, 'sendLater')
+  const topicCounts = () => world.brokers.map(({ log }) => log?.localTopics().size)
+  const topicId = newTopicId('t', new Uint8Array(TOPIC_ID_RANDOM_BYTES))
+  const create = createTopic({ name: 't', topicId, placement: [placement('', [holder.id])] })
+  await Promise.all([proposer.log.propose(create), world.run(500)])
+  assert.deepEqual(topicCounts(), [1, 1, 1, 1])
+  await Promise.all([proposer.log.propose({ kind: 'DeleteTopic', topicId }), world.run(500)])
+  assert.deepEqual(topicCounts(), [0, 0, 0, 0])
+  assert.deepEqual(
+    mock.calls.map((call) => call.arguments[0]),
+    [other.id],
+  )
+})
+
+test('delayed feed messages are sent in order, with the next message to the peer or after 20 ms', async () => {
+  const clock = new SimClock()
+  const settle = settling()
+  const frames: unknown[] = []
+  const scheduler = new RaftScheduler({
+    clock,
+    journal: {} as Journal,
+    send: (to, messages) => frames.push([clock.monotonic(), to, messages]),
+    onEffects: () => {},
+    failed: (error) => assert.fail(error),
+  })
+  const feed = (shard: number) => ({ kind: 'feed', shard, entries: [] }) as const
+  for (const shard of [1, 2]) {
+    scheduler.sendLater(node(1), feed(shard))
+    scheduler.sendLater(node(2), feed(shard))
+    await clock.advance(5, settle)
+  }
+  scheduler.send(node(1), feed(3))
+  scheduler.sendLater(node(1), feed(4))
+  await clock.advance(100, settle)
+  assert.deepEqual(frames, [
+    [10, node(1), [1, 2, 3, 4].map(feed)],
+    [20, node(2), [1, 2].map(feed)],
+  ])
 })
