@@ -12,7 +12,7 @@ import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
 import type { LogStore, SegmentLog } from '../../../src/storage/types.ts'
 import { seedCount } from '../../support/seed-count.ts'
 import { type ManualClock, manualClock, seededRandom } from '../../support/storage/ports.ts'
-import { batchOf, plain, scanAll } from '../../support/storage/segments.ts'
+import { assertHolds, batchOf, plain } from '../../support/storage/segments.ts'
 import { shuffled } from '../../support/storage/shuffled.ts'
 import { openStore } from '../../support/storage/store.ts'
 import { CUT, KILL, settleWhileAlive, untilCrash } from '../../support/storage/until-crash.ts'
@@ -122,7 +122,7 @@ class Replica {
     if (log === undefined) return
     assert.equal(log.durableEnd, end, at)
     const expected = truth.entries.slice(0, end)
-    assert.deepEqual(plain(await scanAll(log)), plain(expected), at)
+    await assertHolds(log, expected, at)
     assert.equal(log.highWatermark, 0, at)
     const told = expected.at(-1)?.highWatermark ?? 0
     if (truth.endEntry === undefined) assert.equal(log.knownHighWatermark, told, at)

@@ -12,7 +12,7 @@ import type { Clock } from '../../../src/ports/clock.ts'
 import { type DiskImage, type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
 import type { LogStore, SegmentLog } from '../../../src/storage/types.ts'
 import { manualClock, settle } from '../../support/storage/ports.ts'
-import { batchOf, LISTENER, plain, scanAll } from '../../support/storage/segments.ts'
+import { assertHolds, batchOf, LISTENER, plain, scanAll } from '../../support/storage/segments.ts'
 import { openStore } from '../../support/storage/store.ts'
 import { CUT, KILL, untilCrash } from '../../support/storage/until-crash.ts'
 
@@ -37,6 +37,7 @@ function open(disk: SimDisk, known: Known, clock: Clock = manualClock()): Promis
   })
 }
 
+const OPEN: Known = { hasOtherReplicas: true }
 const SEALED: Known = { endEntry: ENTRIES, hasOtherReplicas: true }
 
 function entries(): readonly Entry[] {
@@ -54,7 +55,7 @@ function entries(): readonly Entry[] {
 async function written(count: number, fenced: boolean): Promise<SimDisk> {
   const disk = simDisk()
   const clock = manualClock()
-  const store = await open(disk, { hasOtherReplicas: true }, clock)
+  const store = await open(disk, OPEN, clock)
   const log = store.create(KEY, LISTENER)
   for (const entry of entries().slice(0, count)) log.append(entry)
   store.commit()
@@ -89,7 +90,7 @@ async function isWhole(disk: SimDisk, note: string): Promise<void> {
   const log = store.find(KEY)
   assert.equal(log?.damage, undefined, note)
   assert.ok(log !== undefined, note)
-  assert.deepEqual(plain(await scanAll(log)), plain(entries()), note)
+  await assertHolds(log, entries(), note)
   const tail = await store.loadTail(KEY, TOKEN)
   assert.deepEqual(plain(tail), plain(entries().slice(-3)), note)
   assert.ok((await store.loadState(NEXT, TOKEN)) !== undefined, note)
@@ -158,7 +159,7 @@ test('WAL entries of a discarded replica do not affect recovery of its replaceme
   const disk = await written(ENTRIES, false)
   const store = await open(disk, SEALED)
   const log = store.create({ ...KEY, segment: 9 }, LISTENER)
-  log.append({ ...(entries()[0] as Entry) })
+  log.append(entries()[0] as Entry)
   await store.replaceSegment(KEY)
   const fresh = store.create(KEY, LISTENER)
   await fresh.seal(ENTRIES)
@@ -201,19 +202,20 @@ test('a new replica keeps its file when it races with removal of the old one', a
     const reopened = await open(disk, SEALED)
     const log = reopened.find(KEY)
     assert.ok(log !== undefined && log.damage === undefined, note)
-    assert.deepEqual(plain(await scanAll(log)), plain(entries()), note)
+    await assertHolds(log, entries(), note)
     await reopened.close()
   }
 })
 
 test('the log store refuses to discard its replica of an open segment', async () => {
   const disk = await written(40, true)
-  const store = await open(disk, { hasOtherReplicas: true })
+  const store = await open(disk, OPEN)
   await assert.rejects(store.replaceSegment(KEY), /only a sealed segment/)
   await store.close()
 })
 
-test('an open replicated segment that lost entries stays marked as damaged across restarts [long]', async () => {
+/** Entry 30 and all later entries are lost from the WAL. */
+async function withoutEnd(): Promise<SimDisk> {
   const disk = await written(ENTRIES, false)
   const wal = disk.paths().filter((path) => path.startsWith('wal/'))
   const bytes = Buffer.from(disk.bytesOf(wal[0] as string))
@@ -221,8 +223,13 @@ test('an open replicated segment that lost entries stays marked as damaged acros
   const at = bytes.indexOf(Buffer.from(entries()[30]?.batch.subarray(61) as Uint8Array))
   assert.ok(at > 0)
   disk.flipBit(wal[0] as string, at + 5, 1)
+  return disk
+}
+
+test('an open replicated segment that lost entries stays marked as damaged across restarts [long]', async () => {
+  const disk = await withoutEnd()
   for (let start = 0; start < 3; start++) {
-    const store = await open(disk, { hasOtherReplicas: true })
+    const store = await open(disk, OPEN)
     const damage = store.find(KEY)?.damage ?? ''
     assert.match(damage, /lost/)
     if (start === 0) assert.equal(damage, `entry 30 of segment ${KEY.segment} is lost`)
@@ -234,16 +241,6 @@ test('an open replicated segment that lost entries stays marked as damaged acros
   await repairedDespite(disk.snapshot(), 'marked')
 })
 
-/** Entry 30 and all later entries are lost from the WAL. */
-async function withoutEnd(): Promise<SimDisk> {
-  const disk = await written(ENTRIES, false)
-  const wal = disk.paths().filter((path) => path.startsWith('wal/'))
-  const bytes = Buffer.from(disk.bytesOf(wal[0] as string))
-  const at = bytes.indexOf(Buffer.from(entries()[30]?.batch.subarray(61) as Uint8Array))
-  disk.flipBit(wal[0] as string, at + 5, 1)
-  return disk
-}
-
 async function salvaged(log: SegmentLog | undefined): Promise<readonly Entry[]> {
   const all: Entry[] = []
   if (log !== undefined) for await (const some of log.salvage(0)) all.push(...some)
@@ -252,7 +249,7 @@ async function salvaged(log: SegmentLog | undefined): Promise<readonly Entry[]> 
 
 test("a damaged segment's remaining entries can be salvaged, and sealing at their end clears the mark", async () => {
   const disk = await withoutEnd()
-  const store = await open(disk, { hasOtherReplicas: true })
+  const store = await open(disk, OPEN)
   const log = store.find(KEY)
   assert.ok(log?.damage !== undefined)
   await assert.rejects(scanAll(log), { code: 'DAMAGED' })
@@ -261,22 +258,19 @@ test("a damaged segment's remaining entries can be salvaged, and sealing at thei
   assert.ok(log.damage !== undefined)
   assert.equal(await store.clearDamageIfIntact(KEY, 30), true)
   await log.seal(30)
-  assert.deepEqual(plain(await scanAll(log)), plain(entries().slice(0, 30)))
+  await assertHolds(log, entries().slice(0, 30))
   disk.crash(CUT)
   const again = await open(disk, { endEntry: 30, hasOtherReplicas: true })
   assert.equal(again.find(KEY)?.damage, undefined)
-  assert.deepEqual(
-    plain(await scanAll(again.find(KEY) as SegmentLog)),
-    plain(entries().slice(0, 30)),
-  )
+  await assertHolds(again.find(KEY) as SegmentLog, entries().slice(0, 30))
   await again.close()
 })
 
 test('a damage mark is not cleared if an entry below the requested end is corrupt', async () => {
   const disk = await withoutEnd()
-  await (await open(disk, { hasOtherReplicas: true })).close()
+  await (await open(disk, OPEN)).close()
   disk.flipBit(LOG, 9000, 3)
-  const store = await open(disk, { hasOtherReplicas: true })
+  const store = await open(disk, OPEN)
   const log = store.find(KEY)
   await assert.rejects(salvaged(log), { code: 'DAMAGED' })
   assert.equal(await store.clearDamageIfIntact(KEY, 30), false)
@@ -286,11 +280,7 @@ test('a damage mark is not cleared if an entry below the requested end is corrup
 })
 
 test('lost WAL records leave a sealed replicated segment incomplete, not damaged [long]', async () => {
-  const disk = await written(ENTRIES, false)
-  const wal = disk.paths().filter((path) => path.startsWith('wal/'))
-  const bytes = Buffer.from(disk.bytesOf(wal[0] as string))
-  const at = bytes.indexOf(Buffer.from(entries()[30]?.batch.subarray(61) as Uint8Array))
-  disk.flipBit(wal[0] as string, at + 5, 1)
+  const disk = await withoutEnd()
   const image = disk.snapshot()
   const store = await open(disk, SEALED)
   assert.equal(store.find(KEY)?.damage, undefined)
@@ -301,12 +291,12 @@ test('lost WAL records leave a sealed replicated segment incomplete, not damaged
 
 test("a segment's fence is recovered from the WAL after a power cut", async () => {
   const disk = simDisk()
-  const before = await open(disk, { hasOtherReplicas: true })
+  const before = await open(disk, OPEN)
   const log = before.create(KEY, LISTENER)
   log.append(entries()[0] as Entry)
   assert.equal(await log.fence(), 1)
   disk.crash(CUT)
-  const store = await open(disk, { hasOtherReplicas: true })
+  const store = await open(disk, OPEN)
   assert.equal(store.find(KEY)?.fencedAt, 1)
   await store.close()
 })

@@ -14,7 +14,7 @@ import { type Crash, type SimDisk, simDisk } from '../../../src/sim/ports/disk.t
 import type { LogStore, SegmentLog } from '../../../src/storage/types.ts'
 import { seedCount } from '../../support/seed-count.ts'
 import { type ManualClock, manualClock, seededRandom } from '../../support/storage/ports.ts'
-import { batchOf, plain, scanAll } from '../../support/storage/segments.ts'
+import { assertHolds, batchOf, plain } from '../../support/storage/segments.ts'
 import { shuffled } from '../../support/storage/shuffled.ts'
 import { openStore } from '../../support/storage/store.ts'
 import { CUT, KILL, settleWhileAlive, untilCrash } from '../../support/storage/until-crash.ts'
@@ -147,7 +147,7 @@ class World {
     assert.ok(end <= (truth.sealedAt ?? truth.entries.length), `${at}: nothing that was cut`)
     if (segment !== undefined) {
       const expected = truth.entries.slice(0, end)
-      assert.deepEqual(plain(await scanAll(segment)), plain(expected), at)
+      await assertHolds(segment, expected, at)
       // Fenced with one replica: all that was recovered is below the high watermark.
       segment.advance(end)
       for (let partition = 0; partition < 4; partition++) {

@@ -95,29 +95,11 @@ test('a shard that does not answer makes every stop unsafe', () => {
 })
 
 test('the margin allows for the changes of voters that are still to come', () => {
-  const swap = marginOf(
-    surveyOf({
-      zones: 'abca',
-      stages: [
-        [0, 1, 2],
-        [0, 1, 2, 3],
-        [1, 2, 3],
-      ],
-    }),
-  )
+  const marginAfter = (zones: string, ...stages: number[][]) =>
+    marginOf(surveyOf({ zones, stages }))
+  const swap = marginAfter('abca', [0, 1, 2], [0, 1, 2, 3], [1, 2, 3])
   assert.deepEqual([swap.brokers, swap.survivesZone], [1, false])
-  assert.equal(
-    marginOf(
-      surveyOf({
-        zones: 'aaaaa',
-        stages: [
-          [0, 1, 2, 3, 4],
-          [0, 1, 2],
-        ],
-      }),
-    ).brokers,
-    1,
-  )
+  assert.equal(marginAfter('aaaaa', [0, 1, 2, 3, 4], [0, 1, 2]).brokers, 1)
 })
 
 test('the margin is reduced only by what the configuration does not explain', () => {

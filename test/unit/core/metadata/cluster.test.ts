@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { bootstrapAdmin, emptyAccess } from '../../../../src/core/metadata/access.ts'
 import { decodeCommand, encodeCommand } from '../../../../src/core/metadata/command-codec.ts'
 import type { Command } from '../../../../src/core/metadata/commands.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
@@ -11,14 +12,11 @@ const B = nodeId('b'.repeat(32))
 const CLUSTER = clusterId('c'.repeat(32))
 const FOUND: Command = { kind: 'FoundCluster', clusterId: CLUSTER, shards: 8, timeMs: 5 }
 
-function machine(): {
-  readonly state: ReturnType<typeof emptyState>
-  readonly run: (c: Command) => unknown
-} {
+function machine() {
   const state = emptyState()
   return {
     state,
-    run: (command) => {
+    run: (command: Command): unknown => {
       const exact = decodeCommand(encodeCommand(command))
       assert.deepEqual(exact, command)
       const { result } = apply(state, exact, state.appliedIndex + 1)
@@ -61,4 +59,16 @@ test('a metadata snapshot keeps the cluster identity, node numbers and node role
   run({ kind: 'AddNode', nodeId: B })
   run({ kind: 'SetNodeRole', nodeId: B, role: 'draining' })
   assert.deepEqual(decodeSnapshot(encodeSnapshot(state)), state)
+})
+
+test('the first user gets the ten grants that release 0.1.0 gives it for the same command', () => {
+  const state = emptyAccess()
+  bootstrapAdmin(state, {
+    kind: 'BootstrapAdmin',
+    credentials: [],
+    decoySeed: 'seed',
+    reset: false,
+  })
+  const resources = state.users.get('admin')?.grants.map(({ resource }) => resource)
+  assert.deepEqual(resources, [...Array(6).fill('topic'), ...Array(3).fill('group'), 'cluster'])
 })

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ByteReader, ByteWriter, Truncated } from '../../../../src/base/cursor.ts'
 import { decodeCommand, encodeCommand } from '../../../../src/core/metadata/command-codec.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
+import { POLICY } from '../../../../src/core/metadata/policy-codec.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import { createTopic, policy, topic } from '../../../support/metadata.ts'
 
@@ -62,4 +64,18 @@ test('creating a topic with ifNotExists succeeds even if the default producer ex
     creationToken: '',
   })
   assert.equal(apply(state, again, 2).result.ok, true)
+})
+
+function encoded(partitions: number): Uint8Array {
+  const w = new ByteWriter()
+  POLICY.write(w, policy({ partitions }))
+  return w.finish()
+}
+
+test('the policy decoder reuses a repeated policy, but parses truncated or changed bytes again', () => {
+  const bytes = encoded(3)
+  assert.equal(POLICY.read(new ByteReader(bytes)), POLICY.read(new ByteReader(encoded(3))))
+  assert.throws(() => POLICY.read(new ByteReader(bytes, 0, bytes.length - 1)), Truncated)
+  bytes.set(encoded(4))
+  assert.equal(POLICY.read(new ByteReader(bytes)).partitions, 4)
 })

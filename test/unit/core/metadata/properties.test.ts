@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { Truncated } from '../../../../src/base/cursor.ts'
 import { prng } from '../../../../src/base/prng.ts'
 import { decodeCommand, encodeCommand } from '../../../../src/core/metadata/command-codec.ts'
 import { COMMANDS, type CommandOf } from '../../../../src/core/metadata/commands.ts'
@@ -11,6 +10,7 @@ import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import { dropSegments } from '../../../../src/core/metadata/retention.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
+import { unlessTruncated } from '../../../support/damage.ts'
 import { dropOf } from '../../../support/metadata/random-compaction.ts'
 import { randomCommand, randomRun } from '../../../support/metadata.ts'
 import { seedCount } from '../../../support/seed-count.ts'
@@ -37,6 +37,11 @@ const NOT_GENERATED = [
   'ResumeCollection',
 ]
 
+function forSeeds(numRuns: number, check: (seed: number) => unknown): void {
+  const holds = fc.property(seeds, (seed) => void check(seed))
+  fc.assert(holds, { numRuns })
+}
+
 test('the random runs of these properties include every command that changes a topic', () => {
   const missing = new Set(Object.keys(COMMANDS))
   for (let seed = 0; seed < 40; seed++) {
@@ -46,33 +51,27 @@ test('the random runs of these properties include every command that changes a t
 })
 
 test('I9: after every command, ranges cover each topic, segment numbers are dense and offsets never decrease', () => {
-  fc.assert(
-    fc.property(seeds, (seed) => {
-      const state = emptyState()
-      randomRun(state, seed, STEPS, (command) => {
-        assert.equal(stateFault(state), undefined, command.kind)
-      })
-    }),
-    { numRuns: seedCount(150, 40) },
-  )
+  forSeeds(seedCount(150, 40), (seed) => {
+    const state = emptyState()
+    randomRun(state, seed, STEPS, (command) => {
+      assert.equal(stateFault(state), undefined, command.kind)
+    })
+  })
 })
 
 test('every metadata command except AllocateProducerIds is idempotent', () => {
-  fc.assert(
-    fc.property(seeds, (seed) => {
-      const state = emptyState()
-      randomRun(state, seed, STEPS, (command, index) => {
-        if (index % 4 !== 0 || command.kind === 'AllocateProducerIds') return
-        const again = decodeSnapshot(encodeSnapshot(state))
-        const first = encodeSnapshot(again)
-        apply(again, command, index + 1)
-        const second = encodeSnapshot(again)
-        // Bytes 2 to 10 are the applied index.
-        assert.deepEqual(second.subarray(10), first.subarray(10), command.kind)
-      })
-    }),
-    { numRuns: seedCount(60, 15) },
-  )
+  forSeeds(seedCount(60, 15), (seed) => {
+    const state = emptyState()
+    randomRun(state, seed, STEPS, (command, index) => {
+      if (index % 4 !== 0 || command.kind === 'AllocateProducerIds') return
+      const again = decodeSnapshot(encodeSnapshot(state))
+      const first = encodeSnapshot(again)
+      apply(again, command, index + 1)
+      const second = encodeSnapshot(again)
+      // Bytes 2 to 10 are the applied index.
+      assert.deepEqual(second.subarray(10), first.subarray(10), command.kind)
+    })
+  })
 })
 
 test('a metadata snapshot plus later commands gives the same bytes as applying all commands', () => {
@@ -94,14 +93,11 @@ test('a metadata snapshot plus later commands gives the same bytes as applying a
 })
 
 test('metadata commands round-trip through their encoding', () => {
-  fc.assert(
-    fc.property(seeds, (seed) => {
-      randomRun(emptyState(), seed, STEPS, (command) => {
-        assert.deepEqual(decodeCommand(encodeCommand(command)), command)
-      })
-    }),
-    { numRuns: seedCount(60, 15) },
-  )
+  forSeeds(seedCount(60, 15), (seed) => {
+    randomRun(emptyState(), seed, STEPS, (command) => {
+      assert.deepEqual(decodeCommand(encodeCommand(command)), command)
+    })
+  })
 })
 
 test('corrupt metadata commands and snapshots throw only Truncated and leave a valid state', () => {
@@ -113,8 +109,8 @@ test('corrupt metadata commands and snapshots throw only Truncated and leave a v
       const snapshot = encodeSnapshot(state)
       const command = encodeCommand(randomCommand(state, chance))
       for (const bytes of [noise, spoilt(snapshot, chance), spoilt(command, chance)]) {
-        onlyTruncated(() => decodeSnapshot(bytes))
-        onlyTruncated(() => apply(state, decodeCommand(bytes), state.appliedIndex + 1))
+        unlessTruncated(() => decodeSnapshot(bytes))
+        unlessTruncated(() => apply(state, decodeCommand(bytes), state.appliedIndex + 1))
         assert.equal(stateFault(state), undefined)
       }
     }),
@@ -123,16 +119,13 @@ test('corrupt metadata commands and snapshots throw only Truncated and leave a v
 })
 
 test('I11: lookup finds exactly one segment for every offset from the log start on', () => {
-  fc.assert(
-    fc.property(seeds, (seed) => {
-      const state = emptyState()
-      randomRun(state, seed, STEPS, (_command, index) => {
-        if (index % 10 !== 0) return
-        for (const topic of state.topics.values()) checkLineage(topic)
-      })
-    }),
-    { numRuns: seedCount(60, 15) },
-  )
+  forSeeds(seedCount(60, 15), (seed) => {
+    const state = emptyState()
+    randomRun(state, seed, STEPS, (_command, index) => {
+      if (index % 10 !== 0) return
+      for (const topic of state.topics.values()) checkLineage(topic)
+    })
+  })
 })
 
 test('a compaction commit changes no log start offset and no open segment', () => {
@@ -228,12 +221,4 @@ function spoilt(bytes: Uint8Array, chance: ReturnType<typeof prng>): Uint8Array 
     if (copy.length > 0) copy[chance.below(copy.length)] = chance.below(256)
   }
   return copy
-}
-
-function onlyTruncated(run: () => void): void {
-  try {
-    run()
-  } catch (error) {
-    assert.ok(error instanceof Truncated, String(error))
-  }
 }

@@ -111,12 +111,8 @@ function held(segment: number, changes: Partial<HeldSegment> = {}): HeldSegment 
 
 function recovered(topic: Topic, ...copies: HeldSegment[]): Topic {
   const facts: TopicFacts = { topic, held: copies, survivors: SURVIVORS, metadata: 'recent' }
-  const step = recoverTopic(topic, {
-    kind: 'RecoverTopic',
-    topicId: ID,
-    timeMs: 0,
-    ...planTopic(facts),
-  })
+  const plan = planTopic(facts)
+  const step = recoverTopic(topic, { kind: 'RecoverTopic', topicId: ID, timeMs: 0, ...plan })
   assert.ok(step.result.ok)
   return step.topic ?? topic
 }

@@ -15,6 +15,7 @@ import {
   placement,
   policy,
   refused,
+  rollAt,
   run,
   topic,
 } from '../../../support/metadata.ts'
@@ -37,8 +38,7 @@ function sealedOne(state: MetadataState): Segment | undefined {
 
 function roll(state: MetadataState, entries: number, tailFrom: number, token: string = 'next') {
   const end = given(onlyRange(state), entries)
-  const command = { kind: 'RollSegment', topicId: topic(1), ...end, tailFrom, timeMs: 5 } as const
-  return run(state, { ...command, placement: placement(token) })
+  return run(state, { ...rollAt(end, token), tailFrom })
 }
 
 function settle(digest: string, segment: number = 1) {
@@ -170,11 +170,8 @@ test('a roll with a digest settles its segment, and gives it the replicas that t
   const contents = { digest: 'digest', bytes: 300 }
   const rollOnto = (numbers: readonly number[], tailFrom: number = 3) =>
     run(state, {
-      kind: 'RollSegment',
-      topicId: topic(1),
-      ...given(onlyRange(state), 3),
+      ...rollAt(given(onlyRange(state), 3)),
       tailFrom,
-      timeMs: 5,
       placement: placement('next', numbers.map(node)),
       contents,
     })

@@ -12,6 +12,7 @@ import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import { USER_HEADER } from '../../../../src/model/group/shares.ts'
 import { topicId } from '../../../../src/model/ids.ts'
 import { SECTION_USERS_BYTES_MAX } from '../../../../src/model/segment/state-section.ts'
+import { entryWith } from '../../../support/producers.ts'
 
 const AT = { topicId: topicId('11'.repeat(16)), partition: 0 }
 const TYPES = [OFFSETS_SECTION]
@@ -32,16 +33,8 @@ class Log {
       command instanceof Uint8Array ? command : encodeCommand(command, baseOffset),
       this.user === undefined ? [] : [{ key: USER_HEADER, value: utf8(this.user) }],
     )
-    const batch = builder.finish()
-    const unused = { logTimeMs: 1, highWatermark: 0, leastKeyHash: 0, greatestKeyHash: 0 }
-    state.append({
-      ...unused,
-      entryNumber: state.nextEntry,
-      partition,
-      baseOffset,
-      recordCount: 1,
-      batch,
-    })
+    const place = { entryNumber: state.nextEntry, partition, baseOffset, logTimeMs: 1 }
+    state.append(entryWith(builder.finish(), place))
   }
 
   run(command: OffsetCommand | Uint8Array, partition: number = 0): string {

@@ -16,6 +16,7 @@ import {
   encodeMarker,
   isMarker,
 } from '../../../../src/model/transaction/marker.ts'
+import { entryWith } from '../../../support/producers.ts'
 
 const TYPES = [PARTITION_TRANSACTIONS_SECTION]
 const EXPIRY_MS = 1000
@@ -31,14 +32,7 @@ function dataBatch(producerId: number, baseSequence: number, flags = TRANSACTION
 function fold(state: RangeState, batch: Uint8Array, logTimeMs = 0): number {
   const baseOffset = state.nextOffset(0)
   placeBatch(batch, baseOffset, 1)
-  const fixed = {
-    partition: 0,
-    recordCount: 1,
-    highWatermark: 0,
-    leastKeyHash: 0,
-    greatestKeyHash: 0,
-  }
-  state.fold({ ...fixed, entryNumber: state.nextEntry, baseOffset, logTimeMs, batch })
+  state.fold(entryWith(batch, { entryNumber: state.nextEntry, baseOffset, logTimeMs }))
   return baseOffset
 }
 

@@ -6,6 +6,7 @@ import { type Prng, prng } from '../../../../src/base/prng.ts'
 import { runStepsSync } from '../../../../src/base/steps.ts'
 import { RangeState } from '../../../../src/core/producers/range-state.ts'
 import type { Verdict } from '../../../../src/core/producers/types.ts'
+import { unlessTruncated } from '../../../support/damage.ts'
 import { batchOf, entryOf, type Made } from '../../../support/producers.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 
@@ -134,25 +135,24 @@ function refold(run: Run, state: RangeState, from: number): RangeState {
   return state
 }
 
+function forSeeds(numRuns: number, check: (seed: number) => unknown): void {
+  const holds = fc.property(seeds, (seed) => void check(seed))
+  fc.assert(holds, { numRuns })
+}
+
 test('I10: producer sequence checks agree with a model that stores every batch', () => {
-  fc.assert(
-    fc.property(seeds, (seed) => void drive(seed, 150, true)),
-    { numRuns: seedCount(400) },
-  )
+  forSeeds(seedCount(400), (seed) => drive(seed, 150, true))
 })
 
 test("replaying a range's entries rebuilds the same state bytes and digest as the leader has", () => {
-  fc.assert(
-    fc.property(seeds, (seed) => {
-      const run = drive(seed, 120, false)
-      const fresh = new RangeState(FIRST, Array(PARTITIONS).fill(0), EXPIRY_MS)
-      const folded = refold(run, fresh, 0)
-      assert.deepEqual(folded.encode(), run.state.encode())
-      assert.equal(folded.digest(), run.state.digest())
-      assert.equal(RangeState.decode(folded.encode(), EXPIRY_MS).digest(), run.state.digest())
-    }),
-    { numRuns: seedCount(100, 25) },
-  )
+  forSeeds(seedCount(100, 25), (seed) => {
+    const run = drive(seed, 120, false)
+    const fresh = new RangeState(FIRST, Array(PARTITIONS).fill(0), EXPIRY_MS)
+    const folded = refold(run, fresh, 0)
+    assert.deepEqual(folded.encode(), run.state.encode())
+    assert.equal(folded.digest(), run.state.digest())
+    assert.equal(RangeState.decode(folded.encode(), EXPIRY_MS).digest(), run.state.digest())
+  })
 })
 
 test('a decoded range state applies later entries like the original', () => {
@@ -192,20 +192,14 @@ test('a split range state checks batches like the whole, and merging restores it
 })
 
 test('range states that differ in a single byte have different digests', () => {
-  fc.assert(
-    fc.property(seeds, (seed) => {
-      const { state } = drive(seed, 60, false)
-      const bytes = state.encode().slice()
-      const at = prng(seed).below(bytes.length)
-      bytes[at] = (bytes[at] as number) ^ 1
-      try {
-        assert.notEqual(RangeState.decode(bytes, EXPIRY_MS).digest(), state.digest())
-      } catch (error) {
-        if (!(error instanceof Truncated)) throw error
-      }
-    }),
-    { numRuns: seedCount(400) },
-  )
+  forSeeds(seedCount(400), (seed) => {
+    const { state } = drive(seed, 60, false)
+    const bytes = state.encode().slice()
+    const at = prng(seed).below(bytes.length)
+    bytes[at] = (bytes[at] as number) ^ 1
+    const changed = unlessTruncated(() => RangeState.decode(bytes, EXPIRY_MS).digest())
+    assert.notEqual(changed, state.digest())
+  })
 })
 
 test('range state decoding rejects truncated input, trailing bytes and an unknown version', () => {
@@ -230,14 +224,8 @@ test('a corrupt range state is either rejected with a typed error or decoded in 
       const corrupt = drive(seed, 30, false).state.encode().slice()
       corrupt[random.below(corrupt.length)] = random.below(256)
       for (const bytes of [noise, corrupt]) {
-        let state: RangeState
-        try {
-          state = RangeState.decode(bytes, EXPIRY_MS)
-        } catch (error) {
-          assert.ok(error instanceof Truncated, String(error))
-          continue
-        }
-        assert.equal(state.encode().length, bytes.length)
+        const state = unlessTruncated(() => RangeState.decode(bytes, EXPIRY_MS))
+        if (state !== undefined) assert.equal(state.encode().length, bytes.length)
       }
     }),
     { numRuns: seedCount(300), seed: 1 },

@@ -6,6 +6,7 @@ import { SOURCES_SECTION } from '../../../../src/core/producers/source-positions
 import type { Verdict } from '../../../../src/core/producers/types.ts'
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import { PIPELINE_EPOCH, SOURCE_HEADER } from '../../../../src/model/group/source-span.ts'
+import { entryWith } from '../../../support/producers.ts'
 
 function batchOf(span: string, producerEpoch: number = PIPELINE_EPOCH): Uint8Array {
   const builder = new BatchBuilder(0)
@@ -15,16 +16,8 @@ function batchOf(span: string, producerEpoch: number = PIPELINE_EPOCH): Uint8Arr
 
 function stateWith(...batches: Uint8Array[]): RangeState {
   const state = new RangeState(0, [0], 1000, [SOURCES_SECTION])
-  const fields = {
-    partition: 0,
-    recordCount: 1,
-    logTimeMs: 0,
-    highWatermark: 0,
-    leastKeyHash: 0,
-    greatestKeyHash: 0,
-  }
   for (const [i, batch] of batches.entries())
-    state.append({ ...fields, entryNumber: i, baseOffset: i, batch })
+    state.append(entryWith(batch, { entryNumber: i, baseOffset: i }))
   return state
 }
 

@@ -1,21 +1,35 @@
-// The range reconciler's data safety rules.
+// The range reconciler's data safety rules and staging timeouts.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
+import type { NodeId } from '../../../../src/model/ids.ts'
 import { idOf, nameOf, ReconcilerScript } from './reconciler-script.ts'
 
-const { leaseGraceMs } = SEGMENT_TIMING
+const { leaseGraceMs, stageTimeoutMs } = SEGMENT_TIMING
 
-function fenced(setup = {}): ReconcilerScript {
+/** A healthy range, so long after its coordinator began. */
+function after(ms: number, setup = {}): ReconcilerScript {
   const script = new ReconcilerScript(setup)
-  script.passes(100)
+  script.passes(ms)
+  return script
+}
+
+function fenced(): ReconcilerScript {
+  const script = after(100)
   script.unfit('A', 'restarted')
   return script
 }
 
-function names(nodes: readonly string[]): string {
-  return nodes.map((node) => nameOf(node as ReturnType<typeof idOf>)).join('')
+/** Every replica has responded to the fence with the same end. */
+function answered(end: number): ReconcilerScript {
+  const script = fenced()
+  for (const name of ['A', 'B', 'C']) script.answers(name, end)
+  return script
+}
+
+function names(nodes: readonly NodeId[]): string {
+  return nodes.map(nameOf).join('')
 }
 
 test('the coordinator ignores a fence response from a broker that holds no replica', () => {
@@ -71,8 +85,7 @@ test('after fencing, the coordinator waits for a live replica but not for a dead
 })
 
 test('the coordinator waits for a recently active leader, but not for a silent one with an expired lease', () => {
-  const script = new ReconcilerScript()
-  script.passes(100)
+  const script = after(100)
   script.silent()
   script.passes(leaseGraceMs)
   assert.equal(script.all('fence').length, 1)
@@ -120,8 +133,7 @@ test('a high watermark reported by a replica that has since died prevents a seal
 })
 
 test('a roll is not proposed before staging completes, or for an abandoned staging token', () => {
-  const script = fenced()
-  for (const name of ['A', 'B', 'C']) script.answers(name, 3)
+  const script = answered(3)
   const { token, to } = script.last('stage')
   script.passes(300)
   assert.equal(script.all('roll').length, 0)
@@ -136,8 +148,7 @@ test('a roll is not proposed before staging completes, or for an abandoned stagi
 })
 
 test('only the broker that was asked to stage can confirm that staging is complete', () => {
-  const script = fenced()
-  for (const name of ['A', 'B', 'C']) script.answers(name, 3)
+  const script = answered(3)
   const { token, to } = script.last('stage')
   const other = idOf(to === idOf('B') ? 'C' : 'B')
   script.reconciler.onStageReport(
@@ -151,8 +162,7 @@ test('only the broker that was asked to stage can confirm that staging is comple
 })
 
 test("a fail-over waits until the dead leader's lease has expired", () => {
-  const script = new ReconcilerScript()
-  script.passes(1000)
+  const script = after(1000)
   script.silent()
   const since = script.nowMs
   script.dies('A')
@@ -186,8 +196,7 @@ test("the coordinator withholds a fenced segment's lease until the roll commits"
 })
 
 test('a fail-over waits for the lease of a leader that reports a damaged disk', () => {
-  const script = new ReconcilerScript()
-  script.passes(500)
+  const script = after(500)
   script.unfit('A', 'damaged')
   script.answers('B', 3)
   script.answers('C', 3)
@@ -197,8 +206,7 @@ test('a fail-over waits for the lease of a leader that reports a damaged disk', 
 })
 
 test('a fail-over does not wait for the lease of a leader that is known to have restarted', () => {
-  const script = new ReconcilerScript()
-  script.passes(500)
+  const script = after(500)
   script.dies('A')
   script.lives('A', true)
   script.passes(50)
@@ -210,8 +218,7 @@ test('a fail-over does not wait for the lease of a leader that is known to have 
 })
 
 test('a segment end reported by a leader before its restart is not trusted', () => {
-  const script = new ReconcilerScript()
-  script.passes(500)
+  const script = after(500)
   script.gives('A', { end: 9, highWatermark: 2 })
   script.lives('A', true)
   script.passes(50)
@@ -223,8 +230,7 @@ test('a segment end reported by a leader before its restart is not trusted', () 
 })
 
 test('the coordinator accepts a roll request only from the leader and for the current attempt', () => {
-  const script = new ReconcilerScript()
-  script.passes(100)
+  const script = after(100)
   script.gives('B', { end: 9 })
   script.gives('A', { end: 9, attempt: 1 })
   script.passes(200)
@@ -232,8 +238,7 @@ test('the coordinator accepts a roll request only from the leader and for the cu
 })
 
 test("while a roll's outcome is unknown, no different roll is proposed for the same attempt", () => {
-  const script = fenced()
-  for (const name of ['A', 'B', 'C']) script.answers(name, 3)
+  const script = answered(3)
   script.stored()
   const first = script.last('roll')
   script.outcome('unknown')
@@ -249,8 +254,7 @@ test("while a roll's outcome is unknown, no different roll is proposed for the s
 })
 
 test('a refused roll is proposed again with a new staging token', () => {
-  const script = fenced()
-  for (const name of ['A', 'B', 'C']) script.answers(name, 3)
+  const script = answered(3)
   script.stored()
   script.outcome('refused')
   script.passes(500)
@@ -260,8 +264,7 @@ test('a refused roll is proposed again with a new staging token', () => {
 })
 
 test('no successor segment opens on fewer brokers than min_insync_replicas', () => {
-  const script = new ReconcilerScript({ brokers: 3, minInsync: 3 })
-  script.passes(100)
+  const script = after(100, { brokers: 3, minInsync: 3 })
   script.dies('C')
   script.passes(500)
   assert.equal(script.all('ask-end').length, 0)
@@ -273,23 +276,20 @@ test('no successor segment opens on fewer brokers than min_insync_replicas', () 
 
 test('a roll replaces only the failed follower and keeps the other replicas', () => {
   for (const failed of ['B', 'C']) {
-    const script = new ReconcilerScript({ brokers: 6 })
-    script.passes(100)
+    const script = after(100, { brokers: 6 })
     script.gives('A', { end: 3 }, failed)
     assert.equal(names(script.last('stage').replicas), failed === 'B' ? 'ACD' : 'ABD')
   }
 })
 
 test('a roll reuses recently failed brokers if there would otherwise be too few', () => {
-  const script = new ReconcilerScript({ brokers: 3, minInsync: 3 })
-  script.passes(100)
+  const script = after(100, { brokers: 3, minInsync: 3 })
   script.gives('A', { end: 3 }, 'B')
   assert.equal(names(script.last('stage').replicas).split('').sort().join(''), 'ABC')
 })
 
 test('when a roll must reuse a failed broker, it picks the one that failed longest ago', () => {
-  const script = new ReconcilerScript({ brokers: 3 })
-  script.passes(100)
+  const script = after(100, { brokers: 3 })
   script.gives('A', { end: 3 }, 'C')
   assert.equal(names(script.last('stage').replicas), 'AB')
   script.notStored('B')
@@ -298,8 +298,7 @@ test('when a roll must reuse a failed broker, it picks the one that failed longe
 })
 
 test('the range reconciler is idle when healthy, or when under-replicated with no spare broker', () => {
-  const script = new ReconcilerScript()
-  script.passes(100)
+  const script = after(100)
   assert.equal(script.reconciler.idle, true)
   script.drains('C')
   script.passes(100)
@@ -411,16 +410,14 @@ test('an operator can force-seal a segment that has lost committed entries', () 
 })
 
 test('a follower fenced by an earlier coordinator is immediately eligible for the next segment', () => {
-  const script = new ReconcilerScript({ brokers: 4 })
-  script.passes(200)
+  const script = after(200, { brokers: 4 })
   script.unfit('B', 'fenced')
   script.gives('A', { end: 3, why: 'follower-failed' }, 'B')
   assert.equal(names(script.last('stage').replicas), 'ABC')
 })
 
 test('a broker that missed the fence is excluded from new segments for a while, even if not dead', () => {
-  const script = new ReconcilerScript({ brokers: 3 })
-  script.passes(100)
+  const script = after(100, { brokers: 3 })
   script.silent()
   script.passes(2200)
   script.answers('B', 3)
@@ -436,8 +433,7 @@ test('a broker that missed the fence is excluded from new segments for a while, 
 })
 
 test('the late outcome of an earlier roll proposal does not affect the current proposal', () => {
-  const script = fenced()
-  for (const name of ['A', 'B', 'C']) script.answers(name, 3)
+  const script = answered(3)
   script.stored()
   const first = script.last('roll')
   script.outcome('unknown')
@@ -479,8 +475,7 @@ test('a leader that repeatedly cancels its roll because staging fails is replace
 })
 
 test('with two coordinators the first committed roll wins, and the other adopts its successor', () => {
-  const [first, second] = [fenced(), fenced()]
-  for (const script of [first, second]) for (const name of ['A', 'B', 'C']) script.answers(name, 3)
+  const [first, second] = [answered(3), answered(3)]
   first.stored()
   second.stored()
   first.commits()
@@ -490,4 +485,78 @@ test('with two coordinators the first committed roll wins, and the other adopts 
   assert.equal(second.all('roll').length, 1)
   assert.equal(second.reconciler.isLeaseWithheld, false)
   assert.equal(second.reconciler.idle, true)
+})
+
+test('the staging timeout doubles on each retry when only one replica can be the source', () => {
+  const script = fenced()
+  script.answers('A', 5)
+  script.answers('B', 1, { unsure: 'damage' })
+  script.answers('C', 1, { unsure: 'damage' })
+  const begun: number[] = []
+  while (script.nowMs < 90_000) {
+    const before = script.all('stage').at(-1)?.token
+    script.passes(50)
+    if (script.all('stage').at(-1)?.token !== before) begun.push(script.nowMs)
+  }
+  const lasted = begun.slice(1).map((at, i) => Math.floor((at - (begun[i] as number)) / 5000))
+  assert.deepEqual(lasted.slice(0, 4), [1, 2, 4, 8])
+})
+
+test('staging does not time out while it makes progress, and stops blocking other stagings', () => {
+  const script = answered(5)
+  const { to, token } = script.last('stage')
+  const moves = (moved: number): void =>
+    script.reconciler.onStageReport(to, token, { moved }, script.nowMs)
+  for (let parts = 1; parts <= 30; parts++) {
+    script.passes(stageTimeoutMs - 1000)
+    moves(parts * 256)
+    assert.equal(script.last('stage').token, token)
+    assert.equal(script.reconciler.isStaging, parts === 1)
+  }
+  // Repeating the same report does not count as progress.
+  for (let i = 0; i < 9; i++) {
+    script.passes(500)
+    moves(30 * 256)
+  }
+  assert.equal(script.last('stage').token, token)
+  script.passes(600)
+  assert.notEqual(script.last('stage').token, token)
+})
+
+test('the staging timeout allows for writing the transferred bytes to disk', () => {
+  const script = answered(5)
+  const { to, token } = script.last('stage')
+  script.reconciler.onStageReport(to, token, { moved: 40 * 1024 * 1024 }, script.nowMs)
+  script.passes(stageTimeoutMs + 10_000)
+  assert.equal(script.last('stage').token, token)
+  script.passes(500)
+  assert.notEqual(script.last('stage').token, token)
+})
+
+test('a frozen leader that asks for its lease need not repeat its end, and is fenced once it is silent', () => {
+  const script = after(100)
+  script.gives('A', { end: 9 })
+  script.passes(stageTimeoutMs + 500)
+  assert.equal(new Set(script.all('stage').map(({ token }) => token)).size, 2)
+  assert.equal(script.all('fence').length, 0)
+  script.silent()
+  script.passes(leaseGraceMs + 100)
+  assert.ok(script.all('fence').length > 0)
+})
+
+test('a roll settles its segment only if every replica has acknowledged every entry and none is damaged', () => {
+  const contents = { digest: 'digest', bytes: 900 }
+  for (const [given, failed, settles] of [
+    [{ end: 9, highWatermark: 9 }, '', true],
+    [{ end: 9, highWatermark: 8 }, '', false],
+    [{ end: 9, highWatermark: 9, why: 'damaged' }, '', false],
+    [{ end: 9, highWatermark: 9 }, 'B', false],
+  ] as const) {
+    const script = after(100)
+    script.gives('A', given, failed)
+    const report = { nextOffsets: [9], stateDigest: 'state', contents }
+    script.reconciler.onStageReport(idOf('A'), script.last('stage').token, report, script.nowMs)
+    script.passes(50)
+    assert.deepEqual(script.last('roll').contents, settles ? contents : undefined)
+  }
 })

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
+import { Inspections } from '../../../../src/core/segment/inspections.ts'
+import { type InspectAnswer, SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { idOf, nameOf } from './reconciler-script.ts'
@@ -9,13 +10,17 @@ import { PART, WHOLE, World } from './sealed-harness.ts'
 
 const { repairDelayMs } = SEGMENT_TIMING
 
+function becomesWhole(world: World, name: string): void {
+  world.holds.set(idOf(name), WHOLE)
+  world.passes(11_000)
+}
+
 test('a segment is settled only when all its replicas are complete and their digests match', () => {
   const world = new World('ABC', 'ABC')
   world.holds.set(idOf('C'), PART)
   world.passes(30_000)
   assert.deepEqual(world.told, [])
-  world.holds.set(idOf('C'), WHOLE)
-  world.passes(11_000)
+  becomesWhole(world, 'C')
   assert.deepEqual(world.told, ['settle d'])
   world.passes(1000)
   assert.equal(world.reconciler.idle, true)
@@ -42,8 +47,7 @@ test('a lost replica is dropped only after its replacement is complete with the 
   world.passes(11_000)
   assert.deepEqual(world.told, ['add D'])
   assert.equal(world.alarms.length, 1)
-  world.holds.set(idOf('D'), WHOLE)
-  world.passes(11_000)
+  becomesWhole(world, 'D')
   assert.deepEqual(world.told, ['add D', 'drop C'])
   world.passes(1000)
   assert.equal(world.reconciler.idle, true)
@@ -78,8 +82,7 @@ test('a sealed segment is reported as unavailable or divergent only while that l
   world.passes(1000)
   assert.match(world.reconciler.fault ?? '', /differ/)
   assert.equal(world.reconciler.idle, false)
-  world.holds.set(idOf('A'), WHOLE)
-  world.passes(11_000)
+  becomesWhole(world, 'A')
   assert.equal(world.reconciler.fault, undefined)
   assert.equal(world.reconciler.idle, true)
 })
@@ -89,8 +92,7 @@ test('a segment is not settled until its damaged replica is complete again', () 
   world.holds.set(idOf('C'), { kind: 'damaged', why: 'a bad checksum' })
   world.passes(20_000)
   assert.deepEqual(world.told, [])
-  world.holds.set(idOf('C'), WHOLE)
-  world.passes(11_000)
+  becomesWhole(world, 'C')
   assert.deepEqual(world.told, ['settle d'])
 })
 
@@ -99,8 +101,7 @@ test("a draining broker's replica is replaced, or with no spare dropped once the
   world.leaving.add(idOf('C'))
   world.passes(1000)
   assert.deepEqual(world.told, ['add D'])
-  world.holds.set(idOf('D'), WHOLE)
-  world.passes(11_000)
+  becomesWhole(world, 'D')
   assert.deepEqual(world.told, ['add D', 'drop C'])
 
   const small = new World('ABC', 'ABC', 'd')
@@ -108,8 +109,7 @@ test("a draining broker's replica is replaced, or with no spare dropped once the
   small.holds.set(idOf('B'), PART)
   small.passes(11_000)
   assert.deepEqual(small.told, [])
-  small.holds.set(idOf('B'), WHOLE)
-  small.passes(11_000)
+  becomesWhole(small, 'B')
   assert.deepEqual(small.told, ['drop C'])
 })
 
@@ -134,8 +134,7 @@ test('a draining broker keeps its replica for as long as its replacement has no 
   world.passes(repairDelayMs + 60_000, 1000)
   assert.deepEqual(world.told, ['add D'])
   world.full.delete(idOf('D'))
-  world.holds.set(idOf('D'), WHOLE)
-  world.passes(11_000)
+  becomesWhole(world, 'D')
   assert.deepEqual(world.told, ['add D', 'drop C'])
 })
 
@@ -271,4 +270,107 @@ test('a drop does not rely on the answers that settled the segment', () => {
   world.onChange = () => {}
   world.passes(30_000)
   assert.equal(world.view.segment.replicas.length, 2)
+})
+
+// Sealed segments that take long to copy and to digest.
+
+/** For five minutes, with a number that grows. */
+function says(world: World, name: string, answer: (n: number) => InspectAnswer): void {
+  for (let n = 0; n < 30; n++) {
+    world.holds.set(idOf(name), answer(n))
+    world.passes(10_000, 500)
+  }
+}
+
+/** C is drained, and D has been at it for long. */
+function moving(answer: (n: number) => InspectAnswer = (end) => ({ kind: 'part', end })): World {
+  const world = new World('ABCDE', 'ABC', 'd')
+  world.leaving.add(idOf('C'))
+  says(world, 'D', answer)
+  assert.deepEqual(world.told, ['add D'])
+  return world
+}
+
+const timesAsked = (world: World, name: string): number =>
+  world.asked.filter((one) => one === name).length
+
+test('complete replicas are verified again only once during a long repair, just before the drop', () => {
+  const world = moving()
+  assert.equal(timesAsked(world, 'A'), 1)
+  becomesWhole(world, 'D')
+  assert.deepEqual(world.told, ['add D', 'drop C'])
+  assert.deepEqual([timesAsked(world, 'A'), timesAsked(world, 'C')], [2, 1])
+})
+
+test('no replica is dropped and no segment is settled on an outdated verification', () => {
+  const unsettled = new World('ABD', 'ABD')
+  says(unsettled, 'D', (end) => ({ kind: 'part', end }))
+  for (const world of [moving(), unsettled]) {
+    const before = [...world.told]
+    world.holds.set(idOf('A'), { kind: 'damaged', why: 'a bad block' })
+    becomesWhole(world, 'D')
+    assert.deepEqual(world.told, before)
+  }
+})
+
+test('a replica waiting for repair is not replaced while the repairs ahead of it make progress', () => {
+  const world = moving((ahead) => ({ kind: 'part', end: 0, ahead }))
+  world.passes(61_000, 500)
+  assert.deepEqual(world.told, ['add D', 'add E'])
+})
+
+test('a replica drop waits for a slow digest without verifying the other replicas again', () => {
+  const world = moving()
+  world.holds.set(idOf('D'), WHOLE)
+  says(world, 'B', (digested) => ({ kind: 'reading', digested }))
+  assert.deepEqual(world.told, ['add D'])
+  becomesWhole(world, 'B')
+  assert.deepEqual(world.told, ['add D', 'drop C'])
+  assert.equal(timesAsked(world, 'A'), 2)
+})
+
+test('replica verifications expire while the reconciler waits for a silent replica', () => {
+  const world = moving()
+  world.silent.add(idOf('B'))
+  becomesWhole(world, 'D')
+  world.holds.set(idOf('A'), PART)
+  world.passes(20_000)
+  world.silent.clear()
+  world.passes(11_000)
+  assert.deepEqual(world.told, ['add D'])
+})
+
+test('a complete replica that stops answering verification requests is replaced', () => {
+  const world = moving()
+  world.silent.add(idOf('B'))
+  becomesWhole(world, 'D')
+  world.passes(61_000, 500)
+  assert.deepEqual(world.told, ['add D', 'add E'])
+})
+
+test("a replica's earlier verification does not count while it recomputes its digest", () => {
+  const world = moving()
+  world.waiting = []
+  world.holds.set(idOf('D'), WHOLE)
+  while (world.waiting.length === 0) world.passes(100)
+  // The drop is lost on its way, and by the next one all are asked again.
+  for (const name of 'ABD') world.holds.set(idOf(name), { kind: 'reading', digested: 0 })
+  world.passes(30_000, 500)
+  world.waiting = undefined
+  world.passes(20_000, 500)
+  assert.deepEqual(world.told, ['add D'])
+  for (const name of 'ABD') world.holds.set(idOf(name), WHOLE)
+  world.passes(11_000)
+  assert.deepEqual(world.told, ['add D', 'drop C'])
+})
+
+test('with a short repair delay, a replica is polled often enough not to appear stalled', () => {
+  const timing = { ...SEGMENT_TIMING, repairDelayMs: 4000 }
+  const inspections = new Inspections(timing)
+  for (let nowMs = 0; nowMs < 30_000; nowMs += 100) {
+    assert.equal(inspections.isStalled(idOf('A'), nowMs, timing.repairDelayMs), false)
+    for (const node of inspections.due([idOf('A')], [], nowMs)) {
+      inspections.onAnswer(node, { kind: 'reading', digested: nowMs }, nowMs)
+    }
+  }
 })

@@ -2,9 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Address } from '../../../../src/base/address.ts'
 import { Swim } from '../../../../src/core/swim/swim.ts'
 import { SWIM_SETTINGS } from '../../../../src/core/swim/types.ts'
-import type { SyncRequest } from '../../../../src/model/cluster/swim.ts'
+import type { MemberState, SyncRequest } from '../../../../src/model/cluster/swim.ts'
 import {
   at,
   Bench,
@@ -17,13 +18,13 @@ import {
   profileOf,
 } from './harness.ts'
 
+function alive(...members: readonly number[]) {
+  return members.map((n) => news(memberOf(n, 'alive')))
+}
+
 test('the SWIM view is unstable while a member is suspect, and its version changes on a death', () => {
   const bench = new Bench()
-  bench.hear(1, [
-    news(memberOf(1, 'alive')),
-    news(memberOf(2, 'alive')),
-    news(memberOf(3, 'alive')),
-  ])
+  bench.hear(1, alive(1, 2, 3))
   const { version } = bench.swim.view()
   assert.equal(bench.swim.view().stableSince, bench.now)
   bench.now += 100
@@ -45,7 +46,7 @@ test('the SWIM view is unstable while a member is suspect, and its version chang
 
 test("the SWIM view version changes with a member's address, but not with its load", () => {
   const bench = new Bench()
-  bench.hear(1, [news(memberOf(1, 'alive'))])
+  bench.hear(1, alive(1))
   const { version } = bench.swim.view()
   const loaded = profileOf(1, { loadBytes: 77 })
   bench.hear(1, [news(memberOf(1, 'alive', { incarnation: 1, profile: loaded }))])
@@ -58,11 +59,7 @@ test("the SWIM view version changes with a member's address, but not with its lo
 
 test('a flapping SWIM member is damped, and suspecting it leaves the view stable', () => {
   const bench = new Bench()
-  bench.hear(1, [
-    news(memberOf(1, 'alive')),
-    news(memberOf(2, 'alive')),
-    news(memberOf(3, 'alive')),
-  ])
+  bench.hear(1, alive(1, 2, 3))
   for (let incarnation = 1; incarnation <= 2; incarnation++) {
     bench.hear(1, [news(memberOf(2, 'dead', { incarnation: incarnation - 1 }))])
     bench.hear(1, [news(memberOf(2, 'alive', { incarnation }))])
@@ -79,7 +76,7 @@ test('a flapping SWIM member is damped, and suspecting it leaves the view stable
 
 test('a flapping SWIM member is excluded and reported, and returns after the maximum delay', () => {
   const bench = new Bench({ flapForgivenMs: 3_600_000 })
-  bench.hear(1, [news(memberOf(1, 'alive')), news(memberOf(3, 'alive'))])
+  bench.hear(1, alive(1, 3))
   let boot = 1
   for (; boot < 12; boot++) bench.hear(1, [news(memberOf(2, 'alive', { boot }))])
   const last = bench.events.findLast(({ kind }) => kind === 'held')
@@ -104,7 +101,7 @@ test('when many SWIM members flap, a network fault is assumed and few are damped
 test('dead SWIM members are forgotten by age and count, and gossip does not add them back', () => {
   const bench = new Bench({ deadMax: 3, forgetMs: 1_000_000 })
   for (let n = 1; n <= 5; n++) {
-    bench.hear(9, [news(memberOf(n, 'alive'))])
+    bench.hear(9, alive(n))
     bench.hear(9, [news(memberOf(n, 'dead'))])
     bench.now += 10
   }
@@ -122,7 +119,7 @@ test('dead SWIM members are forgotten by age and count, and gossip does not add 
 
 test('dead SWIM members are probed with a bounded backoff', () => {
   const bench = new Bench()
-  bench.hear(9, [news(memberOf(1, 'alive'))])
+  bench.hear(9, alive(1))
   bench.hear(9, [news(memberOf(1, 'dead'))])
   const since = bench.now
   const times: number[] = []
@@ -139,11 +136,7 @@ test('dead SWIM members are probed with a bounded backoff', () => {
 
 test('a death learned from a state sync, or from a peer that thinks this member dead, is only a suspicion', () => {
   const bench = new Bench()
-  bench.hear(9, [
-    news(memberOf(1, 'alive')),
-    news(memberOf(2, 'alive')),
-    news(memberOf(3, 'alive')),
-  ])
+  bench.hear(9, alive(1, 2, 3))
   bench.synced(9, [news(memberOf(1, 'dead'))])
   assert.equal(bench.stateOf(1), 'suspect')
   bench.hear(9, [news(memberOf(0, 'dead', { nonce: 0 })), news(memberOf(3, 'dead'))])
@@ -154,7 +147,7 @@ test('a death learned from a state sync, or from a peer that thinks this member 
 
 test('a SWIM ping addressed to another node id is not acknowledged', () => {
   const bench = new Bench()
-  bench.hear(1, [news(memberOf(1, 'alive'))], { kind: 'ping', sequence: 5, to: idOf(4) })
+  bench.hear(1, alive(1), { kind: 'ping', sequence: 5, to: idOf(4) })
   assert.ok(bench.sent.every(({ packet }) => packet.body.kind !== 'ack'))
   assert.equal(bench.swim.counters.misdirected, 1)
   bench.hear(1, [], { kind: 'ping', sequence: 5, to: idOf(0) })
@@ -172,7 +165,7 @@ test('a SWIM member stops on a refusal of its current boot, but not of an earlie
 
 test('a SWIM member that is refused while leaving counts as departed', () => {
   const bench = new Bench()
-  bench.hear(1, [news(memberOf(1, 'alive'))])
+  bench.hear(1, alive(1))
   bench.swim.leave(bench.now)
   bench.take()
   assert.ok(bench.events.every(({ kind }) => kind !== 'departed'))
@@ -206,7 +199,7 @@ test('load changes are gossiped periodically, and address changes immediately', 
 
 test('a SWIM packet carries a bounded number of leader hints, and all are eventually sent', () => {
   const bench = new Bench()
-  bench.hear(1, [news(memberOf(1, 'alive'))])
+  bench.hear(1, alive(1))
   for (let shard = 0; shard < 100; shard++) {
     bench.swim.lead({ shard, term: 3, leader: idOf(0) }, bench.now)
   }
@@ -250,7 +243,7 @@ test('a SWIM member relays a bounded number of indirect pings', () => {
 
 test('when a SWIM member presumed dead returns, other deaths are no longer gossiped', () => {
   const bench = new Bench()
-  bench.hear(9, [news(memberOf(1, 'alive')), news(memberOf(2, 'alive'))])
+  bench.hear(9, alive(1, 2))
   bench.hear(9, [news(memberOf(1, 'dead')), news(memberOf(2, 'dead'))])
   bench.hear(9, [news(memberOf(1, 'alive', { incarnation: 1 }))])
   bench.sent = []
@@ -262,7 +255,7 @@ test('when a SWIM member presumed dead returns, other deaths are no longer gossi
 
 test('a SWIM probe missed before a restart does not count against the restarted member', () => {
   const bench = new Bench()
-  bench.hear(9, [news(memberOf(1, 'alive')), news(memberOf(2, 'alive'))])
+  bench.hear(9, alive(1, 2))
   const asks = (n: number): boolean =>
     bench.sent.some(({ to, packet }) => packet.body.kind === 'ping' && to.host === `h${n}`)
   while (!asks(1)) bench.pass(10)
@@ -272,7 +265,7 @@ test('a SWIM probe missed before a restart does not count against the restarted 
 })
 
 function asked(cluster: SyncRequest['cluster'], change: Partial<SyncRequest> = {}): SyncRequest {
-  const updates = [news(memberOf(1, 'alive'))]
+  const updates = alive(1)
   return { kind: 'sync', cluster, from: idOf(1), boot: 1, nonce: 1, updates, hints: [], ...change }
 }
 
@@ -299,10 +292,86 @@ test('a SWIM member requests a state sync from senders that stay unknown, up to 
   const bench = new Bench()
   bench.receive(packetOf(1), at(1))
   bench.receive(packetOf(2), at(2))
-  bench.hear(9, [news(memberOf(2, 'alive'))])
+  bench.hear(9, alive(2))
   bench.pass(1500)
   assert.ok(bench.asked.some(({ host }) => host === 'h1'))
   assert.ok(bench.asked.every(({ host }) => host !== 'h2'))
   for (let n = 10; n < 40; n++) bench.receive(packetOf(n), at(n))
   assert.ok(bench.swim.counters.dropped >= 10)
+})
+
+// Contact between different SWIM clusters, and cluster restart.
+
+function byHost(a: Address, b: Address): number {
+  return a.host < b.host ? -1 : 1
+}
+
+test('SWIM packets from another cluster are counted, reported once and ignored', () => {
+  const bench = new Bench()
+  const body = { kind: 'ping', sequence: 1, to: idOf(0) } as const
+  const packet = packetOf(1, { cluster: OTHER_CLUSTER, body, updates: alive(1) })
+  for (let i = 0; i < 3; i++) bench.receive(packet)
+  assert.equal(bench.swim.counters.foreign, 3)
+  assert.equal(bench.stateOf(1), undefined)
+  assert.equal(bench.sent.length, 0)
+  const told = bench.events.filter(({ kind }) => kind === 'foreign-cluster')
+  assert.deepEqual(told, [
+    { kind: 'foreign-cluster', cluster: OTHER_CLUSTER, from: at(9), yields: true },
+  ])
+})
+
+test('only a single-broker cluster yields to another, and only to a larger or older one', () => {
+  const own = 5000
+  const yields = (foundedMs: number, lone: boolean, known: readonly MemberState[]): unknown => {
+    const bench = new Bench()
+    // Unknown members are not added in the dead or left state.
+    for (const [i, state] of known.entries()) {
+      bench.hear(1, [news(memberOf(i + 2, 'alive'))])
+      bench.hear(1, [news(memberOf(i + 2, state))])
+    }
+    bench.receive(packetOf(1, { cluster: { ...OTHER_CLUSTER, foundedMs, lone } }))
+    const told = bench.events.find(({ kind }) => kind === 'foreign-cluster')
+    return told?.kind === 'foreign-cluster' ? told.yields : undefined
+  }
+  for (const foundedMs of [own - 1, own, own + 1]) {
+    assert.equal(yields(foundedMs, false, []), true)
+    assert.equal(yields(foundedMs, false, ['left']), true)
+    for (const lone of [true, false]) {
+      for (const state of ['alive', 'suspect', 'dead'] as const) {
+        assert.equal(yields(foundedMs, lone, [state, 'left']), false)
+      }
+    }
+  }
+  // At one time the lower id is the older.
+  assert.deepEqual(
+    [own - 1, own, own + 1].map((ms) => yields(ms, true, [])),
+    [true, false, false],
+  )
+})
+
+test('a restarted SWIM member contacts its saved peers and does not yield to another cluster', () => {
+  const bench = new Bench({}, [at(3), at(4), at(0)])
+  assert.deepEqual(bench.asked.toSorted(byHost), [at(3), at(4)])
+  bench.receive(packetOf(1, { cluster: { ...OTHER_CLUSTER, lone: false } }))
+  const told = bench.events.filter(({ kind }) => kind !== 'member')
+  assert.deepEqual(told, [
+    {
+      kind: 'foreign-cluster',
+      cluster: { ...OTHER_CLUSTER, lone: false },
+      from: at(9),
+      yields: false,
+    },
+  ])
+  bench.synced(3, alive(3))
+  assert.equal(bench.events.at(-1)?.kind, 'joined')
+})
+
+test('a single-broker cluster yields to a younger cluster once that one has more members', () => {
+  const bench = new Bench()
+  const young = { ...OTHER_CLUSTER, foundedMs: 6000 }
+  for (const lone of [true, true, false, false]) {
+    bench.receive(packetOf(1, { cluster: { ...young, lone } }))
+  }
+  const told = bench.events.flatMap((one) => (one.kind === 'foreign-cluster' ? [one.yields] : []))
+  assert.deepEqual(told, [false, true])
 })

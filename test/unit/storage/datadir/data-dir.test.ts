@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromUtf8, utf8 } from '../../../../src/base/bytes.ts'
-import { type ErrorCode } from '../../../../src/base/errors.ts'
+import type { ErrorCode } from '../../../../src/base/errors.ts'
 import { prng } from '../../../../src/base/prng.ts'
 import {
   isInBootHistory,
@@ -20,18 +20,17 @@ import { beginRecordLog } from '../../../../src/storage/wal/record-log.ts'
 import { recoverLog } from '../../../../src/storage/wal/recover.ts'
 import { isError } from '../../../support/client/error-code.ts'
 import { manualClock, seededRandom } from '../../../support/storage/ports.ts'
-import { untilCrash } from '../../../support/storage/until-crash.ts'
+import { CUT, untilCrash } from '../../../support/storage/until-crash.ts'
 
 let seed = 1
 const CLUSTER = { id: clusterId('c1'.repeat(16)), foundedMs: 5, shards: 8, founder: true }
 
+function optionsFor(disk: Disk) {
+  return { disk, random: seededRandom(seed++), displayName: 'east-1', journalDir: 'journal' }
+}
+
 function open(disk: Disk): Promise<DataDir> {
-  return openDataDir({
-    disk,
-    random: seededRandom(seed++),
-    displayName: 'east-1',
-    journalDir: 'journal',
-  })
+  return openDataDir(optionsFor(disk))
 }
 
 /** A start as a broker makes it: both logs begin, then the start is confirmed. `close` ends it in good order. */
@@ -57,6 +56,13 @@ async function start(disk: Disk): Promise<DataDir> {
   await dir.confirm('journal')
   await dir.confirm('wal')
   return dir
+}
+
+/** A disk on which a broker has started and stopped once. */
+async function usedDisk(): Promise<Disk> {
+  const disk = simDisk().mount()
+  await (await start(disk)).close()
+  return disk
 }
 
 async function refuses(run: Promise<unknown>, code: ErrorCode, words: RegExp): Promise<void> {
@@ -103,8 +109,7 @@ test('a data directory in use is refused, and can be opened again after it is cl
 })
 
 test('a failed start releases the data directory lock', async () => {
-  const disk = simDisk().mount()
-  await (await start(disk)).close()
+  const disk = await usedDisk()
   await disk.remove('wal')
   await refuses(open(disk), 'DATA_DIR_MISMATCH', /wal/)
   await refuses(open(disk), 'DATA_DIR_MISMATCH', /wal/)
@@ -112,8 +117,7 @@ test('a failed start releases the data directory lock', async () => {
 
 for (const part of ['journal', 'wal', 'node.json']) {
   test(`a data directory whose ${part} is missing is refused`, async () => {
-    const disk = simDisk().mount()
-    await (await start(disk)).close()
+    const disk = await usedDisk()
     await disk.remove(part)
     await refuses(open(disk), 'DATA_DIR_MISMATCH', new RegExp(`${part}.* missing`))
   })
@@ -121,8 +125,7 @@ for (const part of ['journal', 'wal', 'node.json']) {
 
 for (const part of ['journal', 'wal']) {
   test(`a ${part} directory from an earlier boot or from another node is refused`, async () => {
-    const disk = simDisk().mount()
-    await (await start(disk)).close()
+    const disk = await usedDisk()
     await copyDir(disk, part, 'backup')
     await (await start(disk)).close()
     await copyDir(disk, 'backup', part)
@@ -132,8 +135,7 @@ for (const part of ['journal', 'wal']) {
       new RegExp(`${part}/ is from boot 1, older than`),
     )
 
-    const other = simDisk().mount()
-    await (await start(other)).close()
+    const other = await usedDisk()
     const files = await other.list(part)
     await disk.remove(part)
     await disk.makeDir(part)
@@ -147,8 +149,7 @@ for (const part of ['journal', 'wal']) {
 }
 
 test('a node.json restored from an earlier boot is refused', async () => {
-  const disk = simDisk().mount()
-  await (await start(disk)).close()
+  const disk = await usedDisk()
   await copyFile(disk, 'node.json', 'backup')
   await (await start(disk)).close()
   await copyFile(disk, 'backup', 'node.json')
@@ -156,8 +157,7 @@ test('a node.json restored from an earlier boot is refused', async () => {
 })
 
 test('a node.json of a newer format is reported differently from a damaged one', async () => {
-  const disk = simDisk().mount()
-  await (await start(disk)).close()
+  const disk = await usedDisk()
   const text = fromUtf8(await readWhole(disk, 'node.json'))
   const write = async (content: string): Promise<void> => {
     const file = await disk.open('node.json', { mode: 'write' })
@@ -216,9 +216,9 @@ test('a crash at any disk operation of a restart leaves a data directory that st
   for (let operation = 1; ; operation++) {
     const sim = simDisk({ seed: operation })
     await (await start(sim.mount())).close()
-    sim.crash({ keepUnsynced: 'some' })
+    sim.crash(CUT)
     const at = sim.operations + operation
-    const ended = await untilCrash(sim, at, { keepUnsynced: 'some' }, () => start(sim.mount()))
+    const ended = await untilCrash(sim, at, CUT, () => start(sim.mount()))
     if (ended !== undefined) return
     const dir = await start(sim.mount())
     assert.ok(dir.bootCount >= 2)
@@ -337,13 +337,7 @@ test('a data directory that a peer refused as an older copy stays refused, with 
   for (let i = 0; i < 2; i++) {
     await refuses(open(disk), 'DATA_DIR_MISMATCH', new RegExp(`older copy of node ${dir.nodeId}`))
   }
-  const looked = lockDataDir({
-    disk,
-    random: seededRandom(seed++),
-    displayName: 'east-1',
-    journalDir: 'journal',
-  })
-  await refuses(looked, 'DATA_DIR_MISMATCH', /older copy/)
+  await refuses(lockDataDir(optionsFor(disk)), 'DATA_DIR_MISMATCH', /older copy/)
   assert.equal(fromUtf8(await readWhole(disk, 'node.json')), before)
 })
 
@@ -353,11 +347,11 @@ test('a crash during start or while saving peer boots loses no durable state', a
     const first = await start(sim.mount())
     await first.remember(peer(1), startOf(3))
     const before = first.starts
-    sim.crash({ keepUnsynced: 'some' })
+    sim.crash(CUT)
     const kept = new Map([[peer(1), startOf(3)]])
     let told: Starts | undefined
     const at = sim.operations + operation
-    const ended = await untilCrash(sim, at, { keepUnsynced: 'some' }, async () => {
+    const ended = await untilCrash(sim, at, CUT, async () => {
       const dir = await start(sim.mount())
       told = dir.starts
       const remember = async (node: NodeId, one: Start): Promise<void> => {
@@ -378,7 +372,7 @@ test('a crash during start or while saving peer boots loses no durable state', a
       for (const one of [...before, ...(told ?? [])]) assert.ok(isInBootHistory(one, dir.starts))
       continue
     }
-    sim.crash({ keepUnsynced: 'some' })
+    sim.crash(CUT)
     const dir = await start(sim.mount())
     assert.deepEqual(
       [1, 2, 3].map((one) => dir.lastStartOf(peer(one))?.bootCount),
@@ -394,10 +388,9 @@ test("a crash while recording a peer's refusal leaves a data directory that star
     await (await start(sim.mount())).close()
     const dir = await start(sim.mount())
     const at = sim.operations + operation
-    const crash = { keepUnsynced: 'some' } as const
-    const ended = await untilCrash(sim, at, crash, () => dir.refuse(peer(1)).then(() => true))
+    const ended = await untilCrash(sim, at, CUT, () => dir.refuse(peer(1)).then(() => true))
     if (ended === true) {
-      sim.crash(crash)
+      sim.crash(CUT)
       await refuses(open(sim.mount()), 'DATA_DIR_MISMATCH', /older copy/)
       return
     }
@@ -407,4 +400,72 @@ test("a crash while recording a peer's refusal leaves a data directory that star
       assert.match((error as Error).message, /older copy/)
     }
   }
+})
+
+for (const founder of [true, false]) {
+  const how = founder ? 'founded' : 'joined'
+  test(`a data directory has no cluster until one is ${how}, and then cannot change it`, async () => {
+    const disk = simDisk().mount()
+    const first = await open(disk)
+    assert.equal(first.cluster, undefined)
+    await first.close()
+    const second = await open(disk)
+    assert.equal(second.cluster, undefined)
+    const cluster = { ...CLUSTER, founder }
+    await second.saveCluster(cluster)
+    await assert.rejects(second.saveCluster({ ...cluster, shards: 64 }), /one cluster/)
+    for (const dir of [second, await reopened(second, disk)]) assert.deepEqual(dir.cluster, cluster)
+  })
+}
+
+async function reopened(dir: DataDir, disk: Disk): Promise<DataDir> {
+  await dir.close()
+  return open(disk)
+}
+
+test('saving the cluster identity is atomic under a crash at any disk operation', async () => {
+  let wasWritten = 0
+  for (let operation = 1; ; operation++) {
+    const sim = simDisk({ seed: operation })
+    const dir = await open(sim.mount())
+    const at = sim.operations + operation
+    const ended = await untilCrash(sim, at, CUT, () => dir.saveCluster(CLUSTER).then(() => true))
+    const again = await open(sim.mount())
+    if (again.cluster !== undefined) {
+      wasWritten++
+      assert.deepEqual(again.cluster, CLUSTER)
+    } else assert.equal(ended, undefined)
+    if (ended === true) break
+  }
+  assert.ok(wasWritten > 0)
+})
+
+test('the latest peer addresses are kept across restarts and written only when they change', async () => {
+  const sim = simDisk()
+  const first = await open(sim.mount())
+  assert.deepEqual(first.peers, [])
+  const [a, b] = [
+    { host: '::1', port: 2922 },
+    { host: 'b', port: 2932 },
+  ]
+  await first.savePeers([a])
+  await first.savePeers([a, b])
+  const { operations } = sim
+  await first.savePeers([b, a])
+  assert.equal(sim.operations, operations)
+  const again = await reopened(first, sim.mount())
+  assert.deepEqual(again.peers, [a, b])
+  await again.savePeers([])
+  assert.deepEqual((await reopened(again, sim.mount())).peers, [])
+})
+
+test('peer addresses that could not be saved on a full disk are saved when next reported', async () => {
+  const sim = simDisk()
+  const first = await open(sim.mount())
+  const peers = [{ host: 'b', port: 2932 }]
+  const room = sim.fail({ operation: 'write', path: 'node.json', fault: 'full' })
+  await assert.rejects(first.savePeers(peers))
+  room()
+  await first.savePeers(peers)
+  assert.deepEqual((await reopened(first, sim.mount())).peers, peers)
 })

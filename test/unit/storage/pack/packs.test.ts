@@ -46,6 +46,13 @@ async function assertAllServed(sim: SimDisk, count: number): Promise<void> {
   for (const n of upTo(count)) assert.equal(await readBack(store, n), 2)
 }
 
+/** A store that has started on `count` packed segments. */
+async function packed(count: number) {
+  const sim = simDisk()
+  await writePacked(sim, count)
+  return { sim, store: (await open(sim, count)).store }
+}
+
 test('a shutdown puts hundreds of tiny segments into two packs, and reading them creates no file', async () => {
   const sim = simDisk()
   await writePacked(sim, 300)
@@ -135,9 +142,7 @@ test('no entry is lost and no deletion undone by a crash while segments are pack
 })
 
 test('deleted segments and topics leave their pack, and an empty pack is removed [I15]', async () => {
-  const sim = simDisk()
-  await writePacked(sim, 10)
-  const { store } = await open(sim, 10)
+  const { sim, store } = await packed(10)
   assert.deepEqual(await store.topics(), new Set(TOPICS))
   await store.dropSegments([keyOf(1)])
   await store.dropTopic(TOPICS[0])
@@ -155,9 +160,7 @@ test('a segment leaves a pack that cannot be rewritten, and the others keep thei
     ['write', 'full'],
     ['read', 'io'],
   ] as const) {
-    const sim = simDisk()
-    await writePacked(sim, 10)
-    const { store } = await open(sim, 10)
+    const { sim, store } = await packed(10)
     sim.fail({ operation, fault, path: 'topics/packs' })
     await store.dropSegments([keyOf(3)])
     assert.equal(sim.failures, 1)
@@ -194,9 +197,7 @@ test('a flipped bit in a pack is never served, and costs one segment at most [I8
 })
 
 test('a scrub finds a pack that was corrupted or deleted while the broker ran', async () => {
-  const sim = simDisk()
-  await writePacked(sim, 8)
-  const { store } = await open(sim, 8)
+  const { sim, store } = await packed(8)
   const faults = async (): Promise<readonly string[]> => {
     for (const n of upTo(8)) await logOf(store, n).verifier.verify(async () => {})
     return upTo(8).flatMap((n) => logOf(store, n).verifier.fault?.message ?? [])
@@ -223,9 +224,7 @@ test('a scrub restores the directory of a pack, and so does a start-up that find
 })
 
 test('a pack stays usable after a scrub has failed to restore its directory', async () => {
-  const sim = simDisk()
-  await writePacked(sim, 8)
-  const { store } = await open(sim, 8)
+  const { sim, store } = await packed(8)
   sim.flipBit(onlyPack(sim), 10, 0)
   sim.fail({ operation: 'write', fault: 'io', path: 'topics/packs' })
   const scrubs = upTo(8).map((n) => logOf(store, n).verifier.verify(async () => {}))
@@ -236,9 +235,7 @@ test('a pack stays usable after a scrub has failed to restore its directory', as
 })
 
 test('a snapshot of a pack keeps its segments while the broker replaces the file', async () => {
-  const sim = simDisk()
-  await writePacked(sim, 8)
-  const { store } = await open(sim, 8)
+  const { sim, store } = await packed(8)
   const snapshot = (await Pack.open(sim.mount(), onlyPack(sim), 'snapshot')) ?? assert.fail()
   await store.dropSegments([keyOf(0), keyOf(1)])
   for (const n of upTo(8)) {
@@ -264,9 +261,7 @@ test('a failed sync during a rewrite does not make the next removal corrupt the 
 test('a segment that left its pack before a kill does not return to it after a power cut [long]', async () => {
   for (const isFull of [false, true]) {
     for (let at = 1, isOver = false; !isOver; at++) {
-      const sim = simDisk()
-      await writePacked(sim, 8)
-      const { store } = await open(sim, 8)
+      const { sim, store } = await packed(8)
       // With one segment left, the pack is removed. With more, it cannot be rewritten.
       if (!isFull) await store.dropSegments(upTo(8).slice(1).map(keyOf))
       const cancel = sim.fail({ operation: 'write', fault: 'full', path: `${onlyPack(sim)}.tmp` })
@@ -282,9 +277,7 @@ test('a segment that left its pack before a kill does not return to it after a p
 })
 
 test('entries for an unreadable packed segment stay in the WAL until it can be read', async () => {
-  const sim = simDisk()
-  await writePacked(sim, 8)
-  const { store } = await open(sim, 8)
+  const { sim, store } = await packed(8)
   await logOf(store, 0).install([entryOf(0, 2)])
   sim.fail({ operation: 'read', fault: 'io', path: 'topics/packs' })
   await assert.rejects(store.flush(), { code: 'DAMAGED' })

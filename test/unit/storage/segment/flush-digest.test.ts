@@ -14,6 +14,7 @@ import {
   KEY,
   LISTENER,
   Model,
+  reopen,
   rig,
   withSegment,
 } from '../../../support/storage/segments.ts'
@@ -27,12 +28,6 @@ function digestOf(entries: readonly Entry[]): string {
     hash.update(envelope).update(entry.batch)
   }
   return hash.digest('hex')
-}
-
-function entriesOf(count: number, bytes: number = 700): readonly Entry[] {
-  const model = new Model()
-  for (let i = 0; i < count; i++) model.make(i % 3, bytes)
-  return model.entries
 }
 
 test('a sealed segment has its digest without a read, through any flushes and a full disk', async () => {
@@ -82,7 +77,7 @@ test('a seal below the hashed entries makes the digest unknown until the file is
   for (const isWritten of [true, false]) {
     const sim = simDisk()
     const { r, segment } = withSegment(sim.mount(), { blockBytes: 1 << 15 })
-    const entries = entriesOf(20)
+    const entries = new Model().makeMany(20, 700, 3)
     for (const entry of entries) segment.append(entry)
     r.wal.sync()
     await segment.fence()
@@ -100,7 +95,7 @@ test('a seal below the hashed entries makes the digest unknown until the file is
 test('entries that a seal has dropped do not count when others take their place', async () => {
   const sim = simDisk()
   const { r, segment } = withSegment(sim.mount(), { blockBytes: 1 << 15 })
-  const entries = entriesOf(20)
+  const entries = new Model().makeMany(20, 700, 3)
   for (const entry of entries) segment.append(entry)
   r.wal.sync()
   await segment.fence()
@@ -115,7 +110,7 @@ test('entries that a seal has dropped do not count when others take their place'
 test('a replica that copies its last entries after a fail-over needs no read', async () => {
   const disk = counted(simDisk().mount())
   const { r, segment } = withSegment(disk)
-  const entries = entriesOf(200)
+  const entries = new Model().makeMany(200, 700, 3)
   appendAll(r, segment, entries.slice(0, 190))
   await segment.fence()
   await segment.seal(200)
@@ -129,14 +124,14 @@ test('a replica that copies its last entries after a fail-over needs no read', a
 
 test('a copy that was recovered, copied whole or found faulty has no digest without a read', async () => {
   const sim = simDisk()
-  const entries = entriesOf(20)
+  const entries = new Model().makeMany(20, 700, 3)
   const before = rig(sim.mount())
   const written = before.engine.create(KEY, LISTENER)
   appendAll(before, written, entries)
   await written.seal(20)
   await before.engine.flush()
   const restarted = rig(sim.mount())
-  const recovered = await restarted.engine.open(KEY, { topicName: 't', walFirst: undefined })
+  const recovered = await reopen(restarted)
   await recovered.seal(20)
   assert.equal(await recovered.knownDigest(), undefined)
   assert.equal(await recovered.digest(), digestOf(entries))

@@ -1,13 +1,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { topicId } from '../../../../src/model/ids.ts'
+import { segmentRefOf } from '../../../../src/model/segment/key.ts'
 import { simDisk } from '../../../../src/sim/ports/disk.ts'
 import { CacheBudget, type Evictable } from '../../../../src/storage/cache/budget.ts'
+import { buildBlock } from '../../../../src/storage/segment/block.ts'
 import type { Segment } from '../../../../src/storage/segment-log.ts'
 import type { StoreBudget } from '../../../../src/storage/types.ts'
 import { settle } from '../../../support/storage/ports.ts'
 import {
   appendAll,
+  assertHolds,
+  assertServes,
   BASE,
   counted,
   KEY,
@@ -16,7 +20,6 @@ import {
   plain,
   type Rig,
   rig,
-  scanAll,
   withSegment,
 } from '../../../support/storage/segments.ts'
 import { eventually } from '../../../support/virtual-time.ts'
@@ -67,7 +70,7 @@ test('entries that stay uncommitted are flushed to release the WAL, but are not 
   assert.equal(r.wal.released, 5)
   await pass(2000)
   await eventually(() => r.wal.released === r.wal.nextLsn)
-  assert.deepEqual(plain(await segment.read(0, 0, 1 << 20)), plain(model.read(0, 0, 1 << 20, 4)))
+  await assertServes(segment, model, 0, 4)
   // Once the segment resumes, only committed entries are flushed again.
   segment.advance(10)
   segment.append(model.make(0, 2000))
@@ -91,7 +94,7 @@ test('at most 1024 segment files stay open, however many segments are written', 
 })
 
 test('a segment is flushed automatically when an entry is old or a block is full', async () => {
-  const disk = simDisk({ trace: true })
+  const disk = simDisk()
   const { r, segment, model } = withSegment(disk.mount())
   appendAll(r, segment, [model.make(0, 300)])
   await settle()
@@ -101,17 +104,13 @@ test('a segment is flushed automatically when an entry is old or a block is full
     await settle()
   }
   await eventually(() => r.wal.released === 2)
-  appendAll(
-    r,
-    segment,
-    Array.from({ length: 15 }, () => model.make(0, 300)),
-  )
+  appendAll(r, segment, model.makeMany(15, 300))
   await eventually(() => r.engine.unflushedBytes < 15 * 300)
   await r.engine.close()
 })
 
 test('flushes of segments that are due together are spread out, and all finish in time', async () => {
-  const disk = simDisk({ trace: true })
+  const disk = simDisk()
   const r = rig(disk.mount(), {
     flushAgeMs: 10_000,
     cacheBytes: 1 << 21,
@@ -148,7 +147,7 @@ test('a WAL with too many files forces a flush of the segments in its oldest fil
 })
 
 test('a flush that hits a full disk keeps entries readable, spares other segments and resumes', async () => {
-  const disk = simDisk({ trace: true })
+  const disk = simDisk()
   const r = rig(disk.mount())
   const poor = r.engine.create(KEY, LISTENER)
   const rich = r.engine.create(OTHER, LISTENER)
@@ -159,16 +158,8 @@ test('a flush that hits a full disk keeps entries readable, spares other segment
     fault: 'full',
     times: Number.POSITIVE_INFINITY,
   })
-  appendAll(
-    r,
-    poor,
-    Array.from({ length: 20 }, () => model.make(0, 400)),
-  )
-  appendAll(
-    r,
-    rich,
-    Array.from({ length: 1 }, () => new Model().make(0, 400)),
-  )
+  appendAll(r, poor, model.makeMany(20, 400))
+  appendAll(r, rich, new Model().makeMany(1, 400))
   await assert.rejects(r.engine.flush(), { code: 'STORAGE_FULL', retriable: true })
   assert.ok(disk.paths().some((path) => path.includes('range-1')))
   assert.deepEqual(plain(poor.readCached(0, 0, 1 << 20)), plain(model.entries))
@@ -178,14 +169,14 @@ test('a flush that hits a full disk keeps entries readable, spares other segment
     await settle()
   }
   await eventually(() => r.wal.released === r.wal.nextLsn)
-  assert.deepEqual(plain(await scanAll(poor)), plain(model.entries))
+  await assertHolds(poor, model.entries)
   assert.deepEqual(r.failures, [])
   await r.engine.close()
 })
 
 test('a failed segment sync is fatal: it is not retried and the WAL is not released', async () => {
   for (const operation of ['sync', 'syncDir'] as const) {
-    const disk = simDisk({ trace: true })
+    const disk = simDisk()
     const { r, segment } = withSegment(disk.mount())
     disk.fail({ operation, fault: 'io', times: Number.POSITIVE_INFINITY })
     appendAll(r, segment, [new Model().make(0, 100)])
@@ -222,13 +213,9 @@ test('a hanging write to one segment file does not block flushes of other segmen
 })
 
 test('dropping a segment releases its memory and WAL, even during a write', async () => {
-  const disk = simDisk({ trace: true })
+  const disk = simDisk()
   const { r, segment, model } = withSegment(disk.mount())
-  appendAll(
-    r,
-    segment,
-    Array.from({ length: 20 }, () => model.make(0, 400)),
-  )
+  appendAll(r, segment, model.makeMany(20, 400))
   await segment.retire()
   assert.equal(r.engine.unflushedBytes, 0)
   assert.equal(r.wal.released, r.wal.nextLsn)
@@ -237,7 +224,7 @@ test('dropping a segment releases its memory and WAL, even during a write', asyn
 })
 
 test('a seal drops later entries, flushes the rest and releases the WAL', async () => {
-  const disk = simDisk({ trace: true })
+  const disk = simDisk()
   const { r, segment, model } = withSegment(disk.mount())
   for (let i = 0; i < 10; i++) segment.append(model.make(i % 2, 100))
   r.wal.sync()
@@ -245,7 +232,7 @@ test('a seal drops later entries, flushes the rest and releases the WAL', async 
   await segment.seal(7)
   assert.deepEqual([segment.end, segment.highWatermark, segment.sealed], [7, 7, true])
   await eventually(() => r.wal.released === r.wal.nextLsn)
-  assert.deepEqual(plain(await scanAll(segment)), plain(model.entries.slice(0, 7)))
+  await assertHolds(segment, model.entries.slice(0, 7))
   await r.engine.close()
 })
 
@@ -317,12 +304,7 @@ test('a flush waits for the budget, unless a caller waits for it or producers so
     const r = rig(simDisk().mount(), options, undefined, budget)
     const segment = r.engine.create(KEY, LISTENER) as Segment
     const model = new Model()
-    const append = (length: number): void =>
-      appendAll(
-        r,
-        segment,
-        Array.from({ length }, (_, i) => model.make(i % 3, 100)),
-      )
+    const append = (length: number): void => appendAll(r, segment, model.makeMany(length, 100, 3))
     append(3000)
     for (let turn = 0; turn < 400; turn++) await settle()
     assert.deepEqual([segment.flushedEnd, waits.length], [0, 1], name)
@@ -357,13 +339,11 @@ test('a quiet segment is flushed before it makes the WAL grow, unless many segme
 })
 
 test('a block is intact if its entries are committed while it is being built', async () => {
-  const r = rig(simDisk().mount(), {
+  const { r, segment, model } = withSegment(simDisk().mount(), {
     blockBytes: 64 << 20,
     cacheBytes: 1,
     unflushedBytesMax: 64 << 20,
   })
-  const segment = r.engine.create(KEY, LISTENER)
-  const model = new Model()
   for (let i = 0; i < 600; i++)
     segment.append(model.make(i % 3, [100, 5000, 20_000, 100][i % 4] as number))
   segment.append(model.make(2, 3 << 20))
@@ -378,6 +358,29 @@ test('a block is intact if its entries are committed while it is being built', a
   }
   await flushed
   assert.equal(segment.readEntries(0, 1), undefined)
-  assert.deepEqual(plain(await scanAll(segment)), plain(model.entries))
+  await assertHolds(segment, model.entries)
   await r.engine.close()
+})
+
+const MIB = 1024 * 1024
+
+/** How often the builder yields for batches of this size, each in its own partition. */
+async function turnsFor(batches: number, bytes: number): Promise<number> {
+  const model = new Model()
+  const entries = Array.from({ length: batches }, (_, partition) => model.make(partition, bytes))
+  let turns = 0
+  const { header } = await buildBlock(segmentRefOf(KEY), entries, 0, async () => {
+    turns++
+  })
+  assert.equal(header.entryCount, batches)
+  return turns
+}
+
+test('building a block of a few large batches yields every 2 MiB', async () => {
+  assert.equal(await turnsFor(1, MIB), 0)
+  assert.equal(await turnsFor(9, MIB), 4)
+})
+
+test('building a block of small batches yields every 256 entries', async () => {
+  assert.equal(await turnsFor(600, 100), 2)
 })

@@ -6,14 +6,16 @@ import { seedCount } from '../../../support/seed-count.ts'
 import { settle } from '../../../support/storage/ports.ts'
 import {
   appendAll,
+  assertHolds,
+  assertServes,
   BASE,
   counted,
   KEY,
   LISTENER,
   Model,
   plain,
+  reopen,
   rig,
-  scanAll,
   withSegment,
 } from '../../../support/storage/segments.ts'
 import { eventually } from '../../../support/virtual-time.ts'
@@ -94,13 +96,11 @@ test('segment reads match a model after any appends, commits, flushes and evicti
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 80 }), async (steps) => {
       // A cache that holds hardly more than what is unflushed: most reads come from the file.
-      const r = rig(simDisk().mount(), {
+      const { r, segment, model } = withSegment(simDisk().mount(), {
         cacheBytes: 3000,
         unflushedBytesMax: 2000,
         blockBytes: 1500,
       })
-      const segment = r.engine.create(KEY, LISTENER)
-      const model = new Model()
       for (const s of steps) {
         switch (s.do) {
           case 'append':
@@ -149,10 +149,7 @@ test('segment reads match a model after any appends, commits, flushes and evicti
         }
         assert.equal(segment.damage, undefined)
       }
-      assert.deepEqual(
-        plain(await scanAll(segment)),
-        plain(model.entries.slice(0, segment.durableEnd)),
-      )
+      await assertHolds(segment, model.entries.slice(0, segment.durableEnd))
       assert.deepEqual(r.failures, [])
       await r.engine.close()
     }),
@@ -161,7 +158,7 @@ test('segment reads match a model after any appends, commits, flushes and evicti
 })
 
 test('a missing, truncated, corrupt or outdated segment index is rebuilt and gives the same reads', async () => {
-  const sim = simDisk({ trace: true })
+  const sim = simDisk()
   const disk = sim.mount()
   const first = rig(disk)
   const model = new Model()
@@ -196,7 +193,7 @@ test('a missing, truncated, corrupt or outdated segment index is rebuilt and giv
       await file.write([bytes], 0)
     }
     const again = rig(disk)
-    const reopened = await again.engine.open(KEY, { topicName: 't', walFirst: undefined })
+    const reopened = await reopen(again)
     assert.equal(reopened.damage, undefined)
     assert.equal(reopened.end, model.entries.length)
     reopened.advance(reopened.end)
@@ -227,7 +224,7 @@ for (const perFlush of [64, 640, 6400]) {
     await first.engine.close()
     for (const maxBytes of [1, 4096, 1 << 20]) {
       const again = rig(disk, big)
-      const reopened = await again.engine.open(KEY, { topicName: 't', walFirst: undefined })
+      const reopened = await reopen(again)
       reopened.advance(reopened.end)
       // The table of contents is read once per segment, whatever is read afterwards.
       await reopened.read(1, 0, 1)
@@ -248,7 +245,7 @@ for (const perFlush of [64, 640, 6400]) {
 }
 
 test('the cache stays within its budget, keeps unflushed entries, and evicted ones are read from the file', async () => {
-  const sim = simDisk({ trace: true })
+  const sim = simDisk()
   const disk = sim.mount()
   const { r, segment, model } = withSegment(disk, {
     cacheBytes: 40_000,
@@ -296,8 +293,7 @@ test('reading the newest entries of a segment does not read the disk', async () 
 })
 
 test('recovered entries above the high watermark are not served', async () => {
-  const sim = simDisk({ trace: true })
-  const disk = sim.mount()
+  const disk = simDisk().mount()
   const first = rig(disk)
   const model = new Model()
   appendAll(
@@ -308,13 +304,10 @@ test('recovered entries above the high watermark are not served', async () => {
   await first.engine.flush()
   await first.engine.close()
   const r = rig(disk)
-  const segment = await r.engine.open(KEY, { topicName: 't', walFirst: undefined })
+  const segment = await reopen(r)
   for (const highWatermark of [0, 7, 30]) {
     segment.advance(highWatermark)
-    assert.deepEqual(
-      plain(await segment.read(1, 0, 1 << 20)),
-      plain(model.read(1, 0, 1 << 20, highWatermark)),
-    )
+    await assertServes(segment, model, 1, highWatermark)
     const late = await segment.readByTime(1, 15)
     assert.equal(late?.entryNumber, model.byTime(1, 15, highWatermark)?.entryNumber)
   }
@@ -322,8 +315,7 @@ test('recovered entries above the high watermark are not served', async () => {
 })
 
 test('concurrent readers of one partition each get every entry in order', async () => {
-  const sim = simDisk({ trace: true })
-  const disk = sim.mount()
+  const disk = simDisk().mount()
   const { r, segment, model } = withSegment(disk, { cacheBytes: 40_000, unflushedBytesMax: 30_000 })
   for (let i = 0; i < 500; i++) {
     appendAll(r, segment, [model.make(0, 8000)])

@@ -13,14 +13,16 @@ import type { StoredSegment } from '../../../../src/storage/segment/types.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import {
   appendAll,
+  assertHolds,
+  assertServes,
   BASE,
   KEY,
   LISTENER,
   Model,
   plain,
   type Rig,
+  reopen,
   rig,
-  scanAll,
   withSegment,
 } from '../../../support/storage/segments.ts'
 import { CUT, KILL, settleWhileAlive, untilCrash } from '../../../support/storage/until-crash.ts'
@@ -71,13 +73,10 @@ test('a segment keeps every synced entry after a crash at any operation and agai
         const disk = sim.mount()
         const again = await recover(rig(disk), wal)
         assert.equal(again.damage, undefined)
-        assert.deepEqual(plain(await scanAll(again)), plain(model.entries))
+        await assertHolds(again, model.entries)
         again.advance(again.end)
         for (let p = 0; p < 3; p++) {
-          assert.deepEqual(
-            plain(await again.read(p, 0, 1 << 20)),
-            plain(model.read(p, 0, 1 << 20, again.end)),
-          )
+          await assertServes(again, model, p, again.end)
         }
         const seen = await inspectSegment(disk, LOG, { digest: true })
         assert.equal(seen.fault, undefined)
@@ -152,8 +151,7 @@ test('a segment file truncated within a synced block is reported as damaged', as
 })
 
 test('a gap between a segment file and the WAL is reported as damage', async () => {
-  const sim = simDisk()
-  const disk = sim.mount()
+  const disk = simDisk().mount()
   const model = await written(disk, 1)
   const later = { ...model.make(0, 100), entryNumber: 9 }
   assert.match(String((await recover(rig(disk), [later])).damage), /lost/)
@@ -168,7 +166,7 @@ test('a flipped bit in a segment file is detected and never yields wrong entries
     const bit = byte % 8
     sim.flipBit(LOG, byte, bit)
     const r = rig(disk)
-    const segment = await r.engine.open(KEY, { topicName: 't', walFirst: undefined })
+    const segment = await reopen(r)
     segment.advance(segment.end)
     let refused = segment.damage !== undefined
     for (let p = 0; p < 2; p++) {
@@ -197,7 +195,7 @@ test('a corrupt entry marks its segment as damaged, and the error gives the file
   const bytes = sim.bytesOf(LOG)
   sim.flipBit(LOG, bytes.length - 1, 3)
   const r = rig(disk)
-  const segment = await r.engine.open(KEY, { topicName: 't', walFirst: undefined })
+  const segment = await reopen(r)
   segment.advance(segment.end)
   await assert.rejects(
     segment.read(1, 0, 1 << 20),
@@ -230,12 +228,9 @@ test('truncating a segment at any entry is atomic under a crash at any operation
         segment.bytes,
         model.entries.slice(0, end).reduce((sum, e) => sum + 88 + e.batch.length, 0),
       )
-      assert.deepEqual(plain(await scanAll(segment)), plain(model.entries.slice(0, end)))
+      await assertHolds(segment, model.entries.slice(0, end))
       segment.advance(segment.end)
-      assert.deepEqual(
-        plain(await segment.read(1, 0, 1 << 20)),
-        plain(model.read(1, 0, 1 << 20, end)),
-      )
+      await assertServes(segment, model, 1, end)
       await r.engine.close()
       if (whole) break
     }
@@ -247,8 +242,7 @@ test('the digest of a segment does not depend on how its entries were grouped in
   const model = new Model()
   const entries = Array.from({ length: 60 }, (_, i) => model.make((i * 5) % 7, 61 + i))
   for (const perFlush of [1, 7, 60]) {
-    const sim = simDisk()
-    const disk = sim.mount()
+    const disk = simDisk().mount()
     const { r, segment } = withSegment(disk)
     for (let i = 0; i < 60; i += perFlush) {
       appendAll(r, segment, entries.slice(i, i + perFlush))

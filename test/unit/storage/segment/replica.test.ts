@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { prng } from '../../../../src/base/prng.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../../../src/model/segment/entry.ts'
-import { type SimDisk, simDisk } from '../../../../src/sim/ports/disk.ts'
+import { simDisk } from '../../../../src/sim/ports/disk.ts'
 import { inspectSegment } from '../../../../src/storage/segment/inspect.ts'
 import type { StoredSegment } from '../../../../src/storage/segment/types.ts'
 import type { Segment } from '../../../../src/storage/segment-log.ts'
@@ -12,12 +12,14 @@ import { isError } from '../../../support/client/error-code.ts'
 import { settle } from '../../../support/storage/ports.ts'
 import {
   appendAll,
+  assertHolds,
+  assertServes,
   BASE,
   KEY,
-  LISTENER,
   Model,
   plain,
   type Rig,
+  reopen,
   rig,
   scanAll,
   withSegment,
@@ -29,7 +31,7 @@ const LOG = `${BASE}.log`
 
 function filled(entries: number, bytes: number = 300): Model {
   const model = new Model()
-  for (let i = 0; i < entries; i++) model.make(i % 3, bytes)
+  model.makeMany(entries, bytes, 3)
   return model
 }
 
@@ -49,8 +51,8 @@ test("a fenced segment's uncommitted entries are flushed to release the WAL, but
   await segment.fence()
   await r.engine.flush()
   assert.equal(r.wal.released, r.wal.nextLsn)
-  assert.deepEqual(plain(await segment.read(0, 0, 1 << 20)), plain(model.read(0, 0, 1 << 20, 8)))
-  assert.deepEqual(plain(await scanAll(segment)), plain(model.entries))
+  await assertServes(segment, model, 0, 8)
+  await assertHolds(segment, model.entries)
   await r.engine.close()
 })
 
@@ -71,12 +73,9 @@ test('a fenced segment is flushed whether its entries became durable before or a
 
 test('a fence is written to the WAL immediately and once, and always returns the same end', async () => {
   const written: unknown[] = []
-  const r = rig(
-    simDisk().mount(),
-    {},
-    async (kind, key, end) => void written.push([kind, key, end]),
-  )
-  const segment = r.engine.create(KEY, LISTENER)
+  const { r, segment } = withSegment(simDisk().mount(), {}, async (kind, key, end) => {
+    written.push([kind, key, end])
+  })
   const model = filled(7)
   for (const entry of model.entries.slice(0, 5)) segment.append(entry)
   const answer = segment.fence()
@@ -100,7 +99,7 @@ test('a fence does not complete until it is synced', async () => {
 
 test('a seal removes the entries above it even while they are being flushed', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.integer(), fc.boolean(), async (seed, reopen) => {
+    fc.asyncProperty(fc.integer(), fc.boolean(), async (seed, restarts) => {
       const chance = prng(seed)
       const disk = simDisk({ seed, later: shuffled(seed) })
       const { r, segment } = withSegment(disk.mount(), { blockBytes: 700 })
@@ -122,14 +121,11 @@ test('a seal removes the entries above it even while they are being flushed', as
       assert.equal((segment as Segment).writer.flushableBytes, 0)
       assert.equal(r.wal.released, r.wal.nextLsn)
       assert.deepEqual([segment.end, segment.highWatermark, segment.endEntry], [end, end, end])
-      assert.deepEqual(plain(await scanAll(segment)), plain(kept))
+      await assertHolds(segment, kept)
       await r.engine.close()
-      if (!reopen) return
-      const again = await rig(disk.mount()).engine.open(KEY, {
-        topicName: 't',
-        walFirst: undefined,
-      })
-      assert.deepEqual(plain(await scanAll(again)), plain(kept))
+      if (!restarts) return
+      const again = await reopen(rig(disk.mount()))
+      await assertHolds(again, kept)
       if (end > 0) assert.equal(again.bytes, segment.bytes)
     }),
     { numRuns: 150 },
@@ -160,9 +156,7 @@ test('a segment that is dropped while its seal truncates the file leaves no file
 })
 
 /** A fenced segment of 25 entries, which are in its file only; a seal at 5 cuts through a block. */
-async function uncut(
-  seed: number,
-): Promise<{ disk: SimDisk; r: Rig; segment: StoredSegment; model: Model }> {
+async function uncut(seed: number) {
   const disk = simDisk({ seed })
   const { r, segment } = withSegment(disk.mount(), {
     blockBytes: 1500,
@@ -237,22 +231,19 @@ test('a seal that cannot truncate on a full disk leaves the segment unsealed and
         assert.deepEqual([segment.end, segment.highWatermark], [25, 3], note)
         // Unchanged parts of the file are readable, and changed parts are not reported as damage.
         if (path === LOG) await assert.rejects(scanAll(segment), { code: 'STORAGE_FULL' }, note)
-        else assert.deepEqual(plain(await scanAll(segment)), plain(model.entries), note)
+        else await assertHolds(segment, model.entries, note)
         await assert.rejects(segment.digest(), { code: 'NOT_READY' }, note)
       }
       const kept = model.entries.slice(0, 5)
       await segment.seal(5)
       assert.deepEqual([segment.sealed, segment.endEntry, segment.end], [true, 5, 5], note)
       assert.deepEqual([segment.highWatermark, segment.damage], [5, undefined], note)
-      assert.deepEqual(plain(await scanAll(segment)), plain(kept), note)
+      await assertHolds(segment, kept, note)
       assert.deepEqual(disk.paths(), [`${BASE}.index`, LOG], note)
       assert.deepEqual(r.failures, [], note)
       disk.crash({ keepUnsynced: false })
-      const again = await rig(disk.mount()).engine.open(KEY, {
-        topicName: 't',
-        walFirst: undefined,
-      })
-      assert.deepEqual(plain(await scanAll(again)), plain(kept), note)
+      const again = await reopen(rig(disk.mount()))
+      await assertHolds(again, kept, note)
     }
   }
 })
@@ -264,12 +255,9 @@ test('a segment truncation interrupted by a full disk is completed after a resta
       disk.fail({ operation: 'write', path: LOG, fault: 'full' })
       await assert.rejects(segment.seal(5), { code: 'STORAGE_FULL' })
       disk.crash({ keepUnsynced })
-      const again = await rig(disk.mount()).engine.open(KEY, {
-        topicName: 't',
-        walFirst: undefined,
-      })
+      const again = await reopen(rig(disk.mount()))
       const note = `kept ${keepUnsynced}, seed ${seed}`
-      assert.deepEqual(plain(await scanAll(again)), plain(model.entries.slice(0, 5)), note)
+      await assertHolds(again, model.entries.slice(0, 5), note)
     }
   }
 })
@@ -294,7 +282,7 @@ test('a read error during segment truncation is not fatal, and the seal can be r
   await assert.rejects(segment.seal(5), { code: 'DAMAGED' })
   assert.deepEqual([segment.sealed, segment.damage], [false, undefined])
   await segment.seal(5)
-  assert.deepEqual(plain(await scanAll(segment)), plain(model.entries.slice(0, 5)))
+  await assertHolds(segment, model.entries.slice(0, 5))
   assert.deepEqual(r.failures, [])
   await r.engine.close()
 })
@@ -310,7 +298,7 @@ test('a segment sealed past its local end is incomplete, serves its entries and 
   await segment.install(model.entries.slice(5, 8))
   assert.deepEqual([segment.durableEnd, segment.highWatermark], [8, 8])
   await segment.install(model.entries.slice(8, 10))
-  assert.deepEqual(plain(await segment.read(1, 0, 1 << 20)), plain(model.read(1, 0, 1 << 20, 10)))
+  await assertServes(segment, model, 1, 10)
   await assert.rejects(segment.install(model.entries.slice(10)), { code: 'DAMAGED' })
   assert.equal(segment.end, 10)
   await r.engine.flush()

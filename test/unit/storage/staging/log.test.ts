@@ -14,12 +14,7 @@ import {
   readStagedLog,
   type StagedId,
 } from '../../../../src/storage/staging/log-format.ts'
-import {
-  type ManualClock,
-  manualClock,
-  seededRandom,
-  settle,
-} from '../../../support/storage/ports.ts'
+import { manualClock, seededRandom, settle } from '../../../support/storage/ports.ts'
 import { shuffled } from '../../../support/storage/shuffled.ts'
 import { CUT, KILL, untilCrash } from '../../../support/storage/until-crash.ts'
 
@@ -35,13 +30,7 @@ function contentOf(range: number): Uint8Array {
   return new Uint8Array(40 + ((range * 997) % 3000)).fill(range + 1)
 }
 
-interface Opened {
-  readonly log: StagedLog
-  readonly clock: ManualClock
-  readonly failures: readonly Error[]
-}
-
-async function open(sim: SimDisk): Promise<Opened> {
+async function open(sim: SimDisk = simDisk()) {
   const clock = manualClock()
   const failures: Error[] = []
   const log = new StagedLog({
@@ -53,7 +42,7 @@ async function open(sim: SimDisk): Promise<Opened> {
     failed: (error) => failures.push(error),
   })
   await log.open()
-  return { log, clock, failures }
+  return { sim, log, clock, failures }
 }
 
 async function put(log: StagedLog, ...ranges: readonly number[]): Promise<void> {
@@ -111,8 +100,7 @@ test('an acknowledged record survives a crash at every operation of appends and 
 })
 
 test('a flipped bit costs only the record that it is in', async () => {
-  const sim = simDisk()
-  const { log } = await open(sim)
+  const { sim, log } = await open()
   const content = new Uint8Array(8)
   await Promise.all([0, 1, 2].map((range) => log.put(idOf(range), content)))
   const path = fileOf(sim)
@@ -130,16 +118,14 @@ test('a flipped bit costs only the record that it is in', async () => {
 })
 
 test("a record inside a damaged record's content is not accepted", async () => {
-  const sim = simDisk()
-  const { log } = await open(sim)
+  const { sim, log } = await open()
   await log.put(idOf(0), encodeStaged(idOf(1), contentOf(1), 0).bytes)
   sim.flipBit(fileOf(sim), 0, 0)
   assert.deepEqual(await rangesAfterPowerCut(sim), [])
 })
 
 test('dropped records and deleted topics leave the disk', async () => {
-  const sim = simDisk()
-  const { log, clock } = await open(sim)
+  const { sim, log, clock } = await open()
   await put(log, 0, 1)
   log.drop(idOf(0))
   assert.equal(log.get(idOf(0)), undefined)
@@ -152,8 +138,7 @@ test('dropped records and deleted topics leave the disk', async () => {
 })
 
 test('the file and the memory stay bounded', async () => {
-  const sim = simDisk()
-  const { log } = await open(sim)
+  const { sim, log } = await open()
   const content = new Uint8Array(SMALL_SNAPSHOT_BYTES_MAX)
   assert.equal(log.accepts(content.length + 1), false)
   for (let range = 0; range < 600; range++) {
@@ -168,8 +153,7 @@ test('the file and the memory stay bounded', async () => {
 })
 
 test('a full disk refuses a record and postpones a rewrite, and both work again later', async () => {
-  const sim = simDisk()
-  const { log, clock, failures } = await open(sim)
+  const { sim, log, clock, failures } = await open()
   await put(log, 0, 1)
   sim.capacityBytes = sim.usedBytes() + 10
   await assert.rejects(put(log, 2), { fault: 'full' })
@@ -185,8 +169,7 @@ test('a full disk refuses a record and postpones a rewrite, and both work again 
 })
 
 test('what a full disk left of a refused record is removed', async () => {
-  const sim = simDisk()
-  const { log, clock } = await open(sim)
+  const { sim, log, clock } = await open()
   await put(log, 0)
   const usedBytes = sim.usedBytes()
   sim.capacityBytes = usedBytes + 500
@@ -199,8 +182,7 @@ test('what a full disk left of a refused record is removed', async () => {
 })
 
 test('nothing is acknowledged after a failed sync', async () => {
-  const sim = simDisk()
-  const { log, failures } = await open(sim)
+  const { sim, log, failures } = await open()
   await put(log, 0)
   sim.fail({ operation: 'sync', fault: 'io' })
   await assert.rejects(put(log, 1), { fault: 'io' })

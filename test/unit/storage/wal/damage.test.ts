@@ -6,6 +6,7 @@ import { prng } from '../../../../src/base/prng.ts'
 import { decodeHeader, fileName, RECORDS_AT } from '../../../../src/storage/wal/header.ts'
 import { frameAt, frameKind, frameLsn, KIND_GROUP } from '../../../../src/storage/wal/record.ts'
 import {
+  appendSynced,
   DIR,
   KIND,
   openLog,
@@ -25,8 +26,7 @@ async function written(): Promise<{ w: World; end: number }> {
     for (let i = 0; i < 5; i++) log.append(KIND, payloadOf(log.nextLsn))
     await log.sync()
   }
-  log.append(KIND, payloadOf(log.nextLsn))
-  await log.sync()
+  await appendSynced(log)
   await settle()
   const end = log.nextLsn
   await log.close()

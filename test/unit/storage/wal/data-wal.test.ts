@@ -5,7 +5,7 @@ import { setLogAppendTime } from '../../../../src/model/batch/validate.ts'
 import { topicId } from '../../../../src/model/ids.ts'
 import { type Entry, getEnvelope } from '../../../../src/model/segment/entry.ts'
 import { decodeSegmentEnd, encodeSegmentEnd } from '../../../../src/storage/wal/control.ts'
-import { beginDataWal, type DataWal } from '../../../../src/storage/wal/data-wal.ts'
+import { beginDataWal } from '../../../../src/storage/wal/data-wal.ts'
 import { KIND_ENTRY, KIND_SEAL, type WalTarget } from '../../../../src/storage/wal/types.ts'
 import { beginOptions, recover, type World, world } from '../../../support/storage/logs.ts'
 import { settle } from '../../../support/storage/ports.ts'
@@ -28,13 +28,12 @@ function target(segment: number, seen: string[]): WalTarget {
   }
 }
 
-async function open(w: World): Promise<DataWal> {
-  return beginDataWal(await recover(w), beginOptions(w))
+async function open(w: World = world()) {
+  return { w, wal: await beginDataWal(await recover(w), beginOptions(w)) }
 }
 
 test('each segment in a WAL commit group is notified of durability once, in order of first append', async () => {
-  const w = world()
-  const wal = await open(w)
+  const { wal } = await open()
   const seen: string[] = []
   const [a, b, c] = [target(1, seen), target(2, seen), target(3, seen)]
   wal.append(b, entry(0))
@@ -51,8 +50,7 @@ test('each segment in a WAL commit group is notified of durability once, in orde
 })
 
 test('an entry whose WAL write failed is never acknowledged', async () => {
-  const w = world()
-  const wal = await open(w)
+  const { w, wal } = await open()
   await settle()
   const seen: string[] = []
   w.disk.fail({ operation: 'write', fault: 'io', times: Number.POSITIVE_INFINITY })
@@ -63,8 +61,7 @@ test('an entry whose WAL write failed is never acknowledged', async () => {
 })
 
 test('WAL entries are recovered byte for byte, whether their batch was copied or referenced', async () => {
-  const w = world()
-  const wal = await open(w)
+  const { w, wal } = await open()
   const seen: string[] = []
   const to = target(4, seen)
   const sizes = [61, 4095, 4096, 20_000]
@@ -88,8 +85,7 @@ test('WAL entries are recovered byte for byte, whether their batch was copied or
 })
 
 test('a large batch is recovered whether or not its checksum was verified before the append', async () => {
-  const w = world()
-  const wal = await open(w)
+  const { w, wal } = await open()
   const entries = [0, 1, 2].map((n) => entry(n, 9000))
   const [verified, unverified, invalid] = entries as [Entry, Entry, Entry]
   for (const { batch } of [verified, unverified]) setBatchCrc(batch)
@@ -111,8 +107,7 @@ test('a large batch is recovered whether or not its checksum was verified before
 })
 
 test('a batch that is corrupted in memory after its verification fails the checksum of the WAL', async () => {
-  const w = world()
-  const wal = await open(w)
+  const { w, wal } = await open()
   const corrupted = entry(0, 9000)
   setBatchCrc(corrupted.batch)
   assert.equal(batchCrcMatches(corrupted.batch), true)
@@ -126,7 +121,7 @@ test('a batch that is corrupted in memory after its verification fails the check
 test('a WAL that is too full for entries still accepts a seal record', async () => {
   const w = world()
   w.disk.capacityBytes = 2 * 64 * 1024 + 1000
-  const wal = await open(w)
+  const { wal } = await open(w)
   await settle()
   const to = target(1, [])
   let next = 0
@@ -165,8 +160,7 @@ test('a writer that found the WAL full is notified when the write queue drains',
 })
 
 test('the WAL reports the age of the sync in progress, and 0 when idle', async () => {
-  const w = world()
-  const wal = await open(w)
+  const { w, wal } = await open()
   await settle()
   w.clock.advance(500)
   assert.equal(wal.syncAgeMs, 0)

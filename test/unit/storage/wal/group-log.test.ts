@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import type { Operation } from '../../../../src/sim/ports/disk-faults.ts'
 import {
+  appendSynced,
   idleLog,
   KIND,
   openLog,
@@ -18,6 +19,14 @@ import { deferred } from '../../../support/time.ts'
 /** Writes of groups: marks are smaller than any of the payloads here. */
 function groupWrites(w: World): Operation[] {
   return w.disk.trace.filter(({ kind, bytes = 0 }) => kind === 'write' && bytes > 100)
+}
+
+async function logOfOneRecord() {
+  const w = world()
+  const log = await openLog(w)
+  await appendSynced(log)
+  await settle()
+  return { w, log }
 }
 
 test('WAL records appended during a write are written together in the next commit group', async () => {
@@ -127,11 +136,7 @@ test('a sync mark makes damage to the last WAL write detectable, even after a po
 })
 
 test('a failed WAL write is fatal: nothing is retried or acknowledged after it', async () => {
-  const w = world()
-  const log = await openLog(w)
-  log.append(KIND, payloadOf(1))
-  await log.sync()
-  await settle()
+  const { w, log } = await logOfOneRecord()
   w.disk.fail({ operation: 'write', fault: 'io' })
   log.append(KIND, payloadOf(2))
   await assert.rejects(log.sync(), /the device reports an error/)
@@ -145,11 +150,7 @@ test('a failed WAL write is fatal: nothing is retried or acknowledged after it',
 })
 
 test('a failed write of a WAL sync mark is fatal', async () => {
-  const w = world()
-  const log = await openLog(w)
-  log.append(KIND, payloadOf(1))
-  await log.sync()
-  await settle()
+  const { w } = await logOfOneRecord()
   w.disk.fail({ operation: 'write', fault: 'io' })
   w.clock.advance(1000)
   await settle()
@@ -157,11 +158,7 @@ test('a failed write of a WAL sync mark is fatal', async () => {
 })
 
 test('a WAL commit group waits for the write of the sync mark that it overwrites', async () => {
-  const w = world()
-  const log = await openLog(w)
-  log.append(KIND, payloadOf(1))
-  await log.sync()
-  await settle()
+  const { w, log } = await logOfOneRecord()
   const [slow, release] = deferred()
   w.disk.before = ({ kind }) => (kind === 'write' ? slow : undefined)
   w.clock.advance(20)

@@ -5,6 +5,7 @@ import { GROUP_BYTES } from '../../../../src/storage/wal/record.ts'
 import { beginRecordLog } from '../../../../src/storage/wal/record-log.ts'
 import type { RecordLog } from '../../../../src/storage/wal/types.ts'
 import {
+  appendSynced,
   beginOptions,
   DIR,
   idleLog,
@@ -19,16 +20,23 @@ import { settle } from '../../../support/storage/ports.ts'
 import { KILL } from '../../../support/storage/until-crash.ts'
 
 async function fill(log: RecordLog, files: number): Promise<void> {
-  while (log.filesInUse < files) {
-    log.append(KIND, payloadOf(log.nextLsn))
-    await log.sync()
-  }
+  while (log.filesInUse < files) await appendSynced(log)
 }
 
 async function logOfThreeFiles() {
   const w = world()
   const log = await openLog(w)
   await fill(log, 3)
+  return { w, log }
+}
+
+/** A log that has filled a disk with room for two files. */
+async function fullLog() {
+  const { w, log } = await idleLog()
+  w.disk.capacityBytes = 2 * 64 * 1024
+  await fill(log, 2)
+  await settle()
+  while (log.hasCapacity(1000)) await appendSynced(log)
   return { w, log }
 }
 
@@ -102,10 +110,7 @@ test('the next WAL write does not overwrite the mark that records the start posi
     return w.disk.trace.find(({ kind }) => kind === 'write') ?? assert.fail('nothing was written')
   }
   const mark = await firstWrite(() => log.releaseBelow(log.nextLsn))
-  const group = await firstWrite(() => {
-    log.append(KIND, payloadOf(log.nextLsn))
-    return log.sync()
-  })
+  const group = await firstWrite(() => appendSynced(log))
   assert.equal(group.path, mark.path)
   assert.equal(group.position, (mark.position ?? 0) + GROUP_BYTES)
 })
@@ -128,14 +133,7 @@ test('stale records in a recycled WAL file are never recovered', async () => {
 })
 
 test('on a full disk, WAL records wait and are written once a file is released', async () => {
-  const { w, log } = await idleLog()
-  w.disk.capacityBytes = 2 * 64 * 1024
-  await fill(log, 2)
-  await settle()
-  while (log.hasCapacity(1000)) {
-    log.append(KIND, payloadOf(log.nextLsn))
-    await log.sync()
-  }
+  const { w, log } = await fullLog()
   const before = log.nextLsn
   for (let i = 0; i < 100; i++) log.append(KIND, payloadOf(log.nextLsn))
   const synced = log.sync()
@@ -150,14 +148,7 @@ test('on a full disk, WAL records wait and are written once a file is released',
 })
 
 test('stopping the WAL on a full disk fails waiting syncs and keeps all synced records', async () => {
-  const { w, log } = await idleLog()
-  w.disk.capacityBytes = 2 * 64 * 1024
-  await fill(log, 2)
-  await settle()
-  while (log.hasCapacity(1000)) {
-    log.append(KIND, payloadOf(log.nextLsn))
-    await log.sync()
-  }
+  const { w, log } = await fullLog()
   const synced = log.nextLsn
   for (let i = 0; i < 100; i++) log.append(KIND, payloadOf(log.nextLsn))
   const refused = assert.rejects(log.sync(), { code: 'STORAGE_FULL' })
@@ -197,8 +188,7 @@ test('reusing a spare WAL file with an old sequence number does not look like a 
   await disk.rename(spare, `${DIR}/${fileName(1)}`)
   assert.ok((await recover(w)).spares.some(({ sequence }) => sequence === 1))
   const again = await openLog(w)
-  again.append(KIND, payloadOf(again.nextLsn))
-  await again.sync()
+  await appendSynced(again)
   await settle()
   await again.close()
   const found = await recover(w)
