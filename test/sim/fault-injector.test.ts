@@ -5,19 +5,11 @@ import { FaultInjector } from '../../src/sim/faults/injector.ts'
 import type { Fault } from '../../src/sim/faults/steps.ts'
 import { SMALL_FILES } from '../../src/sim/settings.ts'
 import { driven, settle } from '../support/virtual-time.ts'
-import type { TestContext } from './context.ts'
 import { testContext } from './context.ts'
 
 const HOSTS = ['b1', 'b2', 'b3'] as const
 
-interface Rig extends TestContext {
-  readonly faults: FaultInjector
-  readonly pass: (ms: number) => Promise<void>
-  /** Pairs of brokers that can communicate within 30 ms, as `b1b2`. */
-  readonly reached: () => Promise<string>
-}
-
-async function rig(): Promise<Rig> {
+async function rig() {
   const context = testContext(1, {
     brokers: 3,
     expectsFatal: true,
@@ -34,6 +26,7 @@ async function rig(): Promise<Rig> {
     )
   }
   const pass = (ms: number): Promise<void> => world.clock.advance(ms, settle)
+  /** Pairs of brokers that can communicate within 30 ms, as `b1b2`. */
   const reached = async (): Promise<string> => {
     heard = []
     for (const [i, from] of HOSTS.entries()) {

@@ -3,15 +3,14 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fromUtf8 } from '../../src/base/bytes.ts'
 import { FILE_LOSSES, loseFiles } from '../../src/sim/faults/lost-files.ts'
 import type { Machine } from '../../src/sim/machine.ts'
 import { replicationPlan } from '../../src/sim/scenarios/replication/plan.ts'
 import { replicationSettings } from '../../src/sim/scenarios/replication/scenario.ts'
 import { readInventory, writeInventory } from '../../src/storage/inventory/file.ts'
+import { readValues } from '../support/client/read.ts'
 import { driven } from '../support/virtual-time.ts'
-import type { TestContext } from './context.ts'
-import { testContext } from './context.ts'
+import { type TestContext, testContext } from './context.ts'
 
 const VALUES = Array.from({ length: 1000 }, (_, i) => `record ${i}`)
 const topic = 'orders'
@@ -56,11 +55,7 @@ async function loseAndRead(
   await cluster.sleep(20_000)
 
   await client.producer().send({ topic, value: 'afterwards' })
-  const values: string[] = []
-
-  for await (const { value } of client.consumer({ topic, stopAtEnd: true })) {
-    values.push(fromUtf8(value ?? new Uint8Array(0)))
-  }
+  const values = await readValues(client, topic)
   assert.deepEqual(violations, [])
   const quarantined = c.disk.paths().filter((path) => path.startsWith('quarantine/'))
   return {

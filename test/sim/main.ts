@@ -10,8 +10,7 @@ import { wholeNumber } from '../../src/cli/commands/arguments.ts'
 import type { Plan } from '../../src/sim/scenarios/run.ts'
 import { shrink } from '../../src/sim/shrink.ts'
 import { secondsSince } from '../support/time.ts'
-import type { ScenarioName } from './scenarios.ts'
-import { SCENARIOS } from './scenarios.ts'
+import { SCENARIOS, type ScenarioName } from './scenarios.ts'
 import { runSeeds } from './seeds.ts'
 
 interface Options {

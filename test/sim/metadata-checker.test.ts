@@ -43,13 +43,8 @@ function viewOf(role: ShardView['role'], term: number, voters: readonly NodeId[]
   })
 }
 
-interface Rig {
-  readonly parts: [Part, Part]
-  readonly check: () => readonly string[]
-}
-
 /** Two brokers with one shard. */
-function rig(): Rig {
+function rig() {
   const parts: [Part, Part] = [started(), started()]
   const violations: string[] = []
   const machines: CheckedMachine[] = NODES.map((node, i) => ({

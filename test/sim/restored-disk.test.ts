@@ -9,8 +9,7 @@ import type { Machine } from '../../src/sim/machine.ts'
 import type { DiskImage } from '../../src/sim/ports/disk.ts'
 import { CLIENT_PORT, SMALL_FILES } from '../../src/sim/settings.ts'
 import { driven } from '../support/virtual-time.ts'
-import type { TestContext } from './context.ts'
-import { testContext } from './context.ts'
+import { type TestContext, testContext } from './context.ts'
 
 const KILLED = { keepUnsynced: true } as const
 const WITHIN_MS = 60_000

@@ -4,8 +4,7 @@ import { constants, getPriority, setPriority } from 'node:os'
 import { parentPort } from 'node:worker_threads'
 import type { Plan, RunReport } from '../../src/sim/scenarios/run.ts'
 import { SOAK } from '../support/seed-count.ts'
-import type { ScenarioName } from './scenarios.ts'
-import { digestOf, SCENARIOS } from './scenarios.ts'
+import { digestOf, SCENARIOS, type ScenarioName } from './scenarios.ts'
 
 export interface SeedsTask {
   readonly scenario: ScenarioName

@@ -23,7 +23,7 @@ test('test files are selected by prefix, source path or build path', () => {
 })
 
 test('tests of a folder share a process, unless they start brokers or have hooks at the top level', () => {
-  const shared = ['unit/base/bytes.test.ts', 'unit/base/collections/deque.test.ts']
+  const shared = ['unit/base/bytes.test.ts', 'unit/base/collections.test.ts']
   const apart = [
     'integration/client/seeds.test.ts',
     'system/cli/launcher.test.ts',

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardClient } from '../../../src/client/client.ts'
 import { login, outcomeOf, PASSWORD, topicGrant } from '../../support/access.ts'
+import { readAll } from '../../support/client/read.ts'
 import { NORMAL_MS, slowRun } from './run.ts'
 
 const TOPIC = 'guarded'
@@ -66,10 +67,8 @@ test('grants and revocations hold on every broker while one is left and taken ba
     await run.untilBack(slow, TOPIC)
     await check()
     await stopSteady()
-    const records = []
-    const consumer = run.client.consumer({ topic: TOPIC, from: 'earliest', stopAtEnd: true })
-    for await (const { offset, value } of consumer)
-      records.push({ offset, value: Buffer.from(value ?? []).toString() })
+    const read = await readAll(run.client, TOPIC, { from: 'earliest' })
+    const records = read.map(({ offset, value }) => ({ offset, value: String(value) }))
     assert.deepEqual(
       records,
       accepted.toSorted((a, b) => a.offset - b.offset),

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MIB, type TopicPolicy } from '../../../src/model/topic/policy.ts'
+import { readAll } from '../../support/client/read.ts'
 import { NORMAL_MS, type SlowRun, slowRun } from './run.ts'
 
 const TOPIC = 'cleaned'
@@ -45,11 +46,12 @@ async function begin(
 
 async function read(run: SlowRun): Promise<Stored[]> {
   const text = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString()
-  const records: Stored[] = []
-  const consumer = run.client.consumer({ topic: TOPIC, from: 'earliest', stopAtEnd: true })
-  for await (const { offset, key, value } of consumer)
-    records.push({ offset, key: text(key) ?? '', value: text(value) })
-  return records
+  const records = await readAll(run.client, TOPIC, { from: 'earliest' })
+  return records.map(({ offset, key, value }) => ({
+    offset,
+    key: text(key) ?? '',
+    value: text(value),
+  }))
 }
 
 function stored(history: readonly Written[]): Stored[] {

@@ -74,9 +74,7 @@ for (const [index, [name, withinMs, strike]] of FAULTS.entries()) {
 
 test('a broker that leads, follows and coordinates 40 topics is left within 3 s of 500 ms syncs [long]', () =>
   slowRun(1, async (run) => {
-    await run.begin(3)
-    await run.createTopics(40)
-    await run.startLoad()
+    await run.beginLoaded(3, 40)
     await leftAndTakenBack(
       run,
       1,
@@ -87,9 +85,7 @@ test('a broker that leads, follows and coordinates 40 topics is left within 3 s 
 
 test('of two brokers with a slow link between them, one is left [long]', () =>
   slowRun(1, async (run) => {
-    await run.begin(3)
-    await run.createTopics(6)
-    await run.startLoad()
+    await run.beginLoaded(3, 6)
     run.slowLinks(0, 200, [1])
     await run.cluster.sleep(4000)
     const { now, degraded } = run
@@ -101,9 +97,7 @@ test('of two brokers with a slow link between them, one is left [long]', () =>
 
 test('the quiet period doubles with each relapse [long]', () =>
   slowRun(1, async (run) => {
-    await run.begin(3)
-    await run.createTopics(1)
-    await run.startLoad()
+    await run.beginLoaded(3, 1)
     for (const quietMs of [20_000, 40_000, 80_000]) {
       const recover = run.slowDisk(1, () => 100)
       await run.cluster.until('the broker is degraded', () => run.degraded.length > 0, 5000)
@@ -117,9 +111,7 @@ test('the quiet period doubles with each relapse [long]', () =>
 
 test('one slow sync after a return is no relapse [long]', () =>
   slowRun(1, async (run) => {
-    await run.begin(3)
-    await run.createTopics(3)
-    await run.startLoad()
+    await run.beginLoaded(3, 3)
     const recover = run.slowDisk(1, () => 500)
     await run.cluster.sleep(7000)
     assert.deepEqual(run.degraded, [1])

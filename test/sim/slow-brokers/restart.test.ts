@@ -8,9 +8,7 @@ const RANGES = 30
 
 test('written ranges leave a stopping broker and return to it a few at a time', () =>
   slowRun(1, async (run) => {
-    await run.begin(3)
-    await run.createTopics(RANGES)
-    await run.startLoad()
+    await run.beginLoaded(3, RANGES)
     const { now } = run
     const stopped = run.cluster.stop(2)
     await run.cluster.until('the first range moves', () => run.openSegmentsOn(2) < RANGES, 1000)
@@ -29,9 +27,7 @@ test('written ranges leave a stopping broker and return to it a few at a time', 
 
 test('a broker that is slow only while it warms up is not degraded, nor are its peers [long]', () =>
   slowRun(1, async (run) => {
-    await run.begin(3)
-    await run.createTopics(6)
-    await run.startLoad()
+    await run.beginLoaded(3, 6)
     await run.cluster.stop(2)
     await run.start(2)
     const recover = run.starve(2, 200)

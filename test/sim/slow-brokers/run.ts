@@ -15,6 +15,7 @@ import { currentCopies } from '../../../src/sim/checkers/segment-files.ts'
 import { newestTopics } from '../../../src/sim/newest-topics.ts'
 import { brokerHost, CLIENT_PORT } from '../../../src/sim/settings.ts'
 import { login, REQUIRED } from '../../support/access.ts'
+import { readValues } from '../../support/client/read.ts'
 import { watched } from '../run.ts'
 import { TappedCluster } from '../traffic/cluster.ts'
 
@@ -117,6 +118,13 @@ export class SlowRun extends TappedCluster {
     }
   }
 
+  /** Starts the brokers, creates the topics and puts them under load. */
+  async beginLoaded(brokers: number, topics: number, policy?: Partial<TopicPolicy>): Promise<void> {
+    await this.begin(brokers)
+    await this.createTopics(topics, policy)
+    await this.startLoad()
+  }
+
   /** Keeps one topic, and returns a broker that has only this role in it. */
   async topicWith(role: Role, policy: Partial<TopicPolicy> = {}): Promise<number> {
     for (;;) {
@@ -169,9 +177,7 @@ export class SlowRun extends TappedCluster {
   async checkRecords(): Promise<void> {
     await this.stopLoad()
     for (const topic of this.topics) {
-      const ids: number[] = []
-      const consumer = this.client.consumer({ topic, from: 'earliest', stopAtEnd: true })
-      for await (const { value } of consumer) ids.push(Number(Buffer.from(value ?? []).toString()))
+      const ids = (await readValues(this.client, topic, { from: 'earliest' })).map(Number)
       const sent = this.sends.filter((send) => send.topic === topic).map(({ id }) => id)
       assert.deepEqual(ids, sent)
     }

@@ -16,9 +16,7 @@ async function degrade(run: SlowRun, broker: number = SLOW): Promise<Recover> {
 
 test('an alert names the broker and the evidence, and the margin is reduced', () =>
   slowRun(1, async (run) => {
-    await run.begin(3)
-    await run.createTopics(3)
-    await run.startLoad()
+    await run.beginLoaded(3, 3)
     const recover = await degrade(run)
     const admin = run.client.admin()
     const alert = (await admin.listAlerts()).find(({ name }) => name === 'BrokerDegraded')
@@ -36,9 +34,7 @@ test('an alert names the broker and the evidence, and the margin is reduced', ()
 
 test('a topic whose minimum needs the degraded broker keeps it without rolling, and can split [long]', () =>
   slowRun(1, async (run) => {
-    await run.begin(3)
-    await run.createTopics(1, { minInsyncReplicas: 3 })
-    await run.startLoad()
+    await run.beginLoaded(3, 1, { minInsyncReplicas: 3 })
     await degrade(run)
     await run.cluster.sleep(10_000)
     assert.deepEqual([run.rolls, run.openSegmentsOn(SLOW)], [0, 1])
@@ -51,9 +47,7 @@ test('a topic whose minimum needs the degraded broker keeps it without rolling, 
 
 test('new topics, splits and planned rolls leave the degraded broker out, and sealed segments still reach it [long]', () =>
   slowRun(1, async (run) => {
-    await run.begin(3)
-    await run.createTopics(2, { segmentEntries: 25 })
-    await run.startLoad()
+    await run.beginLoaded(3, 2, { segmentEntries: 25 })
     await degrade(run)
     const { now } = run
     await run.client.admin().splitRange('topic-0', 0)
@@ -70,9 +64,7 @@ test('new topics, splits and planned rolls leave the degraded broker out, and se
 for (const how of ['stop', 'kill'] as const) {
   test(`writes go on through the degraded broker after a ${how} of another [long]`, () =>
     slowRun(1, async (run) => {
-      await run.begin(3)
-      await run.createTopics(6)
-      await run.startLoad()
+      await run.beginLoaded(3, 6)
       await degrade(run)
       const { now } = run
       await run.cluster[how](2)
@@ -89,9 +81,7 @@ for (const how of ['stop', 'kill'] as const) {
 
 test('a spare broker takes over, and at most a minority is degraded', () =>
   slowRun(1, async (run) => {
-    await run.begin(5)
-    await run.createTopics(10)
-    await run.startLoad()
+    await run.beginLoaded(5, 10)
     await degrade(run, 0)
     await degrade(run, 1)
     assert.deepEqual(
@@ -110,9 +100,7 @@ test('a spare broker takes over, and at most a minority is degraded', () =>
 
 test('a degraded broker that restarts with a sound disk is taken back [long]', () =>
   slowRun(1, async (run) => {
-    await run.begin(3)
-    await run.createTopics(3)
-    await run.startLoad()
+    await run.beginLoaded(3, 3)
     const recover = run.slowDisk(SLOW, () => 100)
     await run.cluster.sleep(4000)
     assert.equal(run.openSegmentsOn(SLOW), 0)
@@ -124,9 +112,7 @@ test('a degraded broker that restarts with a sound disk is taken back [long]', (
 
 test('a broker that is replaying its log gets no shards from a degraded one [long]', () =>
   slowRun(1, async (run) => {
-    await run.begin(3)
-    await run.createTopics(8)
-    await run.startLoad()
+    await run.beginLoaded(3, 8)
     await degrade(run)
     run.cluster.kill(2)
     await run.cluster.sleep(15_000)
@@ -139,9 +125,7 @@ test('a broker that is replaying its log gets no shards from a degraded one [lon
 
 test('with a spare broker, the cluster settles [long]', () =>
   slowRun(1, async (run) => {
-    await run.begin(4)
-    await run.createTopics(3)
-    await run.startLoad()
+    await run.beginLoaded(4, 3)
     await degrade(run)
     await run.cluster.sleep(15_000)
     const admin = run.client.admin()
@@ -150,9 +134,7 @@ test('with a spare broker, the cluster settles [long]', () =>
 
 test('a restarted broker that is still slow says why it has not caught up [long]', () =>
   slowRun(1, async (run) => {
-    await run.begin(3)
-    await run.createTopics(3)
-    await run.startLoad()
+    await run.beginLoaded(3, 3)
     await degrade(run)
     await run.cluster.stop(SLOW)
     await run.start(SLOW)
@@ -165,9 +147,7 @@ test('a restarted broker that is still slow says why it has not caught up [long]
 
 test('a drain that needs the degraded broker finishes [long]', () =>
   slowRun(1, async (run) => {
-    await run.begin(4)
-    await run.createTopics(4, { minInsyncReplicas: 3 })
-    await run.startLoad()
+    await run.beginLoaded(4, 4, { minInsyncReplicas: 3 })
     await degrade(run)
     await run.drain(2)
     await run.cluster.until('the broker is drained', () => run.openSegmentsOn(2) === 0, 15_000)

@@ -28,9 +28,7 @@ for (const [name, forMs, strike] of UNIFORM) {
   test(`${name} on all five brokers, two of them idle, cause no rolls [long]`, async () => {
     for (let seed = 1; seed <= seedCount(4, 1); seed++) {
       await slowRun(seed, async (run) => {
-        await run.begin(5)
-        await run.createTopics(1)
-        await run.startLoad()
+        await run.beginLoaded(5, 1)
         for (const broker of run.all) strike(run, broker)
         await causesNoRolls(run, forMs)
       })
@@ -60,9 +58,7 @@ for (const [name, own, others] of [
 
 test('three replicas whose disks cannot keep up with one topic are not left for four idle brokers [long]', () =>
   slowRun(1, async (run) => {
-    await run.begin(7)
-    await run.createTopics(1)
-    await run.startLoad()
+    await run.beginLoaded(7, 1)
     for (const broker of run.all) run.slowDisk(broker, (bytes) => bytes / 1500)
     run.valueBytes = 64_000
     await causesNoRolls(run, 5000)
@@ -72,9 +68,7 @@ test('a zone that is always 80 ms away is not left, but is once it gets slower [
   slowRun(1, async (run) => {
     run.zones = ['near-1', 'near-2', 'far']
     run.slowLinks(2, 80, [0, 1])
-    await run.begin(3)
-    await run.createTopics(3)
-    await run.startLoad()
+    await run.beginLoaded(3, 3)
     await causesNoRolls(run, 20_000)
     run.slowLinks(2, 300)
     await run.cluster.sleep(3000)
@@ -83,9 +77,7 @@ test('a zone that is always 80 ms away is not left, but is once it gets slower [
 
 test('one stall of 700 ms, of a disk or a process, causes no rolls [long]', () =>
   slowRun(1, async (run) => {
-    await run.begin(3)
-    await run.createTopics(3)
-    await run.startLoad()
+    await run.beginLoaded(3, 3)
     for (const strike of [() => run.slowDisk(1, () => 700), () => run.starve(1, 700)]) {
       const recover = strike()
       await causesNoRolls(run, 500)
@@ -97,9 +89,7 @@ test('one stall of 700 ms, of a disk or a process, causes no rolls [long]', () =
 
 test('two slow brokers of three stay, because one of them would remain in every segment', () =>
   slowRun(1, async (run) => {
-    await run.begin(3)
-    await run.createTopics(3)
-    await run.startLoad()
+    await run.beginLoaded(3, 3)
     for (const broker of [0, 1]) run.slowDisk(broker, () => 100)
     await causesNoRolls(run, 10_000)
   }))

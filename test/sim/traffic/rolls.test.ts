@@ -3,8 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SOAK, seedCount } from '../../support/seed-count.ts'
-import type { RollRun } from './rolls.ts'
-import { measureRolls, type RollCosts, VICTIM } from './rolls.ts'
+import { measureRolls, type RollCosts, type RollRun, VICTIM } from './rolls.ts'
 
 const TOPICS = 200
 /** A range counts as written until its smoothed rate falls below a byte a second. */

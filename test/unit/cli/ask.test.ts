@@ -1,17 +1,10 @@
 import assert from 'node:assert/strict'
-import { createInterface, type Interface } from 'node:readline'
+import { createInterface } from 'node:readline'
 import { PassThrough } from 'node:stream'
 import { test } from 'node:test'
 import { ask } from '../../../src/cli/shell/ask.ts'
 
-interface Asked {
-  readonly input: PassThrough
-  readonly terminal: Interface
-  readonly interrupt: AbortController
-  readonly answer: Promise<boolean>
-}
-
-function asked(): Asked {
+function asked() {
   const input = new PassThrough()
   const terminal = createInterface({ input, output: new PassThrough(), terminal: true })
   const interrupt = new AbortController()

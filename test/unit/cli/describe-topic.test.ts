@@ -3,16 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MemberState } from '../../../src/model/cluster/swim.ts'
-import { nodeId } from '../../../src/model/ids.ts'
 import type { RangeView, SegmentView } from '../../../src/model/topic/metadata.ts'
 import { Rig } from '../../support/cli/rig.ts'
 import { brokerInfo } from '../../support/cli/samples.ts'
+import { node } from '../../support/metadata.ts'
 
 const [ONE, TWO, THREE] = [node(1), node(2), node(3)]
-
-function node(number: number) {
-  return nodeId(String(number).padStart(32, '0'))
-}
 
 function broker(number: number, state: MemberState) {
   return brokerInfo(number, { displayName: `b${number}`, clientPort: 2921, state })

@@ -6,16 +6,16 @@ import fc from 'fast-check'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { policyOf, showPolicyValue } from '../../../src/cli/commands/policy.ts'
 import { parseTimestamp } from '../../../src/cli/commands/timestamp.ts'
-import { quoteWord, splitPromptWords } from '../../../src/cli/shell/words.ts'
+import {
+  quoteWord,
+  splitPromptWords,
+  splitWords,
+  UnfinishedQuote,
+} from '../../../src/cli/shell/words.ts'
 import { POLICY_ROWS } from '../../../src/model/topic/policy.ts'
 import { Rig } from '../../support/cli/rig.ts'
 
 const NOW = Date.UTC(2026, 5, 1)
-
-async function rigWithTopic(): Promise<Rig> {
-  const rig = await Rig.withTopic()
-  return rig
-}
 
 function stored(rig: Rig, part: 'key' | 'value'): string[] {
   return (rig.client.records.get('t') ?? []).map((record) => String(record[part]))
@@ -26,7 +26,7 @@ function produce(rig: Rig, input: string | Buffer, ...options: string[]): Return
 }
 
 test('alter-topic refuses 6M, accepts Kafka names, and prints old and new values', async () => {
-  const rig = await rigWithTopic()
+  const rig = await Rig.withTopic()
   const refused = await rig.script('alter-topic t --config retention_ms=6M')
   assert.equal(refused.code, 2)
   assert.match(refused.err, /ambiguous: write 6min for minutes or 180d for months/)
@@ -59,7 +59,7 @@ test('unambiguous CLI timestamps parse without a warning', () => {
 })
 
 test('a timestamp that looks like a year, date or seconds is read as milliseconds, with a warning', async () => {
-  const rig = await rigWithTopic()
+  const rig = await Rig.withTopic()
   for (const [timestampMs, warning] of [
     [2027, /1970-01-01T00:00:02.027Z.*@2027-01-01/],
     [20_260_131, /@2026-01-31\n/],
@@ -75,7 +75,7 @@ test('a timestamp that looks like a year, date or seconds is read as millisecond
 })
 
 test('every command refuses a date whose day and month could be swapped', async () => {
-  const rig = await rigWithTopic()
+  const rig = await Rig.withTopic()
   for (const date of [
     '12.01.2026',
     '12/1/2026',
@@ -101,7 +101,7 @@ test('every command refuses a date whose day and month could be swapped', async 
 })
 
 test('with --json a warning is a JSON document on standard error', async () => {
-  const rig = await rigWithTopic()
+  const rig = await Rig.withTopic()
   const { code, out, err } = await rig.run(['--json', 'consume', 't', '@2027'])
   assert.deepEqual([code, out], [0, ''])
   const { warning } = JSON.parse(err) as { warning: { message: string } }
@@ -161,7 +161,7 @@ test('impossible and incomplete CLI timestamps are refused', () => {
 })
 
 test('produce strips CRLF and a byte order mark from keys, and keeps values byte-exact', async () => {
-  const rig = await rigWithTopic()
+  const rig = await Rig.withTopic()
   assert.match((await produce(rig, 'a\tu\r\nb\tu', '--key-field', '2')).err, /values keep the CR/)
   assert.match((await produce(rig, '\ufeffu\ta\nu\n', '--key-field', '1')).err, /order mark stays/)
   assert.deepEqual(stored(rig, 'key'), ['u', 'u', 'u', 'u'])
@@ -169,7 +169,7 @@ test('produce strips CRLF and a byte order mark from keys, and keeps values byte
 })
 
 test('produce names the cause when input does not split as intended', async () => {
-  const rig = await rigWithTopic()
+  const rig = await Rig.withTopic()
   for (const [input, field, message] of [
     ['a,b\nc,d\n', '1', /warning: the delimiter '\\t' never occurs.*--delimiter ','/],
     ['a;b\n', '2', /FAILED: line 1 .*--delimiter ';'/],
@@ -184,13 +184,13 @@ test('produce names the cause when input does not split as intended', async () =
 })
 
 test('a failed produce reports how many records of the batch were stored', async () => {
-  const rig = await rigWithTopic()
+  const rig = await Rig.withTopic()
   rig.client.refusal = new EastGuardError('TIMEOUT', 'no answer', { detail: { storedCount: 2 } })
   assert.match((await produce(rig, 'a\nb\nc\n')).err, /2 records stored before the failure/)
 })
 
 test('at the prompt, consume with a count stops at the end unless waiting was requested', async () => {
-  const rig = await rigWithTopic()
+  const rig = await Rig.withTopic()
   await rig.prompt('publish t k {"a":"b"}')
   const { code, out, err } = await rig.prompt('consume t earliest 10 --raw')
   assert.deepEqual([code, out], [0, '{"a":"b"}\n'])
@@ -202,7 +202,7 @@ test('at the prompt, consume with a count stops at the end unless waiting was re
 })
 
 test('outside the prompt, consume with a count waits for more records and prints a notice', async (t) => {
-  const rig = await rigWithTopic()
+  const rig = await Rig.withTopic()
   await rig.prompt('publish t k v')
   t.mock.timers.enable({ apis: ['setTimeout'] })
   const consumers = t.mock.method(rig.client, 'consumer')
@@ -248,7 +248,7 @@ test('the CLI prompt keeps a published message as typed unless it is enclosed in
 })
 
 test('scripts keep shell quoting and warn when it alters JSON', async () => {
-  const rig = await rigWithTopic()
+  const rig = await Rig.withTopic()
   const { err } = await rig.script(`publish t k '{"a":"b"}'\npublish t k {"a":"b"}`)
   assert.deepEqual(stored(rig, 'value'), ['{"a":"b"}', '{a:b}'])
   assert.match(err, /^warning: line 2: double quotes are removed/)
@@ -262,7 +262,7 @@ test('CLI scripts run the same in UTF-8 and UTF-16 with any line ending', async 
       Buffer.from(text, 'utf16le'),
       Buffer.from(text, 'utf16le').swap16(),
     ]) {
-      const rig = await rigWithTopic()
+      const rig = await Rig.withTopic()
       const { err } = await rig.script([...bytes].map((byte) => Buffer.of(byte)))
       assert.deepEqual(stored(rig, 'value'), ['é😀'])
       assert.match(err, /^USAGE: line 3: unknown command 'nope'/)
@@ -271,7 +271,7 @@ test('CLI scripts run the same in UTF-8 and UTF-16 with any line ending', async 
 })
 
 test('a script line that is not UTF-8 is refused instead of stored damaged', async () => {
-  const rig = await rigWithTopic()
+  const rig = await Rig.withTopic()
   const { err } = await rig.script([Buffer.from('publish t k a # é\npublish t k é', 'latin1')])
   assert.match(err, /^USAGE: line 2: .*not UTF-8/)
   assert.deepEqual(stored(rig, 'value'), ['a'])
@@ -287,4 +287,30 @@ test('an endless script line is refused at the limit, and a long one is not echo
   assert.match(err, /^USAGE: line 1: .*limit of 64.0 MiB.*eg-cli produce/)
   assert.ok((await new Rig().script([chunk])).err.length < 10_000)
   assert.match((await new Rig().script('x '.repeat(1001))).err, /at most 1000 words/)
+})
+
+test('splitting a line of quoted words returns the original words for any content', () => {
+  fc.assert(
+    fc.property(fc.array(fc.string({ unit: 'grapheme' })), (words) => {
+      assert.deepEqual(splitWords(words.map(quoteWord).join('  ')), words)
+    }),
+  )
+})
+
+test('command lines are split with shell rules for quotes, backslashes and comments', () => {
+  assert.deepEqual(splitWords(`publish t user123 "Hello EastGuard!"`), [
+    'publish',
+    't',
+    'user123',
+    'Hello EastGuard!',
+  ])
+  assert.deepEqual(splitWords(`a"b"'c' '' "x\\"y\\z" p\\ q`), ['abc', '', 'x"y\\z', 'p q'])
+  assert.deepEqual(splitWords('  list-topics  # all of them'), ['list-topics'])
+  assert.deepEqual(splitWords('a#b'), ['a#b'])
+})
+
+test('a command line with an unclosed quote is refused', () => {
+  for (const line of [`publish t k "open`, `it's`, 'end\\']) {
+    assert.throws(() => splitWords(line), UnfinishedQuote)
+  }
 })

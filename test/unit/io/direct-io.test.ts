@@ -6,7 +6,7 @@ import { startBroker } from '../../../src/app/broker/embedded.ts'
 import { prng } from '../../../src/base/prng.ts'
 import { DirectIo } from '../../../src/io/disk/direct-io.ts'
 import { fileDisk } from '../../../src/io/disk/file-disk.ts'
-import type { DiskFile } from '../../../src/ports/disk.ts'
+import type { Disk, DiskFile } from '../../../src/ports/disk.ts'
 import { simRandom } from '../../../src/sim/ports/random.ts'
 import { inTempDir } from '../../support/virtual-time.ts'
 
@@ -21,12 +21,17 @@ interface Rig {
   readonly content: () => Buffer
 }
 
-function withFile(body: (rig: Rig) => Promise<void>): Promise<void> {
+function withFile(
+  body: (rig: Rig) => Promise<void>,
+  options: Parameters<Disk['open']>[1] = { mode: 'create' },
+  initial?: Buffer,
+): Promise<void> {
   return inTempDir(async (dir) => {
     const reasons: string[] = []
-    const disk = fileDisk(dir, undefined, new DirectIo((reason) => reasons.push(reason)))
-    const file = await disk.open('a', { mode: 'create' })
     const path = join(dir, 'a')
+    if (initial !== undefined) fs.writeFileSync(path, initial)
+    const disk = fileDisk(dir, undefined, new DirectIo((reason) => reasons.push(reason)))
+    const file = await disk.open('a', options)
     await body({ file, reasons, path, content: () => fs.readFileSync(path) })
     await file.close()
   })
@@ -55,6 +60,12 @@ function mockDirectOpen(t: TestContext, code?: string): { count: number; durable
     return Reflect.apply(open, fs, [path, flags & ~fs.constants.O_DIRECT, ...rest])
   })
   return opens
+}
+
+function failWrites(t: TestContext, code: string) {
+  return t.mock.method(fs, 'write', (...args: ((error: Error) => void)[]) =>
+    args.at(-1)?.(systemError(code)),
+  )
 }
 
 test('the temporary directory supports direct IO, so that the tests below use it', onLinux, (t) =>
@@ -169,9 +180,7 @@ for (const [code, fault] of [
   test(`a direct write that fails with ${code} reports the fault ${fault}`, onLinux, (t) =>
     withFile(async ({ file, reasons, content }) => {
       mockDirectOpen(t)
-      const write = t.mock.method(fs, 'write', (...args: ((error: Error) => void)[]) =>
-        args.at(-1)?.(systemError(code)),
-      )
+      const write = failWrites(t, code)
       const bytes = bytesOf(MIB)
       // More failures than buffers: each must give its buffer back.
       for (let i = 0; i < 5; i++)
@@ -187,25 +196,15 @@ for (const [code, fault] of [
 test('a device that refuses the alignment falls back to the page cache', onLinux, (t) =>
   withFile(async ({ file, reasons, content }) => {
     mockDirectOpen(t)
-    t.mock.method(fs, 'write', (...args: ((error: Error) => void)[]) =>
-      args.at(-1)?.(systemError('EINVAL')),
-    )
+    failWrites(t, 'EINVAL')
     await file.write([bytesOf(MIB)], 0, 'uncached')
     assert.ok(content().equals(bytesOf(MIB)))
     assert.deepEqual(reasons, ['the file system refuses it (EINVAL)'])
   }),
 )
 
-async function withLog(bytes: number, body: (rig: Rig) => Promise<void>): Promise<void> {
-  await inTempDir(async (dir) => {
-    const reasons: string[] = []
-    const path = join(dir, 'a')
-    fs.writeFileSync(path, bytesOf(bytes, 99))
-    const disk = fileDisk(dir, undefined, new DirectIo((reason) => reasons.push(reason)))
-    const file = await disk.open('a', { mode: 'write', durable: true, padded: true })
-    await body({ file, reasons, path, content: () => fs.readFileSync(path) })
-    await file.close()
-  })
+function withLog(bytes: number, body: (rig: Rig) => Promise<void>): Promise<void> {
+  return withFile(body, { mode: 'write', durable: true, padded: true }, bytesOf(bytes, 99))
 }
 
 /** Writes as a log does, and checks all but the padding after each write. */
@@ -284,9 +283,7 @@ for (const outcome of ['EINVAL', 'a short count'] as const) {
 
 test('a padded write that fails is reported', onLinux, (t) => {
   mockDirectOpen(t)
-  t.mock.method(fs, 'write', (...args: ((error: Error) => void)[]) =>
-    args.at(-1)?.(systemError('EIO')),
-  )
+  failWrites(t, 'EIO')
   return withLog(MIB, ({ file }) => assert.rejects(file.write([bytesOf(9)], 0), { fault: 'io' }))
 })
 

@@ -6,12 +6,15 @@ import { simDisk } from '../../../src/sim/ports/disk.ts'
 import { diskSuite, refused } from '../../support/ports/disk.suite.ts'
 import { settle } from '../../support/virtual-time.ts'
 
-diskSuite('fault-injecting (no faults set)', (body) =>
-  body(faultyDisk(simDisk().mount(), new SimClock()).disk),
-)
+function faulty() {
+  const clock = new SimClock()
+  return { ...faultyDisk(simDisk().mount(), clock), clock }
+}
+
+diskSuite('fault-injecting (no faults set)', (body) => body(faulty().disk))
 
 test('an injected disk failure hits the named operations the configured number of times', async () => {
-  const { disk, faults } = faultyDisk(simDisk().mount(), new SimClock())
+  const { disk, faults } = faulty()
   const [a, b] = [
     await disk.open('a', { mode: 'create' }),
     await disk.open('b', { mode: 'create' }),
@@ -24,7 +27,7 @@ test('an injected disk failure hits the named operations the configured number o
 })
 
 test('an injected sync failure fails a durable write, although its bytes are written', async () => {
-  const { disk, faults } = faultyDisk(simDisk().mount(), new SimClock())
+  const { disk, faults } = faulty()
   const plain = await disk.open('a', { mode: 'create' })
   const durable = await disk.open('a', { mode: 'write', durable: true })
   faults.failNext('sync', 'io', 1, 'a')
@@ -35,7 +38,7 @@ test('an injected sync failure fails a durable write, although its bytes are wri
 })
 
 test('a disk set to full refuses to grow but allows reads and overwrites, until it is reset', async () => {
-  const { disk, faults } = faultyDisk(simDisk().mount(), new SimClock())
+  const { disk, faults } = faulty()
   const file = await disk.open('a', { mode: 'create' })
   await file.write([Uint8Array.of(1)], 0)
   faults.setFull(true)
@@ -51,8 +54,7 @@ test('a disk set to full refuses to grow but allows reads and overwrites, until 
 })
 
 test('an injected disk delay holds an operation for the configured time', async () => {
-  const clock = new SimClock()
-  const { disk, faults } = faultyDisk(simDisk().mount(), clock)
+  const { disk, faults, clock } = faulty()
   faults.slowDown(100)
   let done = false
   const making = disk.makeDir('d').then(() => {
@@ -65,8 +67,7 @@ test('an injected disk delay holds an operation for the configured time', async 
 })
 
 test('an injected sync delay slows syncs and durable writes, but not plain writes', async () => {
-  const clock = new SimClock()
-  const { disk, faults } = faultyDisk(simDisk().mount(), clock)
+  const { disk, faults, clock } = faulty()
   const plain = await disk.open('a', { mode: 'create' })
   const durable = await disk.open('a', { mode: 'write', durable: true })
   faults.slowSyncs(100)
@@ -87,7 +88,7 @@ test('an injected sync delay slows syncs and durable writes, but not plain write
 })
 
 test('a disk set to read-only allows reads and refuses all changes', async () => {
-  const { disk, faults } = faultyDisk(simDisk().mount(), new SimClock())
+  const { disk, faults } = faulty()
   const file = await disk.open('a', { mode: 'create' })
   await file.write([Uint8Array.of(1)], 0)
   faults.setReadOnly(true)

@@ -6,6 +6,7 @@ import type { Address } from '../../../src/ports/streams.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
 import { simNetwork } from '../../../src/sim/ports/network.ts'
+import { deferred } from '../../support/time.ts'
 import { driven } from '../../support/virtual-time.ts'
 
 function datagramsSuite(
@@ -15,10 +16,7 @@ function datagramsSuite(
   test(`${name} datagrams: a packet arrives intact with its sender address`, () =>
     run(async (datagrams, host) => {
       const anyPort = { host, port: 0 }
-      let arrived: (got: { packet: Uint8Array; from: Address }) => void = () => undefined
-      const arrival = new Promise<{ packet: Uint8Array; from: Address }>((resolve) => {
-        arrived = resolve
-      })
+      const [arrival, arrived] = deferred<{ packet: Uint8Array; from: Address }>()
       const receiver = await datagrams.bind(anyPort, (packet, from) => arrived({ packet, from }))
       const sender = await datagrams.bind(anyPort, () => undefined)
       sender.send(Uint8Array.of(1, 2, 3), receiver.address)

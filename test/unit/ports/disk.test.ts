@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmod, mkdir, readdir, stat } from 'node:fs/promises'
+import { chmod, link, mkdir, open, readdir, stat, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileDisk } from '../../../src/io/disk/file-disk.ts'
+import { MIB } from '../../../src/model/topic/policy.ts'
 import { DiskError } from '../../../src/ports/disk.ts'
 import { simDisk } from '../../../src/sim/ports/disk.ts'
 import { diskSuite, refused } from '../../support/ports/disk.suite.ts'
@@ -134,4 +135,20 @@ test('file disk: what it creates is private, and what exists keeps its mode', ()
     } finally {
       process.umask(umask)
     }
+  }))
+
+test('removing a large file truncates it in steps, but only if it has no other link', () =>
+  inTempDir(async (dir) => {
+    const path = join(dir, 'file')
+    await using file = await open(path, 'w')
+    await file.truncate(33 * MIB)
+    await link(path, join(dir, 'hard'))
+    await symlink(path, join(dir, 'symbolic'))
+    const sizes: number[] = []
+    for (const name of ['symbolic', 'file', 'hard']) {
+      await fileDisk(dir).remove(name)
+      sizes.push((await file.stat()).size / MIB)
+    }
+    assert.deepEqual(sizes, [33, 33, 1])
+    assert.deepEqual(await readdir(dir), [])
   }))

@@ -10,6 +10,11 @@ interface Line {
   readonly fields: Record<string, unknown>
 }
 
+function captured(options: Omit<Parameters<typeof pinoLog>[0], 'write'>) {
+  const written: string[] = []
+  return { log: pinoLog({ ...options, write: (line) => written.push(line) }), written }
+}
+
 function logSuite(name: string, make: () => { log: Log; lines: () => Line[] }): void {
   test(`${name} log: a line has a level, a message and fields, including inherited ones`, () => {
     const { log, lines } = make()
@@ -28,8 +33,7 @@ function logSuite(name: string, make: () => { log: Log; lines: () => Line[] }): 
 }
 
 logSuite('pino', () => {
-  const written: string[] = []
-  const log = pinoLog({ level: 'debug', text: false, write: (line) => written.push(line) })
+  const { log, written } = captured({ level: 'debug', text: false })
   return {
     log,
     lines: () =>
@@ -47,8 +51,7 @@ logSuite('simulated', () => {
 })
 
 test('pino log: lines below the log level are dropped, and an error keeps its stack', () => {
-  const written: string[] = []
-  const log = pinoLog({ level: 'warn', text: false, write: (line) => written.push(line) })
+  const { log, written } = captured({ level: 'warn', text: false })
   log.info('quiet')
   log.error('loud', { err: new Error('why') })
   assert.equal(written.length, 1)
@@ -58,8 +61,7 @@ test('pino log: lines below the log level are dropped, and an error keeps its st
 })
 
 test('pino log: a text line has the time, level, message and fields', () => {
-  const written: string[] = []
-  const log = pinoLog({ level: 'info', text: true, write: (line) => written.push(line) })
+  const { log, written } = captured({ level: 'info', text: true })
   log.child({ port: 2921 }).info('listening', { host: 'x' })
   assert.match(
     written.join(''),
@@ -71,8 +73,7 @@ const UNSAFE = '\x1b\x7f\x85\x9b\u061c\u200e\u200f\u2028\u2029\u202a\u202e\u2066
 
 for (const text of [false, true]) {
   test(`pino log: no control character reaches a ${text ? 'text' : 'JSON'} line`, () => {
-    const written: string[] = []
-    const log = pinoLog({ level: 'info', text, write: (line) => written.push(line) })
+    const { log, written } = captured({ level: 'info', text })
     const fields = { [UNSAFE]: [`\\${UNSAFE}é😀`] }
     log.child({ topic: UNSAFE }).info(UNSAFE, { ...fields, err: new Error(UNSAFE) })
     const [line = ''] = written
@@ -91,8 +92,7 @@ for (const text of [false, true]) {
 }
 
 test('pino log: text cannot pose as another field or line', () => {
-  const written: string[] = []
-  const log = pinoLog({ level: 'info', text: true, write: (line) => written.push(line) })
+  const { log, written } = captured({ level: 'info', text: true })
   log.info('denied', { group: 'g  user=admin', err: new Error('x\n12:00:00.000 INFO  forged') })
   const [first, ...others] = written.join('').trimEnd().split('\n')
   assert.match(first ?? '', /group="g {2}user=admin"$/)
@@ -115,13 +115,11 @@ test("pino log: a broker's level can change, also for earlier children", () => {
 test('pino log: brokers are named, and JSON keeps their ids', () => {
   const [node, topicId] = ['a'.repeat(32), 'b'.repeat(32)]
   const lineOf = (text: boolean): string => {
-    let written = ''
-    const write = (line: string) => (written = line)
-    const log = pinoLog({ level: 'info', text, write, isBrokerLog: true })
+    const { log, written } = captured({ level: 'info', text, isBrokerLog: true })
     log.control?.nameBrokers((id) => (id === node ? '2 (east)' : undefined))
     const fields = { topicId, replicas: [node], why: `broker ${node} is down`, file: `/${node}` }
     log.child({ nodeId: node }).info(`broker ${node} leads ${topicId}`, fields)
-    return written
+    return written.at(-1) ?? ''
   }
   const { time: _, ...json } = JSON.parse(lineOf(false))
   assert.deepEqual(json, {

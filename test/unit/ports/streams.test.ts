@@ -7,6 +7,7 @@ import type { Connection } from '../../../src/ports/streams.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { simNetwork } from '../../../src/sim/ports/network.ts'
 import { streamsSuite } from '../../support/ports/streams.suite.ts'
+import { deferred } from '../../support/time.ts'
 import { driven } from '../../support/virtual-time.ts'
 
 streamsSuite('TCP', async (body) => {
@@ -81,31 +82,14 @@ test('TCP: keep-alive is enabled on idle connections', {
 })
 
 test('TCP: a reset by the peer closes the connection with an error naming the peer', async () => {
-  const error = await new Promise<Error | undefined>((resolve, reject) => {
-    nodeStreams
-      .listen({ host: '127.0.0.1', port: 0 }, (connection) => {
-        connection.handle({
-          onData: () => undefined,
-          onClose: (why) => {
-            listening.then((listener) => listener.close()).catch(reject)
-            resolve(why)
-          },
-        })
-      })
-      .then((listener) => {
-        begun(listener)
-        const socket = net.connect(listener.address.port, '127.0.0.1', () =>
-          socket.resetAndDestroy(),
-        )
-      })
-      .catch(reject)
+  const [closed, onClose] = deferred<Error | undefined>()
+  const listener = await nodeStreams.listen({ host: '127.0.0.1', port: 0 }, (connection) => {
+    connection.handle({ onData: () => undefined, onClose })
   })
+  const socket = net.connect(listener.address.port, '127.0.0.1', () => socket.resetAndDestroy())
+  const error = await closed
+  await listener.close()
   assert.match(error?.message ?? '', /connection with 127\.0\.0\.1:\d+ lost.*ECONNRESET/)
-})
-
-let begun: (listener: { close(): Promise<void> }) => void = () => undefined
-const listening = new Promise<{ close(): Promise<void> }>((resolve) => {
-  begun = resolve
 })
 
 test('simulated streams: a killed process gets no further events, and its peers see a reset', async () => {

@@ -30,12 +30,8 @@ test('every config key has its default when no source sets it', () => {
 })
 
 test('config precedence is flag, prefixed variable, bare variable, file, default', () => {
-  const sources = fc.record({
-    flag: fc.option(fc.integer({ min: 1, max: 65_535 }), { nil: undefined }),
-    prefixed: fc.option(fc.integer({ min: 1, max: 65_535 }), { nil: undefined }),
-    bare: fc.option(fc.integer({ min: 1, max: 65_535 }), { nil: undefined }),
-    file: fc.option(fc.integer({ min: 1, max: 65_535 }), { nil: undefined }),
-  })
+  const port = fc.option(fc.integer({ min: 1, max: 65_535 }), { nil: undefined })
+  const sources = fc.record({ flag: port, prefixed: port, bare: port, file: port })
   fc.assert(
     fc.property(sources, ({ flag, prefixed, bare, file }) => {
       const { config, sources } = loadConfig({

@@ -8,6 +8,7 @@ import { appendFrame, readDataMessage } from '../../../../src/wire/data/codec.ts
 import { encodeEntries } from '../../../../src/wire/data/entries.ts'
 import { frameOf } from '../../../../src/wire/data/frame.ts'
 import { DATA_HEADERS } from '../../../../src/wire/data/messages.ts'
+import { unlessTruncated } from '../../../support/damage.ts'
 import {
   batchOf,
   dataMessage,
@@ -90,11 +91,7 @@ describe('a message on the data port', () => {
       (bytes, { kind }, count) => {
         const given = { count, bytes: 0, pieces: [] }
         const [frame] = frameOf(DATA_HEADERS[kind].tag, (w) => w.raw(bytes), given)
-        try {
-          readDataMessage((frame as Uint8Array).subarray(LENGTH_BYTES))
-        } catch (error) {
-          assert.ok(error instanceof Truncated, String(error))
-        }
+        unlessTruncated(() => readDataMessage((frame as Uint8Array).subarray(LENGTH_BYTES)))
       },
     )
     fc.assert(holds, { numRuns: 2000 })

@@ -19,11 +19,19 @@ import {
   recordCount,
 } from '../../../../src/model/batch/header.ts'
 import { emptyBatch } from '../../../../src/model/batch/sparse.ts'
+import { requestFrame } from '../../../../src/sim/workloads/kafka-client.ts'
 import { decode, encode } from '../../../../src/wire/kafka/codec.ts'
-import { encodeResponse, isFlexible } from '../../../../src/wire/kafka/frame.ts'
+import {
+  decodeHeader,
+  decodeRequest,
+  encodeResponse,
+  isFlexible,
+  measureRequest,
+} from '../../../../src/wire/kafka/frame.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { ELEMENTS_MAX, KafkaReader, KafkaWriter } from '../../../../src/wire/kafka/primitives.ts'
 import type { Encodable, StructSchema } from '../../../../src/wire/kafka/schema.ts'
+import { damaged, unlessTruncated } from '../../../support/damage.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { randomMessage, versionsOf } from '../../../support/wire/kafka-message.ts'
 
@@ -122,4 +130,38 @@ test('an empty Kafka batch covers its offsets without being a control batch', ()
     [10, 4, 0, 0],
   )
   assert.ok(batchCrcMatches(batch))
+})
+
+function elementsIn(value: unknown): number {
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return 0
+  const own = Array.isArray(value) ? value.length : 0
+  return Object.values(value).reduce<number>((sum, each) => sum + elementsIn(each), own)
+}
+
+test('measuring a valid or damaged Kafka request counts all that decoding allocates', () => {
+  for (let seed = 1; seed <= seedCount(1000, 20); seed++) {
+    const rng = prng(seed)
+    for (const { api } of HANDLERS.values()) {
+      for (const version of versionsOf(api)) {
+        const what = `seed ${seed}, ${api.name} version ${version}`
+        const valid = requestFrame(api, version, randomMessage(api.request, rng)).subarray(4)
+        const bodyAt = decodeHeader(valid).rest.at
+        const body = damaged(rng, valid.subarray(bodyAt))
+        for (const frame of [valid, Buffer.concat([valid.subarray(0, bodyAt), body])]) {
+          const header = decodeHeader(frame)
+          const measured = unlessTruncated(() => measureRequest(api, header))
+          const request = unlessTruncated(() => decodeRequest(api, header))
+          if (measured !== undefined)
+            assert.ok(measured.elements + measured.textBytes <= 2 * frame.length, what)
+          if (request === undefined) continue
+          assert.ok(measured !== undefined, what)
+          assert.ok(measured.elements >= elementsIn(request), what)
+          assert.ok(
+            measured.textBytes >= header.rest.textBytes - decodeHeader(frame).rest.textBytes,
+            what,
+          )
+        }
+      }
+    }
+  }
 })

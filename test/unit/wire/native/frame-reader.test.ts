@@ -133,38 +133,24 @@ describe('a frame reader', () => {
 
   it('accepts a frame at the size limit and refuses a larger one from its length prefix', () => {
     const reader = new FrameReader(100)
-    let frames = 0
-    reader.push(framed([Buffer.alloc(100)]), () => {
-      frames++
+    assert.equal(read(reader, framed([Buffer.alloc(100)]), []).length, 1)
+    assert.throws(() => read(reader, Buffer.from([0, 0, 0, 101]), []), {
+      code: 'FRAME_TOO_LARGE',
+      detail: { length: 101, frameBytesMax: 100 },
     })
-    assert.equal(frames, 1)
-    assert.throws(
-      () => {
-        reader.push(Buffer.from([0, 0, 0, 101]), () => {})
-      },
-      { code: 'FRAME_TOO_LARGE', detail: { length: 101, frameBytesMax: 100 } },
-    )
   })
 
   it('accepts larger frames after the limit is raised', () => {
     const reader = new FrameReader(10)
     reader.push(framed([Buffer.alloc(10)]), () => {})
     reader.frameBytesMax = 20
-    let frames = 0
-    reader.push(framed([Buffer.alloc(20)]), () => {
-      frames++
-    })
-    assert.equal(frames, 1)
+    assert.equal(read(reader, framed([Buffer.alloc(20)]), []).length, 1)
   })
 
   it('refuses a frame that is shorter than a header', () => {
     for (const length of [0, 5]) {
-      assert.throws(
-        () => {
-          new FrameReader(LIMIT).push(Buffer.from([0, 0, 0, length, 0, 0, 0, 0, 0]), () => {})
-        },
-        { code: 'MALFORMED_REQUEST' },
-      )
+      const stream = Buffer.from([0, 0, 0, length, 0, 0, 0, 0, 0])
+      assert.throws(() => read(new FrameReader(LIMIT), stream, []), { code: 'MALFORMED_REQUEST' })
     }
   })
 

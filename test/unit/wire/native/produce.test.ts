@@ -32,6 +32,7 @@ import {
 } from '../../../../src/wire/native/produce.ts'
 import { plain, redirecting } from '../../../support/wire/native/messages.ts'
 
+const MALFORMED = { code: 'MALFORMED_REQUEST' }
 const u32 = fc.nat(0xffff_ffff)
 const slot = fc.record({
   topicId: fc.stringMatching(/^[0-9a-f]{32}$/) as fc.Arbitrary<TopicId>,
@@ -106,19 +107,13 @@ describe('a PRODUCE request', () => {
         const frame = payload(produceFrame(1, 1, 1, 0, slots))
         const step = frame.length > 500 ? 97 : 1
         for (let length = 0; length < frame.length; length += step) {
-          assert.throws(() => produceCount(frame.subarray(0, length)), {
-            code: 'MALFORMED_REQUEST',
-          })
+          assert.throws(() => produceCount(frame.subarray(0, length)), MALFORMED)
         }
-        assert.throws(() => produceCount(Buffer.concat([frame, Buffer.alloc(1)])), {
-          code: 'MALFORMED_REQUEST',
-        })
+        assert.throws(() => produceCount(Buffer.concat([frame, Buffer.alloc(1)])), MALFORMED)
       }),
       { numRuns: 30 },
     )
-    assert.throws(() => produceCount(payload(produceFrame(1, 1, 1, 0, []))), {
-      code: 'MALFORMED_REQUEST',
-    })
+    assert.throws(() => produceCount(payload(produceFrame(1, 1, 1, 0, []))), MALFORMED)
   })
 
   it('with corrupt bytes is read within its bounds or refused as malformed', () => {
@@ -208,12 +203,11 @@ describe('a produce request in a transaction', () => {
         (slots, id) => {
           const frame = payload(produceFrame(1, 0, 255, 0, slots, undefined, id))
           assert.equal(produceTransactionalId(frame, produceCount(frame)), id)
-          const malformed = { code: 'MALFORMED_REQUEST' }
           for (const cut of [1, id.length + 1, id.length + 2])
-            assert.throws(() => produceCount(frame.subarray(0, -cut)), malformed)
+            assert.throws(() => produceCount(frame.subarray(0, -cut)), MALFORMED)
           assert.throws(
             () => produceTransactionalId(frame.fill(0xff, frame.length - 1), slots.length),
-            malformed,
+            MALFORMED,
           )
         },
       ),

@@ -28,6 +28,7 @@ import {
   welcomeFrame,
 } from '../../../../src/wire/peer/hello.ts'
 import type { PeerMessage } from '../../../../src/wire/peer/shards.ts'
+import { unlessTruncated } from '../../../support/damage.ts'
 import { plain } from '../../../support/wire/native/messages.ts'
 import { FROM, peerMessage, TO } from '../../../support/wire/peer-arbitraries.ts'
 
@@ -227,11 +228,7 @@ describe('a peer frame', () => {
     const holds = fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       for (const read of readers) {
         const { body } = openFrame(payloadOf(frameOf(FRAME.HELLO, (w) => w.raw(bytes))))
-        try {
-          read(body)
-        } catch (error) {
-          assert.ok(error instanceof Truncated, String(error))
-        }
+        unlessTruncated(() => read(body))
       }
     })
     fc.assert(holds, { numRuns: 1000 })

@@ -10,7 +10,8 @@ import {
   consumeEndFrame,
   readConsumeData,
 } from '../../../../src/wire/native/consume-data.ts'
-import { operationOf } from '../../../../src/wire/native/header.ts'
+import { type FetchResponse, fetch, fetchedParts } from '../../../../src/wire/native/fetch.ts'
+import { operationOf, responseFrame } from '../../../../src/wire/native/header.ts'
 import { OPERATION } from '../../../../src/wire/native/operations.ts'
 import { isError } from '../../../support/client/error-code.ts'
 import { plain, redirecting } from '../../../support/wire/native/messages.ts'
@@ -80,6 +81,28 @@ it('the last CONSUME_DATA push of a stream carries a redirect, and is refused if
       if (!redirects(item.error)) return
       for (let length = 0; length < payload.length; length++) {
         assert.throws(() => readConsumeData(payload.subarray(0, length)), { code: 'DECODE_FAILED' })
+      }
+    }),
+  )
+})
+
+const partition = fc.record({
+  error: fc.option(fc.constantFrom(...(Object.keys(ERRORS) as ErrorCode[])), { nil: undefined }),
+  highWatermark: fc.maxSafeInteger(),
+  logStart: fc.maxSafeInteger(),
+  batches: fc.array(fc.uint8Array({ minLength: 1, maxLength: 30 }), { maxLength: 3 }),
+})
+const response: fc.Arbitrary<FetchResponse> = fc.record({
+  partitions: fc.array(partition, { maxLength: 4 }),
+})
+
+it('a FETCH response built in parts has the same bytes and does not copy its batches', () => {
+  fc.assert(
+    fc.property(response, fc.nat(0xffff_ffff), (value, id) => {
+      const parts = fetchedParts(id, value)
+      assert.ok(Buffer.concat(parts).equals(responseFrame(fetch, id, value)))
+      for (const { batches } of value.partitions) {
+        for (const batch of batches) assert.ok(parts.includes(batch))
       }
     }),
   )

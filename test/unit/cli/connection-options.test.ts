@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { readCredentials } from '../../../src/cli/credentials.ts'
+import { localityFromEnv } from '../../../src/cli/locality.ts'
 import { inTempDir } from '../../support/virtual-time.ts'
 
 test('a JWT is read once from a pipe, and again from a regular file', () =>
@@ -21,3 +22,12 @@ test('a JWT is read once from a pipe, and again from a regular file', () =>
     assert.ok(credentials && 'token' in credentials && typeof credentials.token === 'function')
     assert.equal(await credentials.token(), 'd.e.f')
   }))
+
+test("the CLI reads host and rack labels from the broker's environment variables, and omits unset labels", () => {
+  assert.deepEqual(localityFromEnv({ EASTGUARD_RACK_LABEL: 'east', EASTGUARD_HOST_LABEL: 'm1' }), {
+    hostLabel: 'm1',
+    rackLabel: 'east',
+  })
+  // Not even as undefined: it would take the default's place.
+  assert.deepEqual(Object.keys(localityFromEnv({ PATH: '/bin' })), [])
+})

@@ -3,6 +3,7 @@ import { PassThrough } from 'node:stream'
 import { test } from 'node:test'
 import { printFailure } from '../../../src/cli/failure.ts'
 import { Output } from '../../../src/cli/output.ts'
+import { drawTable } from '../../../src/cli/table.ts'
 import { pinoLog } from '../../../src/io/log/pino-log.ts'
 
 const NAME = 'a\u001b[2J\u009b\r\n\u202eé'
@@ -46,4 +47,20 @@ test('the text log escapes messages and fields', () => {
     peer: NAME,
   })
   assert.ok(lines[0]?.endsWith(`${ESCAPED}  peer=${ESCAPED}\n`))
+})
+
+test('a table aligns numbers, wide characters and cells of several lines, and escapes its text', () => {
+  const rows = [
+    ['日本語', 1, ['a', 'b']],
+    ['e\u0301\n', 200, '-'],
+  ]
+  assert.deepEqual(drawTable(['name', 'n', 'x'], rows, false).split('\n'), [
+    '┌────────┬─────┬───┐',
+    '│ name   │   n │ x │',
+    '│ 日本語 │   1 │ a │',
+    '│        │     │ b │',
+    '│ e\u0301\\n    │ 200 │ - │',
+    '└────────┴─────┴───┘',
+    '',
+  ])
 })
