@@ -49,7 +49,6 @@ for (const [when, wait] of [
 
 test('each change is logged once, with the topic or group that it changed', () =>
   simulate(securedKafka(), async (c) => {
-    const admin = c.admin
     const kafka = await loggedIn(c, 'admin')
     const logs = async (expected: string, change: () => Promise<unknown>): Promise<LogFields> => {
       const before = records(c, 'change').length
@@ -64,18 +63,18 @@ test('each change is logged once, with the topic or group that it changed', () =
       assert.deepEqual(lines, [`admin ${expected}`])
       return added[0] as LogFields
     }
-    await logs('topics.create t ok', () => admin.createTopic('t', { policy: { partitions: 1 } }))
+    await logs('topics.create t ok', () => c.admin.createTopic('t', { policy: { partitions: 1 } }))
     await logs('offsets.commit producer:p t ok', () =>
       c.client.producer({ name: 'p' }).send({ topic: 't', key: 'k', value: 'v' }),
     )
-    await logs('topics.deleteRecords t ok', () => admin.deleteRecords('t', 'latest'))
+    await logs('topics.deleteRecords t ok', () => c.admin.deleteRecords('t', 'latest'))
     const topics = [{ name: 't', partitions: [{ partitionIndex: 0, offset: 1 }] }]
     await logs('topics.deleteRecords t ok', () => kafka.call(DELETE_RECORDS, { topics }))
-    await logs('topics.alter t ok', () => admin.alterTopic('t', { cleanupPolicy: 'compact' }))
+    await logs('topics.alter t ok', () => c.admin.alterTopic('t', { cleanupPolicy: 'compact' }))
     await c.client.producer().send({ topic: 't', key: 'k', value: 'v' })
-    await logs('topics.compact t ok', () => admin.compactTopic('t'))
-    await logs('cluster.scrub t ok', () => admin.scrub('t'))
-    await logs('offsets.reset g t ok', () => admin.resetOffsets('g', 'latest', { topic: 't' }))
+    await logs('topics.compact t ok', () => c.admin.compactTopic('t'))
+    await logs('cluster.scrub t ok', () => c.admin.scrub('t'))
+    await logs('offsets.reset g t ok', () => c.admin.resetOffsets('g', 'latest', { topic: 't' }))
     const { request } = await logs('kafkaGroups.commit k t ok', () =>
       resetOffset(kafka, 'k', 't', 1),
     )
@@ -91,8 +90,8 @@ test('each change is logged once, with the topic or group that it changed', () =
       kafka.call(LEAVE_GROUP, { groupId: 'k', members }),
     )
     await logs('offsets.delete g ok', () => kafka.call(DELETE_GROUPS, { groupsNames: ['g'] }))
-    await logs('topics.addPartitions t ok', () => admin.addPartitions('t', 2))
-    await logs('topics.delete t ok', () => admin.deleteTopic('t'))
+    await logs('topics.addPartitions t ok', () => c.admin.addPartitions('t', 2))
+    await logs('topics.delete t ok', () => c.admin.deleteTopic('t'))
   }))
 
 test('frequent Kafka commits from outside a group are counted, and the last offset is logged', () =>
@@ -133,11 +132,8 @@ test('refused calls write a bounded number of bytes, are all counted, and hide n
 
 test('a long list of grants is logged whole', () =>
   simulate(secured(1), async (c) => {
-    await addUser(
-      c,
-      'app',
-      ...Array.from({ length: 1000 }, (_, i) => topicGrant('consume', `t${i}`)),
-    )
+    const grants = Array.from({ length: 1000 }, (_, i) => topicGrant('consume', `t${i}`))
+    await addUser(c, 'app', ...grants)
     assert.match(JSON.stringify(records(c, 'change').at(-1)), /consume on topic 't999'/)
   }))
 
@@ -155,10 +151,9 @@ test('every change has its line, but a flood of large ones has shorter lists [lo
 
 test('a recovery, an export and a release are logged, but not a preview', () =>
   simulate(securedKafka(), async (c) => {
-    const admin = c.admin
-    for (const dryRun of [true, false]) await outcomeOf(admin.recoverMetadata([1], { dryRun }))
-    for await (const _ of admin.readOrphanedRecords());
-    await admin.resumeCollection()
+    for (const dryRun of [true, false]) await outcomeOf(c.admin.recoverMetadata([1], { dryRun }))
+    for await (const _ of c.admin.readOrphanedRecords());
+    await c.admin.resumeCollection()
     await c.sleep(2000)
     const lines = records(c, 'change').filter(({ call }) => String(call).startsWith('cluster.'))
     assert.equal(events(lines), 3)

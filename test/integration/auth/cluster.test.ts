@@ -15,6 +15,7 @@ import {
   addUser,
   clientOf,
   connectionOf,
+  groupGrant,
   login,
   outcomeOf,
   PASSWORD,
@@ -94,12 +95,8 @@ test('revoking access ends idle streams and connections on every broker [long]',
 test('a prefix grant cannot write to a critical topic or lower its tier; an exact grant can', () =>
   simulate(secured(1), async (c) => {
     await c.admin.createTopic('pay-1', SMALL)
-    const app = await addUser(
-      c,
-      'app',
-      topicGrant('produce', 'pay-*'),
-      topicGrant('reshape', 'pay-*'),
-    )
+    const grants = [topicGrant('produce', 'pay-*'), topicGrant('reshape', 'pay-*')]
+    const app = await addUser(c, 'app', ...grants)
     const producer = app.producer()
     const send = (): Promise<unknown> => producer.send({ topic: 'pay-1', partition: 0, value: 'v' })
     await send()
@@ -285,11 +282,8 @@ test('the audit log has logins, denials and changes, and no secrets', () =>
 test('a group member needs only its topic and group, and fails when its user is deleted [long]', () =>
   simulate(secured(3), async (c) => {
     await c.admin.createTopic('t', SMALL)
-    const app = await addUser(c, 'app', topicGrant('consume', 't'), topicGrant('produce', 't'), {
-      operation: 'consume',
-      resource: 'group',
-      name: 'own',
-    })
+    const grants = [topicGrant('consume', 't'), topicGrant('produce', 't')]
+    const app = await addUser(c, 'app', ...grants, groupGrant('consume', 'own'))
     const producer = app.producer()
     await producer.send({ topic: 't', value: 'v' })
     let received = 0

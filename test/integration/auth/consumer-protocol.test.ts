@@ -7,21 +7,14 @@ import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordina
 import { OFFSET_FETCH } from '../../../src/wire/kafka/messages/offset-fetch.ts'
 import { TXN_OFFSET_COMMIT } from '../../../src/wire/kafka/messages/txn-offset-commit.ts'
 import { addUser, groupGrant, topicGrant } from '../../support/access.ts'
-import { connectKafka, RawClient } from '../../support/kafka/raw-client.ts'
+import { RawClient } from '../../support/kafka/raw-client.ts'
 import { describeGroup, groupId, RawConsumer, settle } from '../../support/kafka/raw-consumer.ts'
 import { errorName, RawTransaction } from '../../support/kafka/raw-transaction.ts'
-import { atLevel, KAFKA_PORT, kafkaListener } from '../../support/setups.ts'
+import { atLevel, kafkaListener } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
-import type { Adjust } from '../server/zones.ts'
-import { simulateZones, writePairs } from '../server/zones.ts'
-import {
-  connectAnew,
-  errorIn,
-  loggedIn,
-  scram,
-  securedKafka,
-  singleBroker,
-} from './kafka-support.ts'
+import { assertError, connectTo, errorIn } from '../listeners/kafka/support.ts'
+import { type Adjust, simulateZones, writePairs } from '../server/zones.ts'
+import { connectAnew, loggedIn, scram, securedKafka, singleBroker } from './kafka-support.ts'
 
 test("a pattern selects the topics that each member's user may describe, and follows its grants", () =>
   simulate(securedKafka(), async (cluster) => {
@@ -49,7 +42,7 @@ test("a pattern selects the topics that each member's user may describe, and fol
       )
     }
     assert.deepEqual(await topics(), ['a', 'b'])
-    assert.equal(errorName((await describeGroup(a.client)).errorCode), 'TOPIC_AUTHORIZATION_FAILED')
+    assertError(await describeGroup(a.client), 'TOPIC_AUTHORIZATION_FAILED')
     await cluster.access.grant('a', [topicGrant('consume', 'c')])
     await cluster.access.revoke('b', [topicGrant('consume', 'b')])
     assert.deepEqual(await topics(), ['ac', ''])
@@ -59,15 +52,12 @@ test('below feature level 2 the protocol is refused, and tools fall back to Desc
   simulate(securedKafka('off', atLevel(1)), async (cluster) => {
     const client = await connectAnew(cluster)
     assert.equal(await new RawConsumer(client, 'a').beat(), 'UNSUPPORTED_VERSION')
-    assert.equal(errorName((await describeGroup(client)).errorCode), 'UNSUPPORTED_VERSION')
+    assertError(await describeGroup(client), 'UNSUPPORTED_VERSION')
   }))
 
 test('a transaction commits offsets for a current member, but not for one that leaves meanwhile', (t) =>
   simulate(securedKafka('off'), async (cluster) => {
-    await cluster
-      .connect()
-      .admin()
-      .createTopic('t', { policy: { partitions: 2 } })
+    await cluster.admin.createTopic('t', { policy: { partitions: 2 } })
     const [client, second] = [await connectAnew(cluster), await connectAnew(cluster)]
     const producer = await RawTransaction.start(singleBroker(cluster, client, 't'), 'id')
     const [member, other] = [new RawConsumer(second, 'a'), new RawConsumer(second, 'b')]
@@ -109,20 +99,16 @@ const withKafka: Adjust = (settings, broker) => ({
 
 test('a former coordinator forwards no heartbeat whose pattern grants must limit [long]', () =>
   simulateZones({ zones: '    ', adjust: withKafka }, async (cluster) => {
-    const { admin } = cluster
     await writePairs(cluster, 't', 1)
-    await admin.resetOffsets('other', 'latest', { topic: 't' })
+    await cluster.admin.resetOffsets('other', 'latest', { topic: 't' })
 
     const logIn = async (host: string): Promise<RawClient> => {
-      const client = await connectKafka(cluster, { host, port: KAFKA_PORT })
+      const client = await connectTo(cluster, host)
       assert.equal(await scram(client, 'admin'), 0)
       return client
     }
-    const { host } = await (await logIn(cluster.machine(0).host)).call(
-      FIND_COORDINATOR,
-      { key: groupId },
-      0,
-    )
+    const seed = await logIn(cluster.machine(0).host)
+    const { host } = await seed.call(FIND_COORDINATOR, { key: groupId }, 0)
     const client = await logIn(host)
     const byName = new RawConsumer(client, 'by name')
     const byPattern = new RawConsumer(client, 'by pattern', {
@@ -130,7 +116,7 @@ test('a former coordinator forwards no heartbeat whose pattern grants must limit
       subscribedTopicRegex: 't',
     })
     await settle(byName, byPattern)
-    await admin.setBrokerRole(cluster.machineAt(host).broker.nodeId, 'draining')
+    await cluster.admin.setBrokerRole(cluster.machineAt(host).broker.nodeId, 'draining')
     await cluster.sleep(10_000)
     assert.equal(await byName.beat(), 'NONE')
     for (const subscribedTopicRegex of [null, '.*'])

@@ -100,12 +100,11 @@ for (const [title, found] of Object.entries(CASES)) {
     ROUTES.find(({ id }) => id === title.split(/[ ,]/)[0]) ?? assert.fail(title)
   const target = path.replace(':name', found.name ?? NAME).replace(':id', '0'.repeat(16))
   const needsTransaction = path.includes('transactions')
-  const start = (run: (cluster: Cluster) => Promise<void>): Promise<void> =>
-    needsTransaction
-      ? simulate(securedKafka('required', { ...WITH_HTTP, defaultReplicationFactor: 1 }), run)
-      : simulate(secured(1, WITH_HTTP), run)
+  const setup = needsTransaction
+    ? securedKafka('required', { ...WITH_HTTP, defaultReplicationFactor: 1 })
+    : secured(1, WITH_HTTP)
   test(`${method} ${path} (${title}) is allowed only with its grants`, () =>
-    start(async (cluster) => {
+    simulate(setup, async (cluster) => {
       const send = async (client: HttpClient): Promise<string> => {
         const line = `${method} ${target}${found.query ?? ''}`
         const reply = await client.send<{ total?: number }>(line, found.body)

@@ -13,10 +13,12 @@ import { DESCRIBE_CLUSTER } from '../../../src/wire/kafka/messages/describe-clus
 import { DESCRIBE_GROUPS } from '../../../src/wire/kafka/messages/describe-groups.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import { addUser, groupGrant, hashes, PASSWORD, topicGrant } from '../../support/access.ts'
+import { numbers } from '../../support/groups/records.ts'
 import type { RawClient } from '../../support/kafka/raw-client.ts'
 import { atLevel } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
-import { ACL, connectAnew, errorIn, loggedIn, scram, securedKafka } from './kafka-support.ts'
+import { assertErrorIn, errorIn } from '../listeners/kafka/support.ts'
+import { ACL, connectAnew, loggedIn, scram, securedKafka } from './kafka-support.ts'
 
 const NOT_ASKED = -(2 ** 31)
 const salt = new Uint8Array(16)
@@ -57,7 +59,7 @@ async function operations(
     ...groups.map((group) => group.authorizedOperations),
     cluster.clusterAuthorizedOperations,
   ]
-  const all = Array.from({ length: 31 }, (_, bit) => bit)
+  const all = numbers(31)
   return fields.map((bits) =>
     bits === NOT_ASKED ? 'not asked' : all.filter((bit) => bits & (1 << bit)).join(),
   )
@@ -103,16 +105,11 @@ for (const [level, settings] of [
     simulate(securedKafka('required', settings), async (cluster) => {
       const admin = await loggedIn(cluster, 'admin')
       const invalid = { ...APP_ACL, resourceName: 'a b' }
-      assert.equal(
-        errorIn(await admin.call(CREATE_ACLS, { creations: [invalid] })),
-        KAFKA_ERROR.INVALID_REQUEST,
-      )
+      assertErrorIn(await admin.call(CREATE_ACLS, { creations: [invalid] }), 'INVALID_REQUEST')
       assert.equal(await grantsOf(cluster, 'app'), undefined)
-      assert.equal(
-        errorIn(
-          await admin.call(CREATE_ACLS, { creations: [APP_ACL, { ...APP_ACL, operation: 4 }] }),
-        ),
-        0,
+      assertErrorIn(
+        await admin.call(CREATE_ACLS, { creations: [APP_ACL, { ...APP_ACL, operation: 4 }] }),
+        'NONE',
       )
       assert.equal(
         await scram(await connectAnew(cluster), 'app', ''),
@@ -120,9 +117,9 @@ for (const [level, settings] of [
       )
       // Whoever creates the name anew must not inherit grants unawares.
       await assert.rejects(cluster.access.createUser('app', PASSWORD), { code: 'USER_EXISTS' })
-      assert.equal(
-        errorIn(await admin.call(ALTER_USER_SCRAM_CREDENTIALS, { upsertions: [CREDENTIAL] })),
-        0,
+      assertErrorIn(
+        await admin.call(ALTER_USER_SCRAM_CREDENTIALS, { upsertions: [CREDENTIAL] }),
+        'NONE',
       )
       await loggedIn(cluster, 'app')
       assert.deepEqual((await grantsOf(cluster, 'app'))?.sort(), [
@@ -143,7 +140,7 @@ test("a user's ACL and credential can be created at the same time, in either ord
       () => other.call(ALTER_USER_SCRAM_CREDENTIALS, { upsertions: [CREDENTIAL] }),
     ]
     for (let round = 0; round < 10; round++) {
-      assert.equal(errorIn(await Promise.all(requests.reverse().map((request) => request()))), 0)
+      assertErrorIn(await Promise.all(requests.reverse().map((request) => request())), 'NONE')
       await loggedIn(cluster, 'app')
       assert.deepEqual(await grantsOf(cluster, 'app'), ["consume on topic 't'"])
       await cluster.access.deleteUser('app')

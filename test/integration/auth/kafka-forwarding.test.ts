@@ -9,26 +9,16 @@ import { simulate } from '../../support/simulate.ts'
 import { joinGroup, loggedIn, singleBroker } from './kafka-support.ts'
 import { idGrant } from './transaction-support.ts'
 
-test('a drained broker authorises the writes, reads and group requests that it passes on', () =>
-  simulate(secured(0), async (cluster) => {
-    const start = (i: number): Promise<void> =>
-      cluster.start(i, {
-        settings: {
-          metadataShards: 1,
-          kafka: kafkaListener(i, { requestBytesMax: 2 ** 20 }),
-        },
-      })
+const settings = (broker: number) => ({
+  metadataShards: 1,
+  kafka: kafkaListener(broker, { requestBytesMax: 2 ** 20 }),
+})
 
-    await start(0)
-    const admin = cluster.admin
-    await admin.createTopic('t', { policy: { partitions: 1, replicationFactor: 1 } })
-    await addUser(
-      cluster,
-      'app',
-      topicGrant('produce', 't'),
-      topicGrant('consume', 't'),
-      groupGrant('consume', 'g'),
-    )
+test('a drained broker authorises the writes, reads and group requests that it passes on', () =>
+  simulate(secured(1, settings), async (cluster) => {
+    await cluster.admin.createTopic('t', { policy: { partitions: 1, replicationFactor: 1 } })
+    const grants = [topicGrant('produce', 't'), topicGrant('consume', 't')]
+    await addUser(cluster, 'app', ...grants, groupGrant('consume', 'g'))
     await addUser(cluster, 'viewer', topicGrant('describe', 't'))
     const [root, app, viewer] = [
       await loggedIn(cluster, 'admin'),
@@ -36,12 +26,12 @@ test('a drained broker authorises the writes, reads and group requests that it p
       await loggedIn(cluster, 'viewer'),
     ]
     assert.equal(await joinGroup(root, 'creates-the-offsets-topic'), 0)
-    for (const i of [1, 2, 3]) await start(i)
+    for (const i of [1, 2, 3]) await cluster.start(i)
     const drained = cluster.broker(0).nodeId
-    await admin.setBrokerRole(drained, 'draining')
+    await cluster.admin.setBrokerRole(drained, 'draining')
     await cluster.sleep(10_000)
     for (const name of ['t', '__eastguard_offsets']) {
-      for (const { segments } of (await admin.describeTopic(name)).ranges)
+      for (const { segments } of (await cluster.admin.describeTopic(name)).ranges)
         assert.notEqual(segments.at(-1)?.replicas[0], drained)
     }
     const outcomes = async (client: RawClient, time: number): Promise<string[]> =>

@@ -65,17 +65,18 @@ import {
   transactionalBatch,
 } from '../../support/kafka/raw-transaction.ts'
 import { simulate } from '../../support/simulate.ts'
+import { errorIn } from '../listeners/kafka/support.ts'
 import {
   ACL,
   ANY_ACL,
   connectAnew,
-  errorIn,
   loggedIn,
   scram,
   securedKafka,
   singleBroker,
 } from './kafka-support.ts'
 import { checkOperation, type MatrixCase, NAME, type Target } from './matrix.ts'
+import { idGrant } from './transaction-support.ts'
 
 /** The protocol has no response for a caller without a login, so a disconnect stands for it. */
 type Connection = Promise<{ readonly client: RawClient; readonly ifClosed: string }>
@@ -280,10 +281,7 @@ async function prepare(cluster: Cluster, { needs }: Case): Promise<void> {
     await cluster.admin.resetOffsets(groupId, 'earliest', { topic: name })
   if (!needs.some((need) => need.endsWith('transactional-id'))) return
   // Initialising aborts the previous request's transaction on the critical topic.
-  await cluster.access.grant('admin', [
-    topicGrant('produce', name),
-    { operation: 'produce', resource: 'transactional-id', name: NAME },
-  ])
+  await cluster.access.grant('admin', [topicGrant('produce', name), idGrant('produce', NAME)])
   const admin = singleBroker(cluster, await loggedIn(cluster, 'admin'), name)
   producer = (await RawTransaction.start(admin, NAME)).identity
 }

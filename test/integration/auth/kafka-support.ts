@@ -11,9 +11,10 @@ import { SASL_AUTHENTICATE } from '../../../src/wire/kafka/messages/sasl-authent
 import { SASL_HANDSHAKE } from '../../../src/wire/kafka/messages/sasl-handshake.ts'
 import { hashes, PASSWORD, REQUIRED } from '../../support/access.ts'
 import { connectKafka, RawClient } from '../../support/kafka/raw-client.ts'
-import type { Connections } from '../../support/kafka/raw-transaction.ts'
+import { allVia, type Connections } from '../../support/kafka/raw-transaction.ts'
 import { kafkaListener, unsecured } from '../../support/setups.ts'
 import type { TestSetup } from '../../support/simulate.ts'
+import { errorIn } from '../listeners/kafka/support.ts'
 
 export const MECHANISM = 'SCRAM-SHA-512'
 export function securedKafka(
@@ -57,13 +58,7 @@ export async function loggedIn(cluster: Cluster, user: string): Promise<RawClien
 
 /** One connection serves as every coordinator and as the leader. */
 export function singleBroker(cluster: Cluster, client: RawClient, topic: string): Connections {
-  const { sleep } = cluster
-  return { coordinator: client, leader: client, groupCoordinator: client, topic, sleep }
-}
-
-/** The first error code anywhere in a response, or 0. */
-export function errorIn(response: object): number {
-  return Number(/[eE]rrorCode":(-?[1-9]\d*)/.exec(JSON.stringify(response))?.[1] ?? 0)
+  return allVia(client, topic, cluster.sleep)
 }
 
 /** Commits from outside the group, as an admin tool does. Resolves with the Kafka error code. */

@@ -18,13 +18,13 @@ import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts
 import { SASL_AUTHENTICATE } from '../../../src/wire/kafka/messages/sasl-authenticate.ts'
 import { SASL_HANDSHAKE } from '../../../src/wire/kafka/messages/sasl-handshake.ts'
 import { KafkaWriter } from '../../../src/wire/kafka/primitives.ts'
-import { addUser, hashes, PASSWORD, topicGrant } from '../../support/access.ts'
+import { addUser, groupGrant, hashes, PASSWORD, topicGrant } from '../../support/access.ts'
 import { simulate, timed } from '../../support/simulate.ts'
+import { assertErrorIn, errorIn } from '../listeners/kafka/support.ts'
 import {
   ACL,
   ANY_ACL,
   connectAnew,
-  errorIn,
   loggedIn,
   MECHANISM,
   scram,
@@ -41,12 +41,9 @@ test('a failed or misordered SASL exchange gets its error code and a disconnect'
       mechanisms: ['SCRAM-SHA-256', 'SCRAM-SHA-512'],
     })
     const early = await connectAnew(cluster)
-    assert.equal(errorIn(await early.call(SASL_AUTHENTICATE, {})), KAFKA_ERROR.ILLEGAL_SASL_STATE)
+    assertErrorIn(await early.call(SASL_AUTHENTICATE, {}), 'ILLEGAL_SASL_STATE')
     const twice = await loggedIn(cluster, 'admin')
-    assert.equal(
-      errorIn(await twice.call(SASL_HANDSHAKE, { mechanism: MECHANISM })),
-      KAFKA_ERROR.ILLEGAL_SASL_STATE,
-    )
+    assertErrorIn(await twice.call(SASL_HANDSHAKE, { mechanism: MECHANISM }), 'ILLEGAL_SASL_STATE')
     const unfinished = await connectAnew(cluster)
     await unfinished.call(SASL_HANDSHAKE, { mechanism: MECHANISM })
     for (const client of [wrong, plain, early, twice, unfinished]) {
@@ -54,20 +51,17 @@ test('a failed or misordered SASL exchange gets its error code and a disconnect'
     }
     const anonymous = await connectAnew(cluster)
     assert.equal((await anonymous.call(METADATA, {})).brokers.length, 1)
-    assert.equal(
-      errorIn(await anonymous.call(CREATE_ACLS, { creations: [ACL] })),
-      KAFKA_ERROR.CLUSTER_AUTHORIZATION_FAILED,
+    assertErrorIn(
+      await anonymous.call(CREATE_ACLS, { creations: [ACL] }),
+      'CLUSTER_AUTHORIZATION_FAILED',
     )
   }))
 
 test('with auth off, ACLs and SASL are refused', () =>
   simulate(securedKafka('off'), async (cluster) => {
     const client = await connectAnew(cluster)
-    assert.equal(errorIn(await client.call(DESCRIBE_ACLS, ANY_ACL)), KAFKA_ERROR.SECURITY_DISABLED)
-    assert.equal(
-      errorIn(await client.call(SASL_HANDSHAKE, { mechanism: MECHANISM })),
-      KAFKA_ERROR.ILLEGAL_SASL_STATE,
-    )
+    assertErrorIn(await client.call(DESCRIBE_ACLS, ANY_ACL), 'SECURITY_DISABLED')
+    assertErrorIn(await client.call(SASL_HANDSHAKE, { mechanism: MECHANISM }), 'ILLEGAL_SASL_STATE')
   }))
 
 test('after SaslHandshake v0, SASL tokens are exchanged without Kafka request headers', () =>
@@ -119,11 +113,7 @@ test('a connection counts towards its quota while open, and closes when its user
 test('a denied commit returns a topic or group authorization error; auto-creation needs a grant', () =>
   simulate(securedKafka(), async (cluster) => {
     await cluster.admin.createTopic('t')
-    await addUser(cluster, 'app', topicGrant('describe', '*'), {
-      operation: 'consume',
-      resource: 'group',
-      name: 'own',
-    })
+    await addUser(cluster, 'app', topicGrant('describe', '*'), groupGrant('consume', 'own'))
     const client = await loggedIn(cluster, 'app')
     const topics = [{ name: 't', partitions: [{}] }]
     assert.equal(errorIn(await client.call(OFFSET_COMMIT, { groupId: 'own', topics })), 29)

@@ -7,7 +7,8 @@ import type { BrokerConnection } from '../../../src/client/network/connection.ts
 import { ADMINISTER } from '../../../src/model/access/grants.ts'
 import { nodeId } from '../../../src/model/ids.ts'
 import { groupPartition } from '../../../src/model/topic/system-topics.ts'
-import type { Cluster } from '../../../src/sim/cluster.ts'
+import { LIST_OFFSETS } from '../../../src/wire/kafka/messages/list-offsets.ts'
+import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
 import {
   alterAccess,
   checkAccess,
@@ -463,10 +464,9 @@ const WITHOUT_RESOURCE: readonly OperationName[] = [
 
 for (const operation of Object.keys(OPERATION) as OperationName[]) {
   if (WITHOUT_RESOURCE.includes(operation)) continue
-  const start = (run: (cluster: Cluster) => Promise<void>): Promise<void> =>
-    CASES[operation]?.inTransaction ? simulate(securedKafka(), run) : simulate(secured(1), run)
+  const setup = CASES[operation]?.inTransaction ? securedKafka() : secured(1)
   test(`${operation} is allowed only with its grants`, () =>
-    start((cluster) => {
+    simulate(setup, (cluster) => {
       const found = CASES[operation] ?? assert.fail(`${operation} has no case in the matrix`)
       const admin = connectionOf(cluster, login('admin'))
       const before = found.after && CASES[found.after]

@@ -19,7 +19,8 @@ import { batchAt, poll, produceRequest } from '../../support/kafka/partition.ts'
 import { RawClient } from '../../support/kafka/raw-client.ts'
 import { RawTransaction } from '../../support/kafka/raw-transaction.ts'
 import { timed } from '../../support/simulate.ts'
-import { ACL, connectAnew, errorIn, loggedIn, MECHANISM, singleBroker } from './kafka-support.ts'
+import { assertErrorIn, errorIn } from '../listeners/kafka/support.ts'
+import { ACL, connectAnew, loggedIn, MECHANISM, singleBroker } from './kafka-support.ts'
 import { APP, LIFETIME_MS, TOLERANCE_MS, withOidc } from './oidc-support.ts'
 
 const SESSION_MS = LIFETIME_MS + TOLERANCE_MS
@@ -90,9 +91,9 @@ test('a long poll ends with its session, without an error', () =>
       { topic: 't', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1000 }] },
     ]
     const tookMs = await timed(cluster, async () => {
-      assert.equal(
-        errorIn(await client.call(FETCH, { maxWaitMs: 25_000, minBytes: 1, topics }, 11)),
-        0,
+      assertErrorIn(
+        await client.call(FETCH, { maxWaitMs: 25_000, minBytes: 1, topics }, 11),
+        'NONE',
       )
     })
     assert.ok(tookMs > LIFETIME_MS && tookMs < SESSION_MS + 1500, `${tookMs} ms`)
@@ -183,10 +184,7 @@ test('an ACL creates an OIDC user before its first login', () =>
   withOidc(async (oidc, cluster) => {
     const sub = 'system:serviceaccount:shop:a=b'
     const creations = [{ ...ACL, resourcePatternType: 3, principal: `User:oidc:${sub}` }]
-    assert.equal(
-      errorIn(await (await loggedIn(cluster, 'admin')).call(CREATE_ACLS, { creations })),
-      0,
-    )
+    assertErrorIn(await (await loggedIn(cluster, 'admin')).call(CREATE_ACLS, { creations }), 'NONE')
     const client = await connectAnew(cluster, oidc.ports())
     await logIn(client, oidc.token({ sub }))
     assert.equal(await metadata(client), 0)

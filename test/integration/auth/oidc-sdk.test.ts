@@ -21,11 +21,8 @@ test('a transaction and a group member continue through renewals, on the same co
     const sent = Array.from({ length: 60 }, (_, i) => String(i))
     const received: string[] = []
     const consuming = (async () => {
-      for await (const { value } of client.consumer({
-        group: 'g',
-        topics: ['t'],
-        from: 'earliest',
-      }))
+      const consumer = client.consumer({ group: 'g', topics: ['t'], from: 'earliest' })
+      for await (const { value } of consumer)
         if (received.push(fromUtf8(value ?? EMPTY)) === sent.length) return
     })()
     await client.producer({ transactionalId: 'x' }).transaction(async (transaction) => {
@@ -69,15 +66,14 @@ test('a client logs in to the new leader after a split and a fail-over, while th
   withOidc(async (oidc, cluster) => {
     for (const index of [1, 2, 3]) await oidc.start({}, {}, index)
     await cluster.sleep(20_000)
-    const admin = cluster.admin
-    await admin.createTopic('r', { policy: { partitions: 2, replicationFactor: 3 } })
+    await cluster.admin.createTopic('r', { policy: { partitions: 2, replicationFactor: 3 } })
     await cluster.access.grant(APP, [topicGrant('produce', 'r')])
     const producer = oidc.client(() => oidc.token()).producer()
     const record = { topic: 'r', partition: 0, value: 'v' }
     await producer.send(record)
     oidc.issuerState = 'down'
-    const [child] = await admin.splitRange('r', 0)
-    const { ranges } = await admin.describeTopic('r')
+    const [child] = await cluster.admin.splitRange('r', 0)
+    const { ranges } = await cluster.admin.describeTopic('r')
     const leader = ranges.find(({ range }) => range === child?.range)?.segments[0]?.replicas[0]
     cluster.kill(cluster.indexOf(leader))
     await cluster.sleep(SESSION_MS)

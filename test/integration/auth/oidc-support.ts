@@ -12,6 +12,7 @@ import { groupGrant, hashes, outcomeOf, REQUIRED, topicGrant } from '../../suppo
 import { kafkaListener, secured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { HttpClient } from '../listeners/http/client.ts'
+import { idGrant } from './transaction-support.ts'
 
 export const LIFETIME_MS = 10_000
 export const TOLERANCE_MS = 2000
@@ -162,7 +163,7 @@ export function withOidc(
       topicGrant('produce', 't'),
       topicGrant('consume', 't'),
       groupGrant('consume', 'g'),
-      { operation: 'produce', resource: 'transactional-id', name: 'x' },
+      idGrant('produce', 'x'),
     ])
     // Until the first keys have been fetched and saved.
     await cluster.sleep(100)

@@ -5,15 +5,13 @@ import { test } from 'node:test'
 import { requestContext } from '../../../src/broker/api.ts'
 import { AuditLog } from '../../../src/broker/auth/audit.ts'
 import { loginApi } from '../../../src/broker/auth/login.ts'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { NO_QUOTA } from '../../../src/model/access/types.ts'
-import type { Cluster } from '../../../src/sim/cluster.ts'
 import { simWorld } from '../../../src/sim/world.ts'
 import { outcomeOf, PASSWORD, REQUIRED } from '../../support/access.ts'
 import { MemoryMetadata } from '../../support/broker/harness.ts'
-import { secured } from '../../support/setups.ts'
+import { atLevel, secured } from '../../support/setups.ts'
 import { simulate, timed } from '../../support/simulate.ts'
-import { HttpClient } from '../listeners/http/client.ts'
+import { HttpClient, httpWithToken } from '../listeners/http/client.ts'
 import {
   APP,
   LIFETIME_MS,
@@ -24,11 +22,6 @@ import {
 } from './oidc-support.ts'
 
 const FAILING = 'eastguard_oidc_refresh_failing'
-
-function http(cluster: Cluster, token: string, tls: object | null = {}): HttpClient {
-  const headers = { authorization: `Bearer ${token}` }
-  return new HttpClient(cluster, { headers, ...(tls !== null && { tls }) })
-}
 
 test('a claim names an OIDC user with its own grants, and never a local user', () =>
   withOidc(async (oidc, cluster) => {
@@ -64,7 +57,7 @@ test('another claim can name the user, but not an unverified email address', () 
 test('an OIDC user gets no password or token, not even from an administrator', () =>
   withOidc(async (oidc, cluster) => {
     await cluster.access.grant(APP, [{ operation: 'admin', resource: 'cluster' }])
-    const admin = http(cluster, oidc.token())
+    const admin = httpWithToken(cluster, oidc.token())
     for (const [path, body] of [
       ['/oidc%3Aapp/tokens', {}],
       ['/oidc%3Aapp/password', { password: PASSWORD }],
@@ -94,7 +87,7 @@ test('a certificate or the configuration cannot name an OIDC user', async () => 
 
 test('OIDC users wait for feature level 3', () =>
   simulate(secured(0), async (cluster) => {
-    await new OidcCluster(cluster).start({}, { capabilities: { ...CAPABILITIES, featureLevel: 2 } })
+    await new OidcCluster(cluster).start({}, atLevel(2))
     await assert.rejects(cluster.access.createUser(APP), /an OIDC user needs feature level 3/)
   }))
 
@@ -142,7 +135,9 @@ test('unknown keys cause few refreshes, and a token that came too soon may retry
     const before = oidc.fetches
     const outcomes: string[] = []
     for (let i = 0; i < 20; i++)
-      outcomes.push((await http(cluster, oidc.token({}, `key${i}`)).send('GET /v1/whoami')).outcome)
+      outcomes.push(
+        (await httpWithToken(cluster, oidc.token({}, `key${i}`)).send('GET /v1/whoami')).outcome,
+      )
     assert.equal(oidc.fetches - before, 5)
     assert.deepEqual(outcomes, [
       ...Array<string>(5).fill('AUTHENTICATION_FAILED'),
@@ -163,7 +158,7 @@ test('known keys work while the issuer is down, also after a restart', () =>
     oidc.issuerState = 'hung'
     await oidc.start()
     assert.equal(await oidc.whoami(oidc.token(), 500), APP)
-    const reply = await http(cluster, oidc.token({}, 'second')).send('GET /v1/whoami')
+    const reply = await httpWithToken(cluster, oidc.token({}, 'second')).send('GET /v1/whoami')
     assert.deepEqual([reply.status, reply.body.error?.retriable], [503, true])
     oidc.issuerState = 'up'
     await cluster.sleep(15_000)
@@ -183,24 +178,25 @@ test("a broker ignores another issuer's saved keys, and clients wait until it ha
 
 test("a bad token is throttled without locking out its host's other tokens", () =>
   withOidc(async (oidc, cluster) => {
-    const expired = http(cluster, oidc.token({ exp: 0 }))
+    const expired = httpWithToken(cluster, oidc.token({ exp: 0 }))
     const statuses = new Set<number>()
     for (let i = 0; i < 120; i++) statuses.add((await expired.send('GET /v1/whoami')).status)
     assert.deepEqual([...statuses], [401, 429])
-    await http(cluster, oidc.token()).ok('GET /v1/whoami')
+    await httpWithToken(cluster, oidc.token()).ok('GET /v1/whoami')
   }))
 
 test('HTTP takes a JWT only over TLS or loopback, ends a tail with it, and never logs it', () =>
   withOidc(async (oidc, cluster) => {
     const token = oidc.token()
-    const plain = await http(cluster, token, null).send('GET /v1/whoami')
+    const headers = { authorization: `Bearer ${token}` }
+    const plain = await new HttpClient(cluster, { headers }).send('GET /v1/whoami')
     assert.match(plain.body.error?.message ?? '', /only over TLS or from loopback/)
-    const { body } = await http(cluster, token).open('GET /v1/topics/t/tail')
+    const { body } = await httpWithToken(cluster, token).open('GET /v1/topics/t/tail')
     const tookMs = await timed(cluster, async () => {
       for await (const _ of body as AsyncIterable<unknown>) continue
     })
     assert.equal(Math.floor((tookMs + 500 - LIFETIME_MS - TOLERANCE_MS) / 2000), 0)
-    assert.equal((await http(cluster, token).send('GET /v1/whoami')).status, 401)
+    assert.equal((await httpWithToken(cluster, token).send('GET /v1/whoami')).status, 401)
     assert.doesNotMatch(JSON.stringify(cluster.logs), /eyJ/)
   }))
 
@@ -210,10 +206,11 @@ test("a service's ever new bad tokens lock out neither its host nor its valid to
       const statuses = new Set<number>()
       for (let jti = 0; jti < 120; jti++)
         statuses.add(
-          (await http(cluster, oidc.token({ ...claims, jti })).send('GET /v1/whoami')).status,
+          (await httpWithToken(cluster, oidc.token({ ...claims, jti })).send('GET /v1/whoami'))
+            .status,
         )
       assert.deepEqual([...statuses], [401, 429])
-      await http(cluster, oidc.token()).ok('GET /v1/whoami')
+      await httpWithToken(cluster, oidc.token()).ok('GET /v1/whoami')
     }
   }))
 
@@ -221,7 +218,9 @@ test('tokens that cannot be verified meet a retriable limit for their host', () 
   withOidc(async (oidc, cluster) => {
     const messages: string[] = []
     for (let i = 0; i < 130; i++) {
-      const { body } = await http(cluster, oidc.token({}, `key${i}`)).send('GET /v1/whoami')
+      const { body } = await httpWithToken(cluster, oidc.token({}, `key${i}`)).send(
+        'GET /v1/whoami',
+      )
       if (i >= 5) assert.equal(body.error?.retriable, true)
       messages.push(body.error?.message ?? '')
     }
@@ -229,5 +228,5 @@ test('tokens that cannot be verified meet a retriable limit for their host', () 
     assert.ok(messages.filter((each) => each.startsWith('too many tokens from')).length > 15)
     assert.equal(await oidc.whoami(oidc.token()), APP)
     await cluster.sleep(600)
-    await http(cluster, oidc.token()).ok('GET /v1/whoami')
+    await httpWithToken(cluster, oidc.token()).ok('GET /v1/whoami')
   }))

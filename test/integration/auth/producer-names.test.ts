@@ -15,13 +15,13 @@ import {
   groupGrant,
   login,
   outcomeOf,
-  PASSWORD,
   topicGrant,
 } from '../../support/access.ts'
 import { atLevel, secured } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
-import { HttpClient } from '../listeners/http/client.ts'
-import { errorIn, joinGroup, loggedIn, resetOffset, securedKafka } from './kafka-support.ts'
+import { httpAs } from '../listeners/http/client.ts'
+import { errorIn } from '../listeners/kafka/support.ts'
+import { joinGroup, loggedIn, resetOffset, securedKafka } from './kafka-support.ts'
 
 const GROUP = 'producer:ledger'
 const DENIED = { code: 'NOT_AUTHORIZED' }
@@ -93,8 +93,7 @@ for (const [level, settings] of [
         Array(5).fill(KAFKA_ERROR.GROUP_AUTHORIZATION_FAILED),
       )
 
-      const headers = { authorization: `Basic ${btoa(`other:${PASSWORD}`)}` }
-      const http = new HttpClient(c, { tls: {}, headers })
+      const http = httpAs(c, 'other')
       const reset = await http.send(`POST /v1/groups/${GROUP}/reset`, {
         topic: 'scratch',
         to: 'earliest',
@@ -116,12 +115,8 @@ for (const [level, settings] of [
 test('a user that may only consume cannot take an unused name', () =>
   simulate(secured(1), async (c) => {
     const { owner } = await setUp(c)
-    const reader = await addUser(
-      c,
-      'reader',
-      topicGrant('consume', '*'),
-      groupGrant('consume', '*'),
-    )
+    const grants = [topicGrant('consume', '*'), groupGrant('consume', '*')]
+    const reader = await addUser(c, 'reader', ...grants)
     await assert.rejects(sender(reader)('scratch'), DENIED)
     await assert.rejects(reader.admin().resetOffsets(GROUP, 'earliest', { topic: 'fees' }), DENIED)
     assert.deepEqual(await c.admin.listGroups(), [])

@@ -79,10 +79,7 @@ test("a user's offsets stop at its share, also after fail-overs and restarts [lo
 
 test('without authentication, only the size of the partition limits the offsets', () =>
   simulate(unsecured(1), async (c) => {
-    const { topicId } = await c
-      .connect()
-      .admin()
-      .createTopic('t', { policy: { partitions: PARTITIONS } })
+    const { topicId } = await c.admin.createTopic('t', { policy: { partitions: PARTITIONS } })
     assert.equal(await fillOffsets(connectionOf(c), topicId), 23)
   }))
 

@@ -6,7 +6,8 @@ import type { Cluster } from '../../../src/sim/cluster.ts'
 import { ADD_PARTITIONS_TO_TXN } from '../../../src/wire/kafka/messages/add-partitions-to-txn.ts'
 import { INIT_PRODUCER_ID } from '../../../src/wire/kafka/messages/init-producer-id.ts'
 import { topicGrant } from '../../support/access.ts'
-import { errorIn, loggedIn } from './kafka-support.ts'
+import { assertErrorIn } from '../listeners/kafka/support.ts'
+import { loggedIn } from './kafka-support.ts'
 
 export function idGrant(operation: GrantSpec['operation'], name: string): GrantSpec {
   return { ...topicGrant(operation, name), resource: 'transactional-id' }
@@ -32,5 +33,5 @@ export async function beginTransaction(
     v3AndBelowProducerEpoch: producer.producerEpoch,
     v3AndBelowTopics: [{ name: topic, partitions: [0] }],
   })
-  assert.equal(errorIn(added), 0)
+  assertErrorIn(added, 'NONE')
 }

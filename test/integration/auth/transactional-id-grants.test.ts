@@ -7,10 +7,10 @@ import { showGrant } from '../../../src/model/access/grants.ts'
 import type { ApiPermissions, ApiUser } from '../../../src/model/http-api.ts'
 import { listUsers } from '../../../src/wire/native/access.ts'
 import { OPERATION } from '../../../src/wire/native/operations.ts'
-import { addUser, connectionOf, login, PASSWORD, topicGrant } from '../../support/access.ts'
+import { addUser, connectionOf, login, topicGrant } from '../../support/access.ts'
 import { atLevel, secured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
-import { HttpClient } from '../listeners/http/client.ts'
+import { HttpClient, httpAs } from '../listeners/http/client.ts'
 import { idGrant } from './transaction-support.ts'
 
 const GRANTS = [topicGrant('produce', 't'), idGrant('produce', 'pay-*')]
@@ -66,10 +66,7 @@ test('below feature level 2, such grants and aborts are refused and no transacti
 
 test('the HTTP API grants, shows, explains and revokes them', () =>
   simulate(secured(1, WITH_HTTP), async (cluster) => {
-    const as = (user: string): HttpClient => {
-      const headers = { authorization: `Basic ${btoa(`${user}:${PASSWORD}`)}` }
-      return new HttpClient(cluster, { tls: {}, headers })
-    }
+    const as = (user: string): HttpClient => httpAs(cluster, user)
     const denied = async (name: string): Promise<string[]> => {
       const line = `GET /v1/whoami/permissions?resource=transactional-id&name=${name}`
       return Object.keys((await as('app').ok<ApiPermissions>(line)).denied)

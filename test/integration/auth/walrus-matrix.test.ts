@@ -6,17 +6,12 @@ import { test } from 'node:test'
 import type { GrantSpec } from '../../../src/client/admin/access-api.ts'
 import { OPERATIONS_OF } from '../../../src/model/access/types.ts'
 import type { WalrusRequest } from '../../../src/wire/walrus/request.ts'
-import { addUser, topicGrant } from '../../support/access.ts'
+import { addUser, groupGrant, topicGrant } from '../../support/access.ts'
 import { secured } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { connectAs } from './walrus-support.ts'
 
-const CURSOR: GrantSpec = {
-  operation: 'consume',
-  resource: 'group',
-  name: 'walrus.t',
-  prefix: false,
-}
+const CURSOR = groupGrant('consume', 'walrus.t')
 const ALLOWED = /^(OK|EMPTY|\{)/
 const DENIED = /^ERR .*'app'/
 

@@ -5,11 +5,8 @@ import { walrusListener } from '../../support/setups.ts'
 
 /** Restarts the first broker with this walrus_user and connects to its Walrus listener. */
 export async function connectAs(cluster: Cluster, user: string): Promise<WalrusClient> {
-  await cluster.start(0, {
-    settings: {
-      walrus: walrusListener(0, { host: '', user, maxSegmentEntries: 100 }),
-    },
-  })
+  const walrus = walrusListener(0, { host: '', user, maxSegmentEntries: 100 })
+  await cluster.start(0, { settings: { walrus } })
   return WalrusClient.connect(
     cluster.clientPorts().streams,
     cluster.broker().walrus ?? assert.fail(),

@@ -2,6 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { ACKS_ALL, append, requestContext, startFetch } from '../../../src/broker/api.ts'
+import { TopicTotals } from '../../../src/broker/monitoring/topic-totals.ts'
+import { EastGuard } from '../../../src/index.ts'
 import { runBroker } from '../../support/broker/harness.ts'
 import { batchOf } from '../../support/broker/raw-client.ts'
 
@@ -30,4 +32,20 @@ test('append reports each batch in order and wakes a long poll', async () => {
     [0],
   )
   assert.deepEqual(await append(records, context, { ...options, batches: [] }), [])
+})
+
+test('many descriptions of the cluster share one disk query and one list of alerts', async (t) => {
+  await using running = await runBroker()
+  await using client = new EastGuard({ seeds: [`127.0.0.1:${running.port}`] })
+  const admin = client.admin()
+  const read = t.mock.method(TopicTotals.prototype, 'read')
+  const before = running.spaceCalls()
+  await Promise.all(Array.from({ length: 200 }, () => admin.describeCluster()))
+  await admin.createTopic('t')
+  assert.equal((await admin.describeCluster()).topics, 1)
+  assert.equal(running.spaceCalls(), before + 1)
+  assert.equal(new Set(read.mock.calls.map(({ arguments: [, alerts] }) => alerts)).size, 1)
+  running.clock.advance(1000)
+  await admin.describeCluster()
+  assert.equal(running.spaceCalls(), before + 2)
 })

@@ -70,16 +70,8 @@ test('a stream pushes existing records and then each new one as it commits', asy
   const sent = Array.from({ length: 20 }, (_, i) => client.send(topic, i % 2, `${8 + i}`))
   await Promise.all(sent)
   await client.pushed((p) => values(p).length === 16 && values(p, 1).length === 10)
-  assert.deepEqual(values(client.pushes), [
-    '2',
-    '3',
-    '4',
-    '5',
-    '6',
-    '7',
-    ...Array.from({ length: 10 }, (_, i) => `${8 + 2 * i}`),
-  ])
-  client.close()
+  const later = Array.from({ length: 10 }, (_, i) => `${8 + 2 * i}`)
+  assert.deepEqual(values(client.pushes), ['2', '3', '4', '5', '6', '7', ...later])
 })
 
 test('a consume stream exceeds its byte credit by at most one batch', async () => {
@@ -100,7 +92,6 @@ test('a consume stream exceeds its byte credit by at most one batch', async () =
   await client.pushed((p) => bytesOf(p) === 4 * size)
   grant(client, id, 1 << 20)
   await client.pushed((p) => values(p).length === 10)
-  client.close()
 })
 
 test('a large partition does not starve a small one on the same consume stream', async () => {
@@ -118,7 +109,6 @@ test('a large partition does not starve a small one on the same consume stream',
   await client.pushed((p) => values(p, 1).length === 1 && values(p).length === 6)
   const small = client.pushes.findIndex((push) => push.index === 1)
   assert.ok(small <= 1, `the small partition came after ${small} pushes`)
-  client.close()
 })
 
 test('a stream with a key span skips batches outside the span and still reports its next offset', async () => {
@@ -140,7 +130,6 @@ test('a stream with a key span skips batches outside the span and still reports 
   await send(60, 70, 'later')
   await client.pushed((p) => p.some((push) => push.nextOffset === 5))
   assert.deepEqual(values(client.pushes), ['high', 'both'])
-  client.close()
 })
 
 test('a stream reports an error for each unreadable partition and delivers the others', async () => {
@@ -159,7 +148,6 @@ test('a stream reports an error for each unreadable partition and delivers the o
     ['OFFSET_OUT_OF_RANGE', 'UNKNOWN_PARTITION', undefined],
   )
   await client.pushed((p) => values(p, 2).length === 1)
-  client.close()
 })
 
 test('tail reads touch no file, and a reader behind the cache gets all records in order', async () => {
@@ -187,7 +175,6 @@ test('tail reads touch no file, and a reader behind the cache gets all records i
     values(client.pushes),
     Array.from({ length: 35 }, (_, i) => `${i}`),
   )
-  client.close()
 })
 
 test('a closed stream pushes no records and ignores further credit, and its id can be used again', async () => {
@@ -210,7 +197,6 @@ test('a closed stream pushes no records and ignores further credit, and its id c
   readResponse(consume, await answer)
   await settled(client, topic)
   assert.deepEqual(values(client.pushes), ['a'])
-  client.close()
 })
 
 test('deleting a topic ends its streams, polls and producers with UNKNOWN_TOPIC', async () => {
@@ -243,8 +229,6 @@ test('deleting a topic ends its streams, polls and producers with UNKNOWN_TOPIC'
   assert.notEqual(again, topic)
   assert.equal(await client.send(again, 0, 'new life'), 0)
   assert.equal((await client.fetch(topic, 0, 0)).error, 'UNKNOWN_TOPIC')
-  client.close()
-  admin.close()
 })
 
 test('an idle stream with credit is pushed UNKNOWN_TOPIC when its topic is deleted', async () => {
@@ -254,7 +238,6 @@ test('an idle stream with credit is pushed UNKNOWN_TOPIC when its topic is delet
   await open(client, topic, [{ partition: 3, offset: 0 }], 100)
   await client.ask(deleteTopic, { name: 't' })
   await client.pushed((p) => p.some((push) => push.error === 'UNKNOWN_TOPIC'))
-  client.close()
 })
 
 test('retention drops sealed segments, and a reader below the new start offset is notified', async () => {
@@ -271,5 +254,4 @@ test('retention drops sealed segments, and a reader below the new start offset i
   assert.equal((await client.fetch(topic, 0, 4)).error, undefined)
   grant(client, id, 1000)
   await client.pushed((p) => p.some((push) => push.error === 'OFFSET_OUT_OF_RANGE'))
-  client.close()
 })

@@ -27,13 +27,8 @@ test('a timestamp lookup skips neither a batch with max timestamp -1 nor an unde
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')
   await client.produce([slotOf(topic, 0, withMaxTimestamp(batchOf(['a', 'b']), -1))])
-  await client.produce([
-    slotOf(
-      topic,
-      0,
-      gzipBatch((records) => records),
-    ),
-  ])
+  const undecodable = gzipBatch((records) => records)
+  await client.produce([slotOf(topic, 0, undecodable)])
   assert.deepEqual(await running.broker.partitions.findOffset(topic, 0, 1001), {
     offset: 1,
     timestamp: 1001,

@@ -3,14 +3,16 @@ import { test } from 'node:test'
 import { ACKS_LEADER } from '../../../src/broker/common/sinks.ts'
 import { ifPresent } from '../../../src/broker/metadata/topic-lookup.ts'
 import { batchesIn } from '../../../src/model/batch/decode.ts'
-import { leaderEpoch } from '../../../src/model/batch/header.ts'
+import { leaderEpoch, recordCount, setBatchCrc } from '../../../src/model/batch/header.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import type { FetchedPartition } from '../../../src/wire/native/fetch.ts'
+import { produceFrame } from '../../../src/wire/native/produce.ts'
 import { listOffsets } from '../../../src/wire/native/records.ts'
 import { addPartitions } from '../../../src/wire/native/topics.ts'
 import { valuesIn } from '../../support/batches.ts'
 import { runBroker } from '../../support/broker/harness.ts'
 import { batchOf, RawClient, slotOf } from '../../support/broker/raw-client.ts'
+import { numbers } from '../../support/groups/records.ts'
 import { eventually } from '../../support/virtual-time.ts'
 
 function valuesOf(fetched: FetchedPartition): string[] {
@@ -36,7 +38,6 @@ test('records are read back at the offsets that were acknowledged', async () => 
   assert.deepEqual(valuesOf(await client.fetch(topic, 0, 3)), [])
   assert.equal((await client.fetch(topic, 0, 4)).error, 'OFFSET_OUT_OF_RANGE')
   assert.equal((await client.fetch(topic, 2, 0)).error, 'UNKNOWN_PARTITION')
-  client.close()
 })
 
 test('a record is neither readable nor acknowledged before its disk sync completes', async () => {
@@ -54,7 +55,6 @@ test('a record is neither readable nor acknowledged before its disk sync complet
   running.store.release()
   await sent
   assert.equal((await client.fetch(topic, 0, 0)).highWatermark, 1)
-  client.close()
 })
 
 test('concurrent produce requests share one group commit', async () => {
@@ -68,7 +68,6 @@ test('concurrent produce requests share one group commit', async () => {
   running.store.release()
   await Promise.all(sent)
   assert.equal(running.store.commits, before + 1)
-  client.close()
 })
 
 test('a produce with acks=0 is stored without a response, and acks=1 gets a response', async () => {
@@ -76,14 +75,12 @@ test('a produce with acks=0 is stored without a response, and acks=1 gets a resp
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')
   const id = client.id()
-  const { produceFrame } = await import('../../../src/wire/native/produce.ts')
   client.socket.write(
     Buffer.concat(produceFrame(1, id, 0, 1000, [slotOf(topic, 0, batchOf(['silent']))])),
   )
   const [result] = await client.produce([slotOf(topic, 0, batchOf(['told']))], ACKS_LEADER)
   assert.equal(result?.baseOffset, 1)
   assert.deepEqual(client.strays, [])
-  client.close()
 })
 
 test('a produce request with valid and invalid batches gets a separate result for each', async () => {
@@ -94,7 +91,6 @@ test('a produce request with valid and invalid batches gets a separate result fo
   corrupt[corrupt.length - 1] = (corrupt[corrupt.length - 1] as number) ^ 1
   const codec = batchOf(['x'])
   codec[22] = 7
-  const { setBatchCrc, recordCount } = await import('../../../src/model/batch/header.ts')
   setBatchCrc(codec)
   const count = batchOf(['x', 'y'])
   count[60] = 5
@@ -137,7 +133,6 @@ test('a produce request with valid and invalid batches gets a separate result fo
       1,
     ],
   )
-  client.close()
 })
 
 test('segments roll under load with contiguous offsets, and fetches read across them', async () => {
@@ -148,10 +143,7 @@ test('segments roll under load with contiguous offsets, and fetches read across 
   const offsets = await Promise.all(sent)
   for (let p = 0; p < 4; p++) {
     const mine = offsets.filter((_, i) => i % 4 === p)
-    assert.deepEqual(
-      mine,
-      Array.from({ length: 50 }, (_, i) => i),
-    )
+    assert.deepEqual(mine, numbers(50))
   }
   const segments =
     ifPresent(running.broker.parts.metadata.topicNamed('t'))?.ranges[0]?.segments ?? []
@@ -174,7 +166,6 @@ test('segments roll under load with contiguous offsets, and fetches read across 
     values,
     Array.from({ length: 50 }, (_, i) => `${4 * i + 1}`),
   )
-  client.close()
 })
 
 test('a failed roll is retried while producers wait', async () => {
@@ -193,7 +184,6 @@ test('a failed roll is retried while producers wait', async () => {
     return segments() === 2
   })
   assert.equal(await waiting, 2)
-  client.close()
 })
 
 test('after a restart the open segment is readable, and the first produce rolls it', async () => {
@@ -216,7 +206,6 @@ test('after a restart the open segment is readable, and the first produce rolls 
   const later = await RawClient.ready(again.port)
   assert.equal(await later.send(topic, 0, 'd'), 3)
   assert.deepEqual(valuesOf(await later.fetch(topic, 0, 3)), ['d'])
-  later.close()
 })
 
 test('a topic that was empty at a restart accepts produces afterwards', async () => {
@@ -227,7 +216,6 @@ test('a topic that was empty at a restart accepts produces afterwards', async ()
   const client = await RawClient.ready(running.port)
   assert.equal((await client.fetch(topic, 5, 0)).highWatermark, 0)
   assert.equal(await client.send(topic, 5, 'a'), 0)
-  client.close()
 })
 
 test('a retried batch is stored once: while pending, after commit, after a roll, after a restart', async () => {
@@ -259,7 +247,6 @@ test('a retried batch is stored once: while pending, after commit, after a roll,
   assert.equal(await send(client, batch(7, '7')), 7)
   assert.equal(await send(client, batch(0, 'new', 1)), 8)
   assert.equal(await send(client, batch(8, 'old')), 'PRODUCER_FENCED')
-  client.close()
 })
 
 test('added partitions accept records, and old and new partitions survive a restart', async () => {
@@ -276,7 +263,6 @@ test('added partitions accept records, and old and new partitions survive a rest
   assert.deepEqual(valuesOf(await client.fetch(topic, 4, 0)), ['new'])
   assert.deepEqual(valuesOf(await client.fetch(topic, 1, 0)), ['old', 'old too'])
   assert.equal(await client.send(topic, 4, 'newer'), 1)
-  client.close()
 })
 
 test('a full disk refuses writes but serves reads, and storage backpressure makes producers wait', async () => {
@@ -298,7 +284,6 @@ test('a full disk refuses writes but serves reads, and storage backpressure make
   running.broker.onCapacityAvailable()
   await Promise.all(waiting)
   assert.deepEqual(order, [1, 2, 3])
-  client.close()
 })
 
 test('queued produces are bounded in bytes, and the excess is rejected at once', async () => {
@@ -320,7 +305,6 @@ test('queued produces are bounded in bytes, and the excess is rejected at once',
       ...Array.from({ length: 2 }, () => 'TOO_MANY_REQUESTS'),
     ],
   )
-  client.close()
 })
 
 test('a long poll returns with the first record, or empty after its maximum wait', async () => {
@@ -335,8 +319,6 @@ test('a long poll returns with the first record, or empty after its maximum wait
   assert.deepEqual(valuesOf(await other), [])
   await writer.send(topic, 0, 'now')
   assert.deepEqual(valuesOf(await polled), ['now'])
-  reader.close()
-  writer.close()
 })
 
 test('offsets are found by time inside a batch, across segments, and at both ends', async () => {
@@ -360,5 +342,4 @@ test('offsets are found by time inside a batch, across segments, and at both end
   assert.deepEqual(await find(1021), [7, 1021])
   assert.deepEqual(await find(1023), [9, 1030])
   assert.deepEqual(await find(1053), [18, -1])
-  client.close()
 })

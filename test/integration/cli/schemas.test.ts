@@ -9,6 +9,7 @@ import { mayHoldSecret } from '../../../src/cli/credentials.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
 import { Rig } from '../../support/cli/rig.ts'
+import { numbers } from '../../support/groups/records.ts'
 import { framed, orderJson, orderWriter } from '../../support/schema-records.ts'
 import { startSchemaRegistry } from '../../support/schema-registry.ts'
 import { tempDir } from '../../support/temp-dir.ts'
@@ -91,7 +92,7 @@ test('consume with a schema registry', async (t) => {
   })
 
   await t.test('a group reads many records in order, and commits what it has shown', async () => {
-    const ids = Array.from({ length: 5000 }, (_, i) => i)
+    const ids = numbers(5000)
     await Promise.all(
       ids.map((id) => producer.send({ topic: 'many', key: order(-id), value: order(id) })),
     )

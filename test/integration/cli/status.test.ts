@@ -15,7 +15,7 @@ import { addUser, groupGrant, login, topicGrant } from '../../support/access.ts'
 import { contextOf } from '../../support/cli/rig.ts'
 import { secured } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
-import { onCluster, putPairs, TOPIC } from '../broker/maintenance/support.ts'
+import { putPairs, TOPIC, withCluster } from '../broker/maintenance/support.ts'
 
 /** A session on a terminal. */
 class Session {
@@ -50,10 +50,8 @@ class Session {
   }
 }
 
-onCluster(
-  'list-topics shows the size of one copy, and a dash for what only a stopped broker knows [long]',
-  { brokers: 3 },
-  async (cluster) => {
+test('list-topics shows the size of one copy, and a dash for what only a stopped broker knows [long]', () =>
+  withCluster({ brokers: 3 }, async (cluster) => {
     const { admin, machines } = cluster
     const session = new Session(cluster)
     const policy = { partitions: 2, replicationFactor: 1 }
@@ -78,13 +76,10 @@ onCluster(
     assert.match(degraded, new RegExp(`^${TOPIC} 1 3 512.. KiB under-replicated$`, 'm'))
     assert.match(degraded, /^lone-. 2 1 - unavailable$/m)
     assert.match(degraded, /^lone-. 2 1 512.. KiB ok$/m)
-  },
-)
+  }))
 
-onCluster(
-  'list-groups shows state and lag, and describe-group folds empty partitions',
-  { brokers: 1 },
-  async (cluster) => {
+test('list-groups shows state and lag, and describe-group folds empty partitions', () =>
+  withCluster({ brokers: 1 }, async (cluster) => {
     const { admin, client } = cluster
     const session = new Session(cluster)
     await admin.createTopic('wide', { policy: { partitions: 8 } })
@@ -103,13 +98,10 @@ onCluster(
     assert.deepEqual(folded.match(/^wide .*/gm), ['wide 1 0 2 2 -', 'wide 2 0 1 1 -'])
     assert.match(folded, /^6 empty partitions of wide not shown; --all lists them$/m)
     assert.equal((await session.run('describe-group idle --all')).match(/^wide /gm)?.length, 8)
-  },
-)
+  }))
 
-onCluster(
-  'a broker that cannot copy a segment is reported as copying, and scrub names its full disk [long]',
-  { brokers: 3, settings: { reserveBytes: 256 * MIB } },
-  async (cluster) => {
+test('a broker that cannot copy a segment is reported as copying, and scrub names its full disk [long]', () =>
+  withCluster({ brokers: 3, settings: { reserveBytes: 256 * MIB } }, async (cluster) => {
     const session = new Session(cluster)
     const copies = new SegmentCopies(session.context)
     const check = async (): Promise<string> =>
@@ -129,13 +121,10 @@ onCluster(
     })
     last.clearFaults()
     await cluster.until('the copy', async () => (await check()) === '')
-  },
-)
+  }))
 
-onCluster(
-  'split-range names the active ranges, and warns when it repeats an earlier split',
-  { brokers: 1, policy: { partitions: 4 } },
-  async (cluster) => {
+test('split-range names the active ranges, and warns when it repeats an earlier split', () =>
+  withCluster({ brokers: 1, policy: { partitions: 4 } }, async (cluster) => {
     const session = new Session(cluster)
     assert.doesNotMatch(await session.run(`split-range ${TOPIC} 0`), /warning/)
     assert.match(await session.run(`split-range ${TOPIC} 0`), /^warning: .*nothing changes now/)
@@ -145,15 +134,13 @@ onCluster(
         message: /has no range 9$/,
         hint: /: 1, 2$/,
       })
-  },
-)
+  }))
 
 test('the listings of a user with few grants leave out what it may not see', () =>
   simulate(secured(3), async (cluster) => {
-    const admin = cluster.admin
     for (const topic of ['mine', 'other']) {
-      await admin.createTopic(topic, { policy: { partitions: 1, replicationFactor: 1 } })
-      await admin.resetOffsets(`reads-${topic}`, 'earliest', { topic })
+      await cluster.admin.createTopic(topic, { policy: { partitions: 1, replicationFactor: 1 } })
+      await cluster.admin.resetOffsets(`reads-${topic}`, 'earliest', { topic })
     }
     const grants = [topicGrant('produce', 'mine'), groupGrant('describe', 'reads-*')]
     const client = await addUser(cluster, 'app', ...grants)

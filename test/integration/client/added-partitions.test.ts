@@ -5,7 +5,8 @@ import { test } from 'node:test'
 import { clientOf } from '../../support/access.ts'
 import { FakePartition } from '../../support/client/fake-log.ts'
 import { type World, world } from '../../support/client/world.ts'
-import { isolateBroker, scanText, TOPIC, withChangelog } from '../broker/compaction/support.ts'
+import { scanText, TOPIC, withChangelog } from '../broker/compaction/support.ts'
+import { cutOff } from '../links.ts'
 
 async function sendDuringOutage(outageMs: number): Promise<{ w: World; sent: Promise<unknown> }> {
   const w = await world(1, { requestTimeoutMs: 1000 })
@@ -43,7 +44,7 @@ test('a broker that is cut off cannot make the producer refuse an added partitio
   withChangelog({ partitions: 1, cleanupPolicy: 'delete' }, async (cluster) => {
     const producer = clientOf(cluster).producer()
     await producer.send({ topic: TOPIC, value: '', partition: 0 })
-    isolateBroker(cluster, cluster.machine())
+    cutOff(cluster, cluster.machine().host)
     await cluster.admin.addPartitions(TOPIC, 2, { timeoutMs: 30_000 })
     const sent = producer.send({ topic: TOPIC, value: '', partition: 1 })
     cluster.world.clock.after(5000, () => cluster.world.network.calm())
@@ -54,7 +55,7 @@ test('a broker that is cut off cannot make a consumer refuse an added partition'
   withChangelog({ partitions: 1, cleanupPolicy: 'delete' }, async (cluster) => {
     const reader = clientOf(cluster)
     await scanText(reader)
-    isolateBroker(cluster, cluster.machine())
+    cutOff(cluster, cluster.machine().host)
     await cluster.admin.addPartitions(TOPIC, 2, { timeoutMs: 30_000 })
     cluster.world.clock.after(2000, () => cluster.world.network.calm())
     assert.deepEqual(await scanText(reader, { partitions: [1] }), [])

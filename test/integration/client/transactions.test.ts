@@ -250,9 +250,8 @@ test('misuse of transactions gets an error that names the cause', () =>
 for (const outcome of ['committed', 'aborted'])
   test(`when retention removes the start of a transaction that is ${outcome}, its rest follows the outcome`, () =>
     simulate(ONE_BROKER, async (c) => {
-      const admin = c.admin
       const policy = { partitions: 1, retentionMs: 20_000, segmentEntries: 20 }
-      await admin.createTopic('t', { policy })
+      await c.admin.createTopic('t', { policy })
       const producer = c.client.producer(ID)
       const written: { value: string; offset: number }[] = []
       const ended = await producer
@@ -268,7 +267,7 @@ for (const outcome of ['committed', 'aborted'])
         .catch((error: Error) => error.message)
       assert.equal(ended, outcome)
       await producer.transaction(sending('next'))
-      const [start = 0] = (await admin.describeTopic('t')).logStartOffsets
+      const [start = 0] = (await c.admin.describeTopic('t')).logStartOffsets
       assert.ok(start > 0 && start <= 25, `the log starts at ${start}`)
       const rest = outcome === 'committed' ? written.filter(({ offset }) => offset >= start) : []
       assert.deepEqual(await values(c, 't'), [...rest.map(({ value }) => value), 'next'])

@@ -125,17 +125,16 @@ test('a static member restarts without a rebalance and fences its predecessor', 
 
 test('new partitions, matching topics and recreated topics are read from their start', () =>
   simulate(ONE_BROKER, async (c) => {
-    const admin = c.admin
     await createFilled(c, 't', 1, 2)
     const a = startApp(c, { pattern: /^t/g, from: 'latest' })
     await c.until(() => owned(a).length === 1, 500)
-    await admin.addPartitions('t', 2)
+    await c.admin.addPartitions('t', 2)
     await writeEach(c, 't', 2, 1)
     await createFilled(c, 't2', 1, 1)
     await createFilled(c, 'other', 1, 1)
     await c.sleep(7000)
     assert.deepEqual(a.seen.splice(0).sort(), ['t2:0:0', 't:0:2', 't:1:0'])
-    await admin.deleteTopic('t2')
+    await c.admin.deleteTopic('t2')
     await createFilled(c, 't2', 1, 2)
     await c.sleep(7000)
     assert.deepEqual(a.seen, ['t2:0:0', 't2:0:1'])

@@ -1,19 +1,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connectKafka, type RawClient } from '../../support/kafka/raw-client.ts'
-import { KAFKA_CLUSTER } from '../../support/setups.ts'
+import { KAFKA_CLUSTER, walrusListener } from '../../support/setups.ts'
 import { simulate, warningsIn } from '../../support/simulate.ts'
 
-const walrus = { host: '', port: 9091, user: '', initialTopic: '', maxSegmentEntries: 1000 }
+const walrus = walrusListener(0, { host: '', maxSegmentEntries: 1000 })
 
 for (const listener of ['client', 'kafka', 'walrus'] as const) {
   test(`the ${listener} port rejects clients above connections_max and closes the rest at stop`, () =>
     simulate(KAFKA_CLUSTER, { settings: { connectionsMax: 2, walrus } }, async (cluster) => {
-      const {
-        brokers: [broker],
-      } = cluster
-      const port = broker?.[listener]?.port
-      assert.ok(broker && port)
+      const broker = cluster.broker()
+      const port = broker[listener]?.port ?? assert.fail()
       const join = (): Promise<RawClient> =>
         connectKafka(cluster, { host: broker.client.host, port })
       const isClosed = (client: RawClient): Promise<boolean> =>

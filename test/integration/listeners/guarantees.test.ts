@@ -7,15 +7,15 @@ import type { Client } from '../../../src/client/api.ts'
 import { encodeCommand } from '../../../src/core/metadata/command-codec.ts'
 import { POLICY_ROWS } from '../../../src/model/topic/policy.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
-import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../src/wire/kafka/messages/incremental-alter-configs.ts'
 import { outcomeOf } from '../../support/access.ts'
 import { allowedValues } from '../../support/policy-samples.ts'
 import { secured, unsecured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
-import { connectAnew, errorIn, securedKafka } from '../auth/kafka-support.ts'
+import { connectAnew, securedKafka } from '../auth/kafka-support.ts'
 import { connectAs } from '../auth/walrus-support.ts'
 import { HttpClient } from './http/client.ts'
+import { assertErrorIn } from './kafka/support.ts'
 
 const SYSTEM_TOPICS = [OFFSETS_TOPIC, ASSIGNMENTS_TOPIC]
 const REQUIRES_IDEMPOTENCE = { policy: { partitions: 1, idempotence: 'required' } } as const
@@ -71,7 +71,7 @@ test('Kafka cannot make a system topic compacted, and a dry run says so', () =>
     const resources = [{ resourceType: 2, resourceName: OFFSETS_TOPIC, configs }]
     for (const validateOnly of [true, false]) {
       const response = await kafka.call(INCREMENTAL_ALTER_CONFIGS, { resources, validateOnly })
-      assert.equal(errorIn(response), KAFKA_ERROR.INVALID_CONFIG)
+      assertErrorIn(response, 'INVALID_CONFIG')
     }
   }))
 

@@ -14,15 +14,15 @@ import type { Cluster } from '../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../src/sim/settings.ts'
 import { requestFrame } from '../../../src/sim/workloads/kafka-client.ts'
 import { ELECT_LEADERS } from '../../../src/wire/kafka/messages/elect-leaders.ts'
-import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import { clientOf } from '../../support/access.ts'
 import { connectKafka } from '../../support/kafka/raw-client.ts'
-import { groupId, RawConsumer } from '../../support/kafka/raw-consumer.ts'
-import { errorName } from '../../support/kafka/raw-transaction.ts'
-import { KAFKA_PORT, kafkaListener, unsecured, WITH_HTTP } from '../../support/setups.ts'
+import { coordinatorFor, RawConsumer } from '../../support/kafka/raw-consumer.ts'
+import { kafkaListener, unsecured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
+import { cutOff } from '../links.ts'
 import { HttpClient } from './http/client.ts'
+import { assertError, connectTo } from './kafka/support.ts'
 
 const BROKERS = [0, 1, 2, 3, 4, 5, 6]
 const SHARDS = 16
@@ -30,18 +30,13 @@ const NAMES = Array.from({ length: 24 }, (_, i) => `t${i}`).sort()
 const POLICY = { partitions: 2, replicationFactor: 1, minInsyncReplicas: 1 }
 
 function withTopics(run: (cluster: Cluster) => Promise<void>): Promise<void> {
-  return simulate(unsecured(0), async (cluster) => {
-    const start = (i: number) =>
-      cluster.start(i, {
-        settings: {
-          ...WITH_HTTP,
-          metadataShards: SHARDS,
-          watchLimits: { watchesMax: 2, expiryMs: 1500, minimumMs: 200 },
-          kafka: kafkaListener(i),
-        },
-      })
-    await Promise.all(BROKERS.map(start))
-    await cluster.sleep(30_000)
+  const settings = (broker: number) => ({
+    ...WITH_HTTP,
+    metadataShards: SHARDS,
+    watchLimits: { watchesMax: 2, expiryMs: 1500, minimumMs: 200 },
+    kafka: kafkaListener(broker),
+  })
+  return simulate(unsecured(BROKERS.length, settings), { warmUpMs: 30_000 }, async (cluster) => {
     const admin = cluster.connect().admin()
     for (const name of NAMES) await admin.createTopic(name, { policy: POLICY })
     await cluster.sleep(5000)
@@ -62,17 +57,14 @@ test('every broker lists all topics in every way, without keeping them [long]', 
     for (const name of NAMES)
       await writer.ok(`POST /v1/topics/${name}/records`, { records: [{ value: 'v' }] })
     await cluster.sleep(5000)
-    const named = await (
-      await connectKafka(cluster, { host: brokerHost(0), port: KAFKA_PORT })
-    ).call(METADATA, {
-      topics: NAMES.map((name) => ({ name })),
-    })
+    const topics = NAMES.map((name) => ({ name }))
+    const named = await (await connectKafka(cluster)).call(METADATA, { topics })
     await cluster.sleep(5000)
     for (const i of BROKERS) {
       const kept = await topicsInMemory(cluster, i)
       assert.ok(kept < NAMES.length, `broker ${i} keeps ${kept} topics`)
       assert.deepEqual(await clientOf(cluster, undefined, i).admin().listTopics(), NAMES)
-      const kafka = await connectKafka(cluster, { host: brokerHost(i), port: KAFKA_PORT })
+      const kafka = await connectTo(cluster, brokerHost(i))
       assert.deepEqual((await kafka.call(METADATA, { topics: null })).topics, named.topics)
       const elected = await kafka.call(ELECT_LEADERS, { topicPartitions: null })
       assert.deepEqual(
@@ -102,7 +94,7 @@ test('a broker lists its own creations and deletions at once', () =>
     const http = new HttpClient(cluster, {}, 6)
     const count = async () => (await http.ok<ApiList<unknown>>('GET /v1/topics?limit=1')).total
     for (let i = 0; i < 8; i++) {
-      await http.ok('POST /v1/topics', { name: `new${i}` })
+      await http.createTopic(`new${i}`)
       assert.equal(await count(), NAMES.length + 1)
       await http.ok(`DELETE /v1/topics/new${i}`)
       assert.equal(await count(), NAMES.length)
@@ -117,14 +109,9 @@ test('a shard is listed while one member runs, and then every listing fails [lon
         .find((view) => view?.role === 'leader')?.members.voters ?? assert.fail()
     const [last = 0, ...others] = BROKERS.filter((i) => members.includes(cluster.broker(i).nodeId))
     const asked = BROKERS.find((i) => i !== last && !others.includes(i)) ?? assert.fail()
-    const isolate = (i: number): void => {
-      for (const other of BROKERS.filter((each) => each !== i)) {
-        cluster.world.network.cut(brokerHost(i), brokerHost(other))
-        cluster.world.network.cut(brokerHost(other), brokerHost(i))
-      }
-    }
+    const isolate = (i: number): void => cutOff(cluster, brokerHost(i))
     const http = new HttpClient(cluster, {}, asked)
-    const kafka = await connectKafka(cluster, { host: brokerHost(asked), port: KAFKA_PORT })
+    const kafka = await connectTo(cluster, brokerHost(asked))
     others.forEach(isolate)
     await cluster.sleep(5000)
     assert.equal((await http.ok<ApiList<unknown>>('GET /v1/topics')).total, NAMES.length)
@@ -132,7 +119,7 @@ test('a shard is listed while one member runs, and then every listing fails [lon
     await cluster.sleep(2000)
     assert.equal((await http.send('GET /v1/topics')).outcome, 'METADATA_UNAVAILABLE')
     const elected = await kafka.call(ELECT_LEADERS, { topicPartitions: null })
-    assert.equal(errorName(elected.errorCode), 'REQUEST_TIMED_OUT')
+    assertError(elected, 'REQUEST_TIMED_OUT')
     assert.equal(await kafka.exchange(requestFrame(METADATA, 12, { topics: null }, 9)), undefined)
   }))
 
@@ -143,14 +130,7 @@ for (const [how, subscription] of [
   test(`a consumer group by ${how} follows topics that its coordinator does not keep [long]`, () =>
     withTopics(async (cluster) => {
       const admin = cluster.connect().admin()
-      const first = await connectKafka(cluster, { host: brokerHost(0), port: KAFKA_PORT })
-      const { host } = await first.call(FIND_COORDINATOR, { key: groupId }, 0)
-      await cluster.sleep(1000)
-      const member = new RawConsumer(
-        await connectKafka(cluster, { host: host, port: KAFKA_PORT }),
-        'a',
-        subscription,
-      )
+      const member = new RawConsumer(await coordinatorFor(cluster, {}), 'a', subscription)
       /** The watches expire between the heartbeats. */
       const counts = async (heartbeats: number): Promise<number[]> => {
         const seen = []

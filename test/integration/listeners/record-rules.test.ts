@@ -69,7 +69,7 @@ for (const gzip of [false, true]) {
 test('the bounds hold after the leader has failed', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const { node, other } = await withTopic(cluster, BOUNDS)
-    await cluster.brokers.find(({ client }) => client.host === node.host)?.stop()
+    await cluster.machineAt(node.host).broker.stop()
     await cluster.sleep(10_000)
     const { leader } = await locate(cluster, other)
     assert.equal((await send(leader, batchOf([1], true))).errorCode, INVALID_TIMESTAMP)

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { POLICY_DEFAULTS, POLICY_ROWS } from '../../../src/model/topic/policy.ts'
 import { outcomeOf } from '../../support/access.ts'
+import { readValues } from '../../support/client/read.ts'
 import { atLevel, unsecured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { HttpClient } from './http/client.ts'
@@ -50,14 +51,7 @@ test('a topic without transactions aborts the whole transaction, and takes other
     }
     await c.sleep(1000)
     assert.equal((await admin.describeGroup('g')).partitions[0]?.committed, 1)
-    const values = []
-    for await (const { value } of client.consumer({
-      topic: 'opted',
-      from: 'earliest',
-      stopAtEnd: true,
-    }))
-      values.push(new TextDecoder().decode(value ?? undefined))
-    assert.deepEqual(values, ['copy'])
+    assert.deepEqual(await readValues(client, 'opted', { from: 'earliest' }), ['copy'])
 
     await admin.alterTopic('plain', { transactions: true })
     await write('plain')

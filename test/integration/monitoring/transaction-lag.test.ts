@@ -5,8 +5,8 @@ import { unsecured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { HttpClient } from '../listeners/http/client.ts'
 
-test('markers at the end of a partition are not lag, in the SDK, over HTTP and in the metric', async () => {
-  await simulate(unsecured(3, WITH_HTTP), async (cluster) => {
+test('markers at the end of a partition are not lag, in the SDK, over HTTP and in the metric', () =>
+  simulate(unsecured(3, WITH_HTTP), async (cluster) => {
     const client = cluster.connect()
     const admin = client.admin()
     await admin.createTopic('t', { policy: { partitions: 2 } })
@@ -46,5 +46,4 @@ test('markers at the end of a partition are not lag, in the SDK, over HTTP and i
     assert.deepEqual(await lags(), [1])
     await client.producer().send(record)
     assert.deepEqual(await lags(), [4])
-  })
-})
+  }))

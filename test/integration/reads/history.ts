@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import type { Producer } from '../../../src/client/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { numbers } from '../../support/groups/records.ts'
 import { openTransaction } from '../client/open-transactions.ts'
 
 /** A record as a reader returns it. A null value is a tombstone. */
@@ -27,7 +28,7 @@ export class History {
   private readonly startMs: number
 
   constructor(cluster: Cluster, partitions: number) {
-    this.partitions = Array.from({ length: partitions }, (_, i) => i)
+    this.partitions = numbers(partitions)
     this.cluster = cluster
     this.startMs = cluster.world.clock.wall() - 3_600_000
   }

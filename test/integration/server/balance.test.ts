@@ -7,9 +7,9 @@ import type { SegmentView } from '../../../src/model/topic/metadata.ts'
 import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { readAll } from '../../support/client/read.ts'
+import { numbers } from '../../support/groups/records.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import type { TestSetup } from '../../support/simulate.ts'
-import { shutDown, simulate } from '../../support/simulate.ts'
+import { shutDown, simulate, type TestSetup } from '../../support/simulate.ts'
 
 const DEADLINE_MS = 600_000
 
@@ -26,7 +26,7 @@ class Workload {
   }
 
   async create(ranges: number, policy: Partial<TopicPolicy> = {}): Promise<void> {
-    this.partitions = Array.from({ length: ranges }, (_, partition) => partition)
+    this.partitions = numbers(ranges)
     const unlimited = { segmentMs: DEADLINE_MS, segmentEntries: 1000, retentionMs: -1 }
     await this.cluster.admin.createTopic('t', {
       policy: {
@@ -91,27 +91,23 @@ class Workload {
 }
 
 /** Also checks that every record is read back once and in order. */
-function clusterTest(
-  name: string,
+function withWorkload(
+  setup: TestSetup,
   run: (load: Workload, cluster: Cluster) => Promise<void>,
-  setup: TestSetup = {},
-): void {
+): Promise<void> {
   const defaults = { warmUpMs: 5000, deadlineMs: DEADLINE_MS, settings: { drainTimeoutMs: 3000 } }
-  test(name, () =>
-    simulate(defaults, setup, async (cluster) => {
-      const load = new Workload(cluster)
-      await run(load, cluster)
-      await load.assertHistory()
-      await shutDown(cluster)
-    }),
-  )
+  return simulate(defaults, setup, async (cluster) => {
+    const load = new Workload(cluster)
+    await run(load, cluster)
+    await load.assertHistory()
+    await shutDown(cluster)
+  })
 }
 
 // With seed 4, the ranges of a broker that has only its share roll before those of a busier one.
 for (let seed = 4; seed < 4 + seedCount(40, 3); seed++) {
-  clusterTest(
-    `leaders are balanced within a minute of a rolling restart (seed ${seed}) [long]`,
-    async (load) => {
+  test(`leaders are balanced within a minute of a rolling restart (seed ${seed}) [long]`, () =>
+    withWorkload({ seed }, async (load) => {
       await load.create(12)
       await load.restartAll(() => load.writeFor(6000))
       // The rolls that gave the last broker its replicas back also gave it ranges to lead.
@@ -119,14 +115,11 @@ for (let seed = 4; seed < 4 + seedCount(40, 3); seed++) {
       await load.writeFor(30_000)
       assert.deepEqual(await load.shares(1), [4, 4, 4])
       await load.assertNoRolls()
-    },
-    { seed },
-  )
+    }))
 }
 
-clusterTest(
-  'leaders are rebalanced while one of three brokers is down [long]',
-  async (load, cluster) => {
+test('leaders are rebalanced while one of three brokers is down [long]', () =>
+  withWorkload({}, async (load, cluster) => {
     await load.create(12)
     await load.restartAll(() => load.writeFor(6000))
     cluster.kill(1)
@@ -138,12 +131,10 @@ clusterTest(
     await cluster.start(1)
     await load.writeFor(50_000)
     assert.deepEqual(await load.shares(1), [4, 4, 4])
-  },
-)
+  }))
 
-clusterTest(
-  'a new broker gets its share of open segments within a minute, and no sealed data moves [long]',
-  async (load, cluster) => {
+test('a new broker gets its share of open segments within a minute, and no sealed data moves [long]', () =>
+  withWorkload({}, async (load, cluster) => {
     await load.create(12)
     await load.writeFor(2000)
     const firstReplicas = async (): Promise<unknown> =>
@@ -164,55 +155,50 @@ clusterTest(
       // Nine batches of about 70 bytes every two seconds.
       assert.ok(Math.abs(writeBytesPerSecond - 315) < 50, `${writeBytesPerSecond} bytes per second`)
     }
-  },
-)
+  }))
 
-clusterTest(
-  'without the balancer, planned rolls move followers and keep leaders [long]',
-  async (load, cluster) => {
+test('without the balancer, planned rolls move followers and keep leaders [long]', () =>
+  withWorkload({ settings: { autoBalance: false } }, async (load, cluster) => {
     await load.create(12, { segmentEntries: 3 })
     await cluster.start(3)
     await load.writeFor(20_000)
     assert.deepEqual(await load.shares(1), [4, 4, 4, 0])
     assert.deepEqual(await load.shares(3), [9, 9, 9, 9])
-  },
-  { settings: { autoBalance: false } },
-)
+  }))
 
-clusterTest('round-robin passes leadership to every broker in turn', async (load, cluster) => {
-  await load.create(1, { leaderRotation: 'round-robin', segmentEntries: 1 })
-  await cluster.start(3)
-  await cluster.sleep(5000)
-  await load.writeFor(14_000)
-  const leaders = (await load.segments()).map(({ replicas }) => replicas[0])
-  assert.equal(new Set(leaders.slice(0, 4)).size, 4)
-  assert.deepEqual(leaders.slice(4), leaders.slice(0, 4))
-})
+test('round-robin passes leadership to every broker in turn', () =>
+  withWorkload({}, async (load, cluster) => {
+    await load.create(1, { leaderRotation: 'round-robin', segmentEntries: 1 })
+    await cluster.start(3)
+    await cluster.sleep(5000)
+    await load.writeFor(14_000)
+    const leaders = (await load.segments()).map(({ replicas }) => replicas[0])
+    assert.equal(new Set(leaders.slice(0, 4)).size, 4)
+    assert.deepEqual(leaders.slice(4), leaders.slice(0, 4))
+  }))
 
-clusterTest('an idle topic does not accumulate empty segments [long]', async (load, cluster) => {
-  await load.create(1, { leaderRotation: 'round-robin', segmentMs: 1000 })
-  await cluster.sleep(15_000)
-  assert.equal((await load.segments()).length, 1)
-  await load.writeFor(1)
-  for (let i = 0; i < 2; i++) await load.restartAll(() => cluster.sleep(6000))
-  const segments = await load.segments()
-  assert.ok((segments.at(-1)?.segment ?? 0) > 9, 'restarts rolled the segment')
-  assert.ok(segments.length <= 9, `${segments.length} segments`)
-  assert.equal(segments[0]?.segment, 1, 'the segment with the record stays')
-  await load.writeFor(2000)
-})
+test('an idle topic does not accumulate empty segments [long]', () =>
+  withWorkload({}, async (load, cluster) => {
+    await load.create(1, { leaderRotation: 'round-robin', segmentMs: 1000 })
+    await cluster.sleep(15_000)
+    assert.equal((await load.segments()).length, 1)
+    await load.writeFor(1)
+    for (let i = 0; i < 2; i++) await load.restartAll(() => cluster.sleep(6000))
+    const segments = await load.segments()
+    assert.ok((segments.at(-1)?.segment ?? 0) > 9, 'restarts rolled the segment')
+    assert.ok(segments.length <= 9, `${segments.length} segments`)
+    assert.equal(segments[0]?.segment, 1, 'the segment with the record stays')
+    await load.writeFor(2000)
+  }))
 
-clusterTest(
-  'concurrently created topics start with balanced leaders [long]',
-  async (load, cluster) => {
+test('concurrently created topics start with balanced leaders [long]', () =>
+  withWorkload({}, async (load, cluster) => {
     await load.create(3)
-    const admin = cluster.admin
     const names = Array.from({ length: 90 }, (_, i) => `concurrent-${i}`)
-    await Promise.all(names.map((name) => admin.createTopic(name)))
-    const topics = await Promise.all(names.map((name) => admin.describeTopic(name)))
+    await Promise.all(names.map((name) => cluster.admin.createTopic(name)))
+    const topics = await Promise.all(names.map((name) => cluster.admin.describeTopic(name)))
     const leaders = topics.map(({ ranges }) => ranges[0]?.segments[0]?.replicas[0])
     const led = cluster.brokers.map(({ nodeId }) => leaders.filter((one) => one === nodeId).length)
     // Each of the three coordinators may be off by one.
     assert.ok(Math.max(...led) - Math.min(...led) <= 3, led.join())
-  },
-)
+  }))

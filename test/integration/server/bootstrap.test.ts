@@ -10,6 +10,7 @@ import type { Cluster } from '../../../src/sim/cluster.ts'
 import { Machine } from '../../../src/sim/machine.ts'
 import { brokerHost, membershipOf } from '../../../src/sim/settings.ts'
 import { seedCount } from '../../support/seed-count.ts'
+import { unsecured } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 
 const ALL = [0, 1, 2]
@@ -70,10 +71,8 @@ test('empty brokers wait for every seed, then become ready together', () =>
     all.push(start(cluster, 2, ALL))
     const begun = cluster.now
     await cluster.until(() => all.some(({ ready }) => ready))
-    const { brokers } = await adminAt(
-      cluster,
-      all.findIndex(({ ready }) => ready),
-    ).describeCluster()
+    const firstReady = all.findIndex(({ ready }) => ready)
+    const { brokers } = await adminAt(cluster, firstReady).describeCluster()
     assert.deepEqual(
       brokers.map(({ nodeNumber }) => nodeNumber),
       [1, 2, 3],
@@ -195,4 +194,19 @@ test('a broker missing after a full restart is listed as dead and removable', ()
       [4, 4, 4],
     )
     assert.deepEqual(unsettled(after), [])
+  }))
+
+test('a broker named broker-N gets the number N if it is free, and keeps its number when renamed', () =>
+  simulate(unsecured(0), async (cluster) => {
+    const names = ['broker-1', 'broker-3', 'broker-2', 'broker-2', 'ip-10-0-0-9']
+    for (const [i, displayName] of names.entries())
+      await cluster.start(i, { settings: { displayName } })
+    await cluster.start(1, { settings: { displayName: 'broker-8' } })
+    await cluster.sleep(5000)
+    const { brokers } = await cluster.connect().admin().describeCluster()
+    const numbers = new Map(brokers.map(({ nodeId, nodeNumber }) => [nodeId, nodeNumber]))
+    assert.deepEqual(
+      cluster.brokers.map(({ nodeId }) => numbers.get(nodeId)),
+      [1, 3, 2, 4, 5],
+    )
   }))

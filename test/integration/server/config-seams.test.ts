@@ -5,10 +5,12 @@ import { test } from 'node:test'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { CLUSTER_SHARD } from '../../../src/model/cluster/shards.ts'
 import type { Cluster, Settings } from '../../../src/sim/cluster.ts'
-import { addUser, outcomeOf } from '../../support/access.ts'
+import { addUser, outcomeOf, topicGrant } from '../../support/access.ts'
 import { readValues } from '../../support/client/read.ts'
+import { numbers } from '../../support/groups/records.ts'
 import { atLevel, secured, WITH_RESERVE } from '../../support/setups.ts'
 import { simulate, timed } from '../../support/simulate.ts'
+import { idGrant } from '../auth/transaction-support.ts'
 
 const NEWEST = CAPABILITIES.featureLevel
 const POLICY = { partitions: 2, replicationFactor: 3, segmentEntries: 2 }
@@ -19,7 +21,7 @@ function upgraded(
   settings: Settings,
   run: (cluster: Cluster) => Promise<void>,
 ): Promise<void> {
-  const indexes = Array.from({ length: count }, (_, index) => index)
+  const indexes = numbers(count)
   return simulate(secured(0), async (cluster) => {
     await cluster.startAll(count, { settings: { ...settings, ...atLevel(2) } })
     for (const index of indexes) {
@@ -41,9 +43,7 @@ test('transactions that are open at the finalization end as asked, after a split
   upgraded(5, { defaultReplicationFactor: 3 }, async (cluster) => {
     const admin = cluster.admin
     await admin.createTopic('t', { policy: POLICY })
-    await cluster.access.grant('admin', [
-      { operation: 'produce', resource: 'transactional-id', name: '', prefix: true },
-    ])
+    await cluster.access.grant('admin', [idGrant('produce', '*')])
     const [committing, aborting] = ['a', 'b'].map((transactionalId) =>
       cluster.client.producer({ transactionalId }),
     )
@@ -90,14 +90,13 @@ test('compaction and retention work on segments from both sides of the finalizat
 
 test('an upgrade is finalized and a setting is changed while all disks are full [long]', () =>
   upgraded(3, WITH_RESERVE, async (cluster) => {
-    const admin = cluster.admin
-    await admin.createTopic('t', { policy: POLICY })
+    await cluster.admin.createTopic('t', { policy: POLICY })
     for (const { disk } of cluster.machines) disk.capacityBytes = disk.usedBytes() + 100 * 2 ** 20
     await cluster.sleep(20_000)
     const producer = cluster.client.producer({ deliveryTimeoutMs: 5000 })
     assert.equal(await outcomeOf(producer.send({ topic: 't', value: 'v' })), 'STORAGE_FULL')
-    assert.equal((await admin.finalizeUpgrade()).featureLevel, NEWEST)
-    await admin.alterConfig({ auto_balance: false })
+    assert.equal((await cluster.admin.finalizeUpgrade()).featureLevel, NEWEST)
+    await cluster.admin.alterConfig({ auto_balance: false })
     await cluster.start(1, { settings: WITH_RESERVE })
     await cluster.sleep(5000)
     assert.equal(await brokersWithClusterValue(cluster, 'auto_balance'), 3)
@@ -105,12 +104,11 @@ test('an upgrade is finalized and a setting is changed while all disks are full 
 
 test('a setting reaches all of five brokers through a fail-over of the leader that stores it [long]', () =>
   simulate(secured(5), async (cluster) => {
-    const admin = cluster.admin
     await cluster.sleep(20_000)
-    await admin.alterConfig({ auto_balance: false })
+    await cluster.admin.alterConfig({ auto_balance: false })
     const leader = cluster.broker().shards.leaderOf(CLUSTER_SHARD)?.node
     cluster.kill(cluster.indexOf(leader))
-    await admin.alterConfig({ log_level: 'warn' })
+    await cluster.admin.alterConfig({ log_level: 'warn' })
     await cluster.sleep(10_000)
     for (const key of ['auto_balance', 'log_level'])
       assert.equal(await brokersWithClusterValue(cluster, key), 4)
@@ -134,19 +132,13 @@ test('a new rate applies to a compaction that is running [long]', () =>
 
 test('a default quota that is set inside a transaction slows it, and it commits', () =>
   simulate(secured(1), async (cluster) => {
-    const admin = cluster.admin
-    await admin.createTopic('t', { policy: { partitions: 1 } })
-    const app = await addUser(
-      cluster,
-      'app',
-      { operation: 'produce', resource: 'topic', name: 't' },
-      { operation: 'produce', resource: 'transactional-id', name: 'x' },
-    )
+    await cluster.admin.createTopic('t', { policy: { partitions: 1 } })
+    const app = await addUser(cluster, 'app', topicGrant('produce', 't'), idGrant('produce', 'x'))
     const record = { topic: 't', value: 'x'.repeat(10_000) }
     const tookMs = await timed(cluster, () =>
       app.producer({ transactionalId: 'x' }).transaction(async (transaction) => {
         await transaction.send(record)
-        await admin.alterConfig({ default_quota_produce_bytes_per_second: 10_000 })
+        await cluster.admin.alterConfig({ default_quota_produce_bytes_per_second: 10_000 })
         for (let i = 0; i < 6; i++) await transaction.send(record)
       }),
     )

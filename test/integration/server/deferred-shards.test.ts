@@ -12,76 +12,74 @@ for (const lostShard of [0, 5]) {
   test(`a broker starts while shard ${lostShard} has no quorum, and keeps its records`, async () => {
     const sizes = { ...SMALL_FILES, blockBytes: 64 * 1024, flushAgeMs: 600_000 }
     const settings = { ...sizes, metadataShards: SHARDS, membership: membershipOf([0], 600_000) }
-    await simulate(
-      { brokers: 5, diskLatencyMs: 2, warmUpMs: 20_000, settings },
-      async (cluster) => {
-        const { machines } = cluster
-        const voters = (shard: number) =>
-          cluster.broker().shards.copies.of(shard).current.members?.voters ?? []
-        const stopped = machines
-          .filter(({ broker }) => voters(lostShard).includes(broker.nodeId))
-          .slice(1)
-        const isStopped = (node: string) => stopped.some(({ nodeId }) => nodeId === node)
-        const one = machines.findLast((broker) => !stopped.includes(broker)) ?? assert.fail()
-        const client = cluster.connect({ seeds: [one.host] })
-        const restart = (): Promise<void> => {
-          one.kill()
-          return one.startOnce()
-        }
-        const producer = client.producer()
-        const read = (topic: string) => readValues(client, topic)
-        const served: string[] = []
-        const empty: string[] = []
-        const deferred: string[] = []
-        for (let i = 0; i < 60; i++) {
-          const topic = `t${i}`
-          // Half of the topics have sealed segments and a directory; the others are only in the WAL.
-          await client
-            .admin()
-            .createTopic(topic, { policy: { partitions: 1, segmentEntries: i < 12 ? 1 : 100 } })
-          for (const value of ['a', 'b']) await producer.send({ topic, value })
-          const shard = shardOfName(topic, SHARDS)
-          const known = newestTopics(cluster.brokers)
-          const { segments = [] } = known.find(({ name }) => name === topic)?.ranges[0] ?? {}
-          if (voters(shard).filter(isStopped).length === 2) deferred.push(topic)
-          else if (segments.every(({ replicas }) => !replicas.some(isStopped))) served.push(topic)
-        }
-        for (let i = 0; i < 60; i++) {
-          const topic = `empty${i}`
-          if (voters(shardOfName(topic, SHARDS)).filter(isStopped).length < 2) continue
-          const { ranges } = await client.admin().createTopic(topic, { policy: { partitions: 1 } })
-          if (ranges[0]?.segments[0]?.replicas.includes(one.broker.nodeId)) empty.push(topic)
-        }
-        assert.ok(served.length > 0 && deferred.length > 0 && empty.length > 0)
-        for (const machine of stopped) machine.kill()
-        // The second start no longer has the WAL that held the deferred topics' records.
-        await restart()
-        await restart()
-        const unnamed = async () =>
-          (await one.lastProcess.disk.list('topics')).filter(({ name }) =>
-            name.startsWith('+unnamed'),
-          )
-        assert.notDeepEqual(await unnamed(), [])
-        for (const topic of served) {
-          await producer.send({ topic, value: 'c' })
-          assert.deepEqual(await read(topic), ['a', 'b', 'c'])
-        }
-        const waiting = deferred.map((topic) => producer.send({ topic, value: 'c' }))
-        await cluster.sleep(3000)
-        await Promise.all(stopped.map((machine) => machine.startOnce()))
-        await Promise.all(waiting)
-        // A segment that was open before the restart takes no more records, even if it has none here.
-        for (const topic of empty) await producer.send({ topic, value: 'c' })
-        const firstSegments = (await client.admin().describeTopics([...deferred, ...empty]))
-          .flatMap(({ ranges }) => ranges[0]?.segments[0] ?? [])
-          .filter(({ replicas }) => replicas.includes(one.broker.nodeId))
-        assert.deepEqual(new Set(firstSegments.map(({ state }) => state)), new Set(['sealed']))
-        for (const topic of deferred) assert.deepEqual(await read(topic), ['a', 'b', 'c'])
-        await restart()
-        assert.deepEqual(await unnamed(), [])
-        for (const topic of deferred) assert.deepEqual(await read(topic), ['a', 'b', 'c'])
-        await client.close()
-      },
-    )
+    const setup = { brokers: 5, diskLatencyMs: 2, warmUpMs: 20_000, settings }
+    await simulate(setup, async (cluster) => {
+      const { machines } = cluster
+      const voters = (shard: number) =>
+        cluster.broker().shards.copies.of(shard).current.members?.voters ?? []
+      const stopped = machines
+        .filter(({ broker }) => voters(lostShard).includes(broker.nodeId))
+        .slice(1)
+      const isStopped = (node: string) => stopped.some(({ nodeId }) => nodeId === node)
+      const one = machines.findLast((broker) => !stopped.includes(broker)) ?? assert.fail()
+      const client = cluster.connect({ seeds: [one.host] })
+      const restart = (): Promise<void> => {
+        one.kill()
+        return one.startOnce()
+      }
+      const producer = client.producer()
+      const read = (topic: string) => readValues(client, topic)
+      const served: string[] = []
+      const empty: string[] = []
+      const deferred: string[] = []
+      for (let i = 0; i < 60; i++) {
+        const topic = `t${i}`
+        // Half of the topics have sealed segments and a directory; the others are only in the WAL.
+        await client
+          .admin()
+          .createTopic(topic, { policy: { partitions: 1, segmentEntries: i < 12 ? 1 : 100 } })
+        for (const value of ['a', 'b']) await producer.send({ topic, value })
+        const shard = shardOfName(topic, SHARDS)
+        const known = newestTopics(cluster.brokers)
+        const { segments = [] } = known.find(({ name }) => name === topic)?.ranges[0] ?? {}
+        if (voters(shard).filter(isStopped).length === 2) deferred.push(topic)
+        else if (segments.every(({ replicas }) => !replicas.some(isStopped))) served.push(topic)
+      }
+      for (let i = 0; i < 60; i++) {
+        const topic = `empty${i}`
+        if (voters(shardOfName(topic, SHARDS)).filter(isStopped).length < 2) continue
+        const { ranges } = await client.admin().createTopic(topic, { policy: { partitions: 1 } })
+        if (ranges[0]?.segments[0]?.replicas.includes(one.broker.nodeId)) empty.push(topic)
+      }
+      assert.ok(served.length > 0 && deferred.length > 0 && empty.length > 0)
+      for (const machine of stopped) machine.kill()
+      // The second start no longer has the WAL that held the deferred topics' records.
+      await restart()
+      await restart()
+      const unnamed = async () =>
+        (await one.lastProcess.disk.list('topics')).filter(({ name }) =>
+          name.startsWith('+unnamed'),
+        )
+      assert.notDeepEqual(await unnamed(), [])
+      for (const topic of served) {
+        await producer.send({ topic, value: 'c' })
+        assert.deepEqual(await read(topic), ['a', 'b', 'c'])
+      }
+      const waiting = deferred.map((topic) => producer.send({ topic, value: 'c' }))
+      await cluster.sleep(3000)
+      await Promise.all(stopped.map((machine) => machine.startOnce()))
+      await Promise.all(waiting)
+      // A segment that was open before the restart takes no more records, even if it has none here.
+      for (const topic of empty) await producer.send({ topic, value: 'c' })
+      const firstSegments = (await client.admin().describeTopics([...deferred, ...empty]))
+        .flatMap(({ ranges }) => ranges[0]?.segments[0] ?? [])
+        .filter(({ replicas }) => replicas.includes(one.broker.nodeId))
+      assert.deepEqual(new Set(firstSegments.map(({ state }) => state)), new Set(['sealed']))
+      for (const topic of deferred) assert.deepEqual(await read(topic), ['a', 'b', 'c'])
+      await restart()
+      assert.deepEqual(await unnamed(), [])
+      for (const topic of deferred) assert.deepEqual(await read(topic), ['a', 'b', 'c'])
+      await client.close()
+    })
   })
 }

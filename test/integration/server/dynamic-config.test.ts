@@ -106,8 +106,7 @@ test('a new rate applies to a scrub that is running', () =>
 
 test('default quotas limit the users without their own, on connections that are open', () =>
   simulate(secured(1), async (cluster) => {
-    const admin = cluster.admin
-    await admin.createTopic('t', { policy: { partitions: 1 } })
+    await cluster.admin.createTopic('t', { policy: { partitions: 1 } })
     const grants = [topicGrant('produce', 't'), topicGrant('consume', 't')]
     const [plain, exempt] = [
       await addUser(cluster, 'plain', ...grants),
@@ -133,14 +132,14 @@ test('default quotas limit the users without their own, on connections that are 
           if (++count === 6) break
       })
     assert.equal(await write(plain), 0)
-    await admin.alterConfig({
+    await cluster.admin.alterConfig({
       default_quota_produce_bytes_per_second: 10_000,
       default_quota_consume_bytes_per_second: 10_000,
     })
     assert.deepEqual([await write(plain), await write(exempt)], [5, 0])
     assert.deepEqual([(await read(plain)) >= 3, await read(exempt)], [true, 0])
 
-    await admin.alterConfig({ default_quota_connections: 1 })
+    await cluster.admin.alterConfig({ default_quota_connections: 1 })
     const connect = (user: string) =>
       outcomeOf(connectionOf(cluster, login(user)).request(whoami, {}, 5000))
     assert.deepEqual([await connect('plain'), await connect('exempt')], ['CONNECTION_QUOTA', 'ok'])

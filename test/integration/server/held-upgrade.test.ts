@@ -8,18 +8,14 @@ import { CLUSTER_SHARD } from '../../../src/model/cluster/shards.ts'
 import type { Cluster, Settings } from '../../../src/sim/cluster.ts'
 import { membershipOf } from '../../../src/sim/settings.ts'
 import { clientOf } from '../../support/access.ts'
-import { secured } from '../../support/setups.ts'
+import { atLevel, secured } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 
 const NEWEST = CAPABILITIES.featureLevel
 const HELD = { holdsFeatureLevel: true }
-const releaseOf = (level: number) => ({ capabilities: { ...CAPABILITIES, featureLevel: level } })
 
-async function onThree(
-  settings: Settings,
-  run: (cluster: Cluster) => Promise<void>,
-): Promise<void> {
-  await simulate(secured(0), async (cluster) => {
+function onThree(settings: Settings, run: (cluster: Cluster) => Promise<void>): Promise<void> {
+  return simulate(secured(0), async (cluster) => {
     await cluster.startAll(3, { settings })
     await cluster.sleep(6000)
     await run(cluster)
@@ -48,7 +44,7 @@ for (const seeds of [[0], [0, 1, 2]]) {
 
 for (const old of [1, 2]) {
   test(`a held upgrade from level ${old} can be rolled back until it is finalized [long]`, () =>
-    onThree(releaseOf(old), async (cluster) => {
+    onThree(atLevel(old), async (cluster) => {
       const admin = cluster.admin
       await restart(cluster, [0, 1, 2], HELD)
       assert.equal(levelOf(cluster), old)
@@ -56,12 +52,12 @@ for (const old of [1, 2]) {
         code: 'UNSUPPORTED_VERSION',
         message: /hold the level back/,
       })
-      await restart(cluster, [1], releaseOf(old))
+      await restart(cluster, [1], atLevel(old))
       await assert.rejects(admin.finalizeUpgrade(), {
         code: 'UNSUPPORTED_VERSION',
         message: /: broker \d runs an earlier release$/,
       })
-      await restart(cluster, [0, 2], releaseOf(old))
+      await restart(cluster, [0, 2], atLevel(old))
       await restart(cluster, [0, 1, 2], HELD)
       assert.equal((await admin.describeUpgrade()).featureLevel, old)
 
@@ -70,11 +66,11 @@ for (const old of [1, 2]) {
       assert.ok(cluster.logs.some(({ fields }) => fields['call'] === 'cluster.finalizeUpgrade'))
       await restart(cluster, [1], HELD)
       assert.equal(levelOf(cluster, 1), NEWEST)
-      await assert.rejects(restart(cluster, [2], releaseOf(old)), { code: 'UNSUPPORTED_VERSION' })
+      await assert.rejects(restart(cluster, [2], atLevel(old)), { code: 'UNSUPPORTED_VERSION' })
     }))
 
   test(`an empty held broker keeps level ${old}, even as the only one that holds it`, () =>
-    onThree(releaseOf(old), async (cluster) => {
+    onThree(atLevel(old), async (cluster) => {
       await restart(cluster, [3], HELD)
       const admin = clientOf(cluster, { user: 'admin', password: 'correct horse' }, 3).admin()
       await restart(cluster, [0, 1, 2], {})
@@ -87,19 +83,18 @@ for (const old of [1, 2]) {
 }
 
 test('an upgrade is not finalized while a broker is down, which may return with the old release', () =>
-  onThree(releaseOf(2), async (cluster) => {
+  onThree(atLevel(2), async (cluster) => {
     await restart(cluster, [0, 1, 2], HELD)
     cluster.kill(2)
-    const admin = cluster.admin
     for (const reason of [/broker \d did not respond$/, /broker \d is down$/]) {
-      await assert.rejects(admin.finalizeUpgrade(), {
+      await assert.rejects(cluster.admin.finalizeUpgrade(), {
         code: 'UNSUPPORTED_VERSION',
         message: reason,
       })
       await cluster.sleep(30_000)
     }
     assert.equal(levelOf(cluster), 2)
-    await admin.setBrokerRole(cluster.broker(2).nodeId, 'removed')
+    await cluster.admin.setBrokerRole(cluster.broker(2).nodeId, 'removed')
     assert.equal(levelOf(cluster), 2)
-    assert.equal((await admin.finalizeUpgrade()).featureLevel, NEWEST)
+    assert.equal((await cluster.admin.finalizeUpgrade()).featureLevel, NEWEST)
   }))

@@ -10,9 +10,8 @@ import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordina
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import { readValues } from '../../support/client/read.ts'
 import { first } from '../../support/kafka/partition.ts'
-import type { RawClient } from '../../support/kafka/raw-client.ts'
-import { connectKafka } from '../../support/kafka/raw-client.ts'
-import { RawTransaction } from '../../support/kafka/raw-transaction.ts'
+import { connectKafka, type RawClient } from '../../support/kafka/raw-client.ts'
+import { allVia, RawTransaction } from '../../support/kafka/raw-transaction.ts'
 import { simulate } from '../../support/simulate.ts'
 import {
   at,
@@ -78,16 +77,8 @@ test("a Kafka transaction stays on its listener through a split and its coordina
       call: async (...args) =>
         (await connectKafka(cluster, at(await find(), NAMED_KAFKA_PORT))).call(...args),
     })
-    const producer = await RawTransaction.start(
-      {
-        coordinator: via(coordinator),
-        groupCoordinator: via(coordinator),
-        leader: via(leader),
-        topic: 't',
-        sleep: (ms) => cluster.sleep(ms),
-      },
-      'x',
-    )
+    const connections = { ...allVia(via(coordinator), 't', cluster.sleep), leader: via(leader) }
+    const producer = await RawTransaction.start(connections, 'x')
     assert.deepEqual([await producer.addPartition(), await producer.produce(9)], ['NONE', 'NONE'])
     await client.admin().splitRange('t', 0)
     const failed = await coordinator()

@@ -22,6 +22,7 @@ import { AT_LATEST, listOffsets } from '../../../src/wire/native/records.ts'
 import { batchOf, slotOf } from '../../support/broker/raw-client.ts'
 import { connectKafka } from '../../support/kafka/raw-client.ts'
 import { simulate, warningsIn } from '../../support/simulate.ts'
+import { cutOff } from '../links.ts'
 import {
   ALL,
   askNative,
@@ -116,47 +117,44 @@ test('Kafka responses have the addresses of the listener that was asked', () =>
     }
   }))
 
+const NONE_ON_LAST = withNamed((broker) => (broker === 2 ? {} : named(broker)))
+
 test('a broker without the listener is left out until it has it, and again after a rollback', () =>
-  simulate(
-    withNamed((broker) => (broker === 2 ? {} : named(broker))),
-    async (cluster) => {
-      const strays: string[] = []
-      const client = outsideClient(cluster, strays)
-      const { partitionOn } = await spreadTopic(cluster, client)
-      const kafka = await connectKafka(cluster, at(0, NAMED_KAFKA_PORT))
-      const errorsAt = async (version: number): Promise<unknown> => {
-        const { topics } = await kafka.call(METADATA, { topics: [{ name: 't' }] }, version)
-        const partitions = partitionOn.map((index) => topics[0]?.partitions[index])
-        return partitions.map((each) => [each?.errorCode, each?.offlineReplicas.length])
-      }
-      const served = [KAFKA_ERROR.NONE, 0]
-      assert.deepEqual(await errorsAt(6), [served, served, [KAFKA_ERROR.LISTENER_NOT_FOUND, 1]])
-      assert.deepEqual(await errorsAt(5), [served, served, [KAFKA_ERROR.LEADER_NOT_AVAILABLE, 1]])
-      assert.ok(
-        warningsIn(cluster).includes("another broker lacks some of this broker's listeners"),
-      )
-      await client.producer().send({ topic: 't', partition: partitionOn[1], value: 'served' })
-      const record = { topic: 't', partition: partitionOn[2], value: 'waits' }
-      await assert.rejects(
-        client.producer({ deliveryTimeoutMs: 3000 }).send(record),
-        /has no native listener named 'out'/,
-      )
+  simulate(NONE_ON_LAST, async (cluster) => {
+    const strays: string[] = []
+    const client = outsideClient(cluster, strays)
+    const { partitionOn } = await spreadTopic(cluster, client)
+    const kafka = await connectKafka(cluster, at(0, NAMED_KAFKA_PORT))
+    const errorsAt = async (version: number): Promise<unknown> => {
+      const { topics } = await kafka.call(METADATA, { topics: [{ name: 't' }] }, version)
+      const partitions = partitionOn.map((index) => topics[0]?.partitions[index])
+      return partitions.map((each) => [each?.errorCode, each?.offlineReplicas.length])
+    }
+    const served = [KAFKA_ERROR.NONE, 0]
+    assert.deepEqual(await errorsAt(6), [served, served, [KAFKA_ERROR.LISTENER_NOT_FOUND, 1]])
+    assert.deepEqual(await errorsAt(5), [served, served, [KAFKA_ERROR.LEADER_NOT_AVAILABLE, 1]])
+    assert.ok(warningsIn(cluster).includes("another broker lacks some of this broker's listeners"))
+    await client.producer().send({ topic: 't', partition: partitionOn[1], value: 'served' })
+    const record = { topic: 't', partition: partitionOn[2], value: 'waits' }
+    await assert.rejects(
+      client.producer({ deliveryTimeoutMs: 3000 }).send(record),
+      /has no native listener named 'out'/,
+    )
 
-      const sent = client.producer().send(record)
-      await cluster.stop(2)
-      await cluster.start(2, { settings: named(2) })
-      assert.equal((await sent).offset, 0)
-      await cluster.sleep(3000)
-      assert.deepEqual(await errorsAt(6), [served, served, served])
-      assert.deepEqual(strays, [])
+    const sent = client.producer().send(record)
+    await cluster.stop(2)
+    await cluster.start(2, { settings: named(2) })
+    assert.equal((await sent).offset, 0)
+    await cluster.sleep(3000)
+    assert.deepEqual(await errorsAt(6), [served, served, served])
+    assert.deepEqual(strays, [])
 
-      await cluster.stop(2)
-      await cluster.start(2, { settings: { listeners: [] } })
-      await cluster.sleep(5000)
-      const left = [':0', 'outside-0:3921', 'outside-1:3921']
-      assert.deepEqual(await nativeAddresses(cluster, at(0, NATIVE_PORT)), left)
-    },
-  ))
+    await cluster.stop(2)
+    await cluster.start(2, { settings: { listeners: [] } })
+    await cluster.sleep(5000)
+    const left = [':0', 'outside-0:3921', 'outside-1:3921']
+    assert.deepEqual(await nativeAddresses(cluster, at(0, NATIVE_PORT)), left)
+  }))
 
 test('a stopped broker keeps its address, and a changed one is known once it has started', () =>
   simulate(withNamed(named), async (cluster) => {
@@ -176,47 +174,42 @@ test('a stopped broker keeps its address, and a changed one is known once it has
 
     // Broker 0 learns the next address through broker 1.
     await cluster.stop(2)
-    cluster.world.network.cut(brokerHost(0), brokerHost(2))
-    cluster.world.network.cut(brokerHost(2), brokerHost(0))
+    cutOff(cluster, brokerHost(0), [brokerHost(2)])
     void cluster.start(2, { settings: named(2, 'second') })
     await cluster.sleep(30_000)
     assert.deepEqual(await nativeAddresses(cluster, at(0, NATIVE_PORT)), [...others, 'second:3921'])
   }))
 
-test('without default listeners, brokers still forward, and listeners share connections_max', () =>
-  simulate(
-    withNamed((broker) => {
-      const listeners = [named(broker), named(broker)].flatMap((each, i) =>
-        (each.listeners ?? []).map((one) =>
-          i === 0 ? one : { ...one, name: 'in', port: one.port + 1 },
-        ),
-      )
-      return { listeners, clientPort: -1, connectionsMax: 8 }
-    }),
-    async (cluster) => {
-      const strays: string[] = []
-      const client = outsideClient(cluster, strays)
-      const { partitionOn } = await spreadTopic(cluster, client)
-      for (const partition of partitionOn)
-        await client.producer().send({ topic: 't', partition, value: 'x' })
-      for (const broker of ALL) {
-        const asked = askNative(cluster, at(broker, NATIVE_PORT), fetchOffsets, {
-          group: 'g',
-          liveMembers: false,
-        })
-        await assert.rejects(asked, { code: 'UNKNOWN_GROUP' })
-      }
-      assert.deepEqual(strays, [])
-      await assert.rejects(connectKafka(cluster, at(0, brokerSettings('', SIZES).clientPort)))
+const ONLY_NAMED = withNamed((broker) => {
+  const outer = named(broker).listeners ?? []
+  const inner = outer.map((one) => ({ ...one, name: 'in', port: one.port + 1 }))
+  return { listeners: [...outer, ...inner], clientPort: -1, connectionsMax: 8 }
+})
 
-      for (let i = 0; i < 8; i++)
-        await (await connectKafka(cluster, at(0, NAMED_KAFKA_PORT))).identifyAs('x')
-      await assert.rejects(
-        (await connectKafka(cluster, at(0, NAMED_KAFKA_PORT + 1))).identifyAs('x'),
-        /closed/,
-      )
-    },
-  ))
+test('without default listeners, brokers still forward, and listeners share connections_max', () =>
+  simulate(ONLY_NAMED, async (cluster) => {
+    const strays: string[] = []
+    const client = outsideClient(cluster, strays)
+    const { partitionOn } = await spreadTopic(cluster, client)
+    for (const partition of partitionOn)
+      await client.producer().send({ topic: 't', partition, value: 'x' })
+    for (const broker of ALL) {
+      const asked = askNative(cluster, at(broker, NATIVE_PORT), fetchOffsets, {
+        group: 'g',
+        liveMembers: false,
+      })
+      await assert.rejects(asked, { code: 'UNKNOWN_GROUP' })
+    }
+    assert.deepEqual(strays, [])
+    await assert.rejects(connectKafka(cluster, at(0, brokerSettings('', SIZES).clientPort)))
+
+    for (let i = 0; i < 8; i++)
+      await (await connectKafka(cluster, at(0, NAMED_KAFKA_PORT))).identifyAs('x')
+    await assert.rejects(
+      (await connectKafka(cluster, at(0, NAMED_KAFKA_PORT + 1))).identifyAs('x'),
+      /closed/,
+    )
+  }))
 
 test('a broker that is still recovering after a full restart is not said to lack the listener', () =>
   simulate(withNamed(named), async (cluster) => {

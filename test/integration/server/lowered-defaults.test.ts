@@ -38,9 +38,8 @@ test('defaults that were lowered for lack of brokers rise when one joins, and ch
     assert.equal(ranges[0]?.segments[0]?.replicas.length, 3)
   }))
 
-test("a lone broker's topics get the default replication when two join, however they were made [long]", () => {
-  return simulate(withListeners(1), { warmUpMs: 3000 }, async (c) => {
-    const admin = c.admin
+test("a lone broker's topics get the default replication when two join, however they were made [long]", () =>
+  simulate(withListeners(1), { warmUpMs: 3000 }, async (c) => {
     const client = await connectKafka(c)
     const kafka = (topic: string) => new ConfigClient(client, topic)
     for (const topic of ['kafka', 'replaced', 'edited']) await kafka(topic).create({}, -1)
@@ -48,21 +47,21 @@ test("a lone broker's topics get the default replication when two join, however 
     assert.equal(await kafka('edited').edit([[SET, 'min.insync.replicas', '1']]), 0)
     await kafka('minimum').create({ 'min.insync.replicas': '1' }, -1)
     await kafka('one').create({}, 1)
-    await new HttpClient(c).ok('POST /v1/topics', { name: 'http' })
+    await new HttpClient(c).createTopic('http')
     assert.match(await (await walrusOf(c, 0)).request('REGISTER walrus'), /^OK/)
-    await admin.resetOffsets('group', 'earliest', { topic: 'http' })
+    await c.admin.resetOffsets('group', 'earliest', { topic: 'http' })
     for (const topic of ['restored', 'restored-as-one', 'restored-later'])
-      await admin.createTopic(topic)
+      await c.admin.createTopic(topic)
     await writeRounds(c, 'restored', 1)
-    await admin.backup()
+    await c.admin.backup()
     for (const topic of ['restored', 'restored-as-one', 'restored-later'])
-      await admin.deleteTopic(topic)
-    await admin.restore({ topic: 'restored' })
-    await admin.restore({ topic: 'restored-as-one', replicationFactor: 1 })
+      await c.admin.deleteTopic(topic)
+    await c.admin.restore({ topic: 'restored' })
+    await c.admin.restore({ topic: 'restored-as-one', replicationFactor: 1 })
 
     await Promise.all([1, 2].map((index) => c.start(index)))
     await c.sleep(5000)
-    await admin.restore({ topic: 'restored-later', replicationFactor: 3 })
+    await c.admin.restore({ topic: 'restored-later', replicationFactor: 3 })
     await c.sleep(20_000)
     const expected = {
       kafka: [3, 2],
@@ -79,9 +78,8 @@ test("a lone broker's topics get the default replication when two join, however 
     }
     const found: Record<string, readonly number[]> = {}
     for (const topic of Object.keys(expected)) {
-      const { policy } = await admin.describeTopic(topic)
+      const { policy } = await c.admin.describeTopic(topic)
       found[topic] = [policy.replicationFactor, policy.minInsyncReplicas]
     }
     assert.deepEqual(found, expected)
-  })
-})
+  }))

@@ -2,12 +2,18 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { readAll } from '../../support/client/read.ts'
+import { atLevel } from '../../support/setups.ts'
 import { alertOf } from '../../support/simulate.ts'
-import type { Adjust } from './zones.ts'
-import { bringBack, notCaughtUp, simulateZones, untilCaughtUp, writePairs } from './zones.ts'
+import {
+  type Adjust,
+  bringBack,
+  notCaughtUp,
+  simulateZones,
+  untilCaughtUp,
+  writePairs,
+} from './zones.ts'
 
 async function replaceAll(cluster: Cluster): Promise<void> {
   await writePairs(cluster, 't', 20)
@@ -18,11 +24,8 @@ async function replaceAll(cluster: Cluster): Promise<void> {
   assert.equal((await readAll(cluster.client, 't')).length, 20)
 }
 
-function atLevel(level: (broker: number) => number): Adjust {
-  return (settings, broker) => ({
-    ...settings,
-    capabilities: { ...CAPABILITIES, featureLevel: level(broker) },
-  })
+function atLevels(level: (broker: number) => number): Adjust {
+  return (settings, broker) => ({ ...settings, ...atLevel(level(broker)) })
 }
 
 const EAGER: Adjust = (settings) => ({
@@ -53,11 +56,10 @@ test('a broker that is replaced before gossip notices its death does not raise t
   }))
 
 test('below feature level 3 the probe also paces a replacement [long]', () =>
-  simulateZones({ repairDelayMs: 10_000, adjust: atLevel(() => 2) }, replaceAll))
+  simulateZones({ repairDelayMs: 10_000, adjust: atLevels(() => 2) }, replaceAll))
 
 test('an empty broker under another name waits for the repair, even if it restarts [long]', () =>
   simulateZones({}, async (cluster) => {
-    const { admin } = cluster
     await writePairs(cluster, 't', 4)
     const lost = cluster.broker(0).nodeId
     bringBack(cluster, 0, 'renamed')
@@ -67,35 +69,33 @@ test('an empty broker under another name waits for the repair, even if it restar
     await cluster.sleep(15_000)
     assert.notEqual(notCaughtUp(cluster), undefined)
     assert.equal(
-      (await admin.describeMargin([cluster.broker(1).nodeId])).risks[0]?.kind,
+      (await cluster.admin.describeMargin([cluster.broker(1).nodeId])).risks[0]?.kind,
       'metadata',
     )
-    await admin.setBrokerRole(lost, 'removed')
+    await cluster.admin.setBrokerRole(lost, 'removed')
     await untilCaughtUp(cluster)
-    assert.deepEqual((await admin.describeMargin([cluster.broker(1).nodeId])).risks, [])
+    assert.deepEqual((await cluster.admin.describeMargin([cluster.broker(1).nodeId])).risks, [])
   }))
 
+const SAME_NAME: Adjust = (settings) => ({ ...settings, displayName: 'same' })
+
 test('a dead namesake is not replaced, and keeps no other broker from being caught up', () =>
-  simulateZones(
-    { zones: '     ', adjust: (settings) => ({ ...settings, displayName: 'same' }) },
-    async (cluster) => {
-      await writePairs(cluster, 't', 10)
-      cluster.machine(0).powerOff()
-      await cluster.sleep(10_000)
-      assert.equal(notCaughtUp(cluster), undefined)
-      await cluster.stop(4)
-      bringBack(cluster, 4, 'intact')
-      await untilCaughtUp(cluster)
-      assert.match((await alertOf(cluster, 'BrokerDown')) ?? '', /is down$/)
-      assert.equal((await cluster.admin.describeMargin()).voters, 5)
-    },
-  ))
+  simulateZones({ zones: '     ', adjust: SAME_NAME }, async (cluster) => {
+    await writePairs(cluster, 't', 10)
+    cluster.machine(0).powerOff()
+    await cluster.sleep(10_000)
+    assert.equal(notCaughtUp(cluster), undefined)
+    await cluster.stop(4)
+    bringBack(cluster, 4, 'intact')
+    await untilCaughtUp(cluster)
+    assert.match((await alertOf(cluster, 'BrokerDown')) ?? '', /is down$/)
+    assert.equal((await cluster.admin.describeMargin()).voters, 5)
+  }))
 
 test('a new broker catches up while a zone is down, and the reduced margin raises an alert [long]', () =>
   simulateZones({ zones: 'aabc', repairDelayMs: 3000 }, async (cluster) => {
-    const { admin } = cluster
     await writePairs(cluster, 't', 4)
-    await admin.setBrokerRole(cluster.broker(0).nodeId, 'removed')
+    await cluster.admin.setBrokerRole(cluster.broker(0).nodeId, 'removed')
     await cluster.sleep(10_000)
     for (const broker of [0, 3]) cluster.machine(broker).powerOff()
     bringBack(cluster, 0, 'renamed')
@@ -109,53 +109,44 @@ test('a new broker catches up while a zone is down, and the reduced margin raise
     )
   }))
 
+const UNBALANCED: Adjust = (settings) => ({ ...settings, autoBalance: false })
+
 test('segments return to a zone that was down for longer than the repair delay, two at a time [long]', () =>
-  simulateZones(
-    {
-      zones: 'aabc',
-      repairDelayMs: 3000,
-      adjust: (settings) => ({ ...settings, autoBalance: false }),
-    },
-    async (cluster) => {
-      const [b, c] = [cluster.broker(2).nodeId, cluster.broker(3).nodeId]
-      const sets = async () => {
-        const { ranges } = await cluster.admin.describeTopic('t')
-        return ranges.flatMap(({ segments }) =>
-          segments.filter(({ endEntry }) => endEntry !== 0).map(({ replicas }) => replicas),
-        )
-      }
-      await writePairs(cluster, 't', 21)
-      cluster.machine(3).powerOff()
-      await cluster.until('zone c is empty', async () => !(await sets()).flat().includes(c))
-      bringBack(cluster, 3, 'intact')
-      await cluster.until('all segments are in three zones', async () => {
-        const all = await sets()
-        assert.ok(all.filter(({ length }) => length > 3).length <= 2)
-        return all.every((nodes) => nodes.length === 3 && nodes.includes(b) && nodes.includes(c))
-      })
-      assert.equal((await readAll(cluster.client, 't')).length, 21)
-    },
-  ))
+  simulateZones({ zones: 'aabc', repairDelayMs: 3000, adjust: UNBALANCED }, async (cluster) => {
+    const [b, c] = [cluster.broker(2).nodeId, cluster.broker(3).nodeId]
+    const sets = async () => {
+      const { ranges } = await cluster.admin.describeTopic('t')
+      return ranges.flatMap(({ segments }) =>
+        segments.filter(({ endEntry }) => endEntry !== 0).map(({ replicas }) => replicas),
+      )
+    }
+    await writePairs(cluster, 't', 21)
+    cluster.machine(3).powerOff()
+    await cluster.until('zone c is empty', async () => !(await sets()).flat().includes(c))
+    bringBack(cluster, 3, 'intact')
+    await cluster.until('all segments are in three zones', async () => {
+      const all = await sets()
+      assert.ok(all.filter(({ length }) => length > 3).length <= 2)
+      return all.every((nodes) => nodes.length === 3 && nodes.includes(b) && nodes.includes(c))
+    })
+    assert.equal((await readAll(cluster.client, 't')).length, 21)
+  }))
 
 test('the new placement begins when the last broker is upgraded', () => {
   let upgraded = 4
-  const adjust = atLevel((broker) => (broker < upgraded ? 3 : 2))
   // The founder must be the old broker, or the cluster would start at level 3.
-  return simulateZones(
-    { zones: 'aabbc', adjust: (settings, i) => adjust(settings, 4 - i) },
-    async (cluster) => {
-      const { admin } = cluster
-      await assert.rejects(admin.describeMargin(), { code: 'UNSUPPORTED_VERSION' })
-      upgraded = 5
-      await cluster.stop(0)
-      bringBack(cluster, 0, 'intact')
-      await untilCaughtUp(cluster)
-      await cluster.until('two brokers or a zone can be lost', async () => {
-        const margin = await admin.describeMargin()
-        return margin.brokers === 2 && margin.survivesZone
-      })
-    },
-  )
+  const adjust = atLevels((broker) => (4 - broker < upgraded ? 3 : 2))
+  return simulateZones({ zones: 'aabbc', adjust }, async (cluster) => {
+    await assert.rejects(cluster.admin.describeMargin(), { code: 'UNSUPPORTED_VERSION' })
+    upgraded = 5
+    await cluster.stop(0)
+    bringBack(cluster, 0, 'intact')
+    await untilCaughtUp(cluster)
+    await cluster.until('two brokers or a zone can be lost', async () => {
+      const margin = await cluster.admin.describeMargin()
+      return margin.brokers === 2 && margin.survivesZone
+    })
+  })
 })
 
 test('a shard that has lost its quorum does not keep a restarted broker out of service [long]', () =>

@@ -25,7 +25,7 @@ import { kafkaListener, secured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { scram, singleBroker } from '../auth/kafka-support.ts'
 import { idGrant } from '../auth/transaction-support.ts'
-import { HttpClient } from '../listeners/http/client.ts'
+import { HttpClient, httpAs } from '../listeners/http/client.ts'
 import { BROKERS, form, SETTINGS, SETTLE_MS, TOPICS, topicsKept } from './partial-views.ts'
 
 const KEY_TYPE = { group: 0, transaction: 1 }
@@ -34,17 +34,13 @@ function withListeners(
   run: (c: Cluster) => Promise<void>,
   mode: 'required' | 'optional' = 'required',
 ): Promise<void> {
+  const settingsOf = (broker: number) => ({
+    ...SETTINGS,
+    ...WITH_HTTP,
+    kafka: kafkaListener(broker, { requestBytesMax: 2 ** 20 }),
+  })
   return simulate(secured(0), async (c) => {
-    await form(
-      c,
-      {},
-      (index) => ({
-        ...SETTINGS,
-        ...WITH_HTTP,
-        kafka: kafkaListener(index, { requestBytesMax: 2 ** 20 }),
-      }),
-      { ...REQUIRED, mode },
-    )
+    await form(c, {}, settingsOf, { ...REQUIRED, mode })
     await run(c)
   })
 }
@@ -56,8 +52,7 @@ async function kafka(c: Cluster, user: string | undefined, broker: number): Prom
 }
 
 function http(c: Cluster, user: string, broker: number): HttpClient {
-  const headers = { authorization: `Basic ${btoa(`${user}:${PASSWORD}`)}` }
-  return new HttpClient(c, { tls: {}, headers }, broker)
+  return httpAs(c, user, PASSWORD, broker)
 }
 
 /** The first request creates the system topic. */

@@ -124,9 +124,7 @@ test('a cluster does not count as settled while the totals of a shard are missin
     const [viewed] = c.broker(4).shards.copies.all.flatMap(({ view }) => view ?? [])
     const count = TOPICS.filter((name) => shardOfName(name, shards) === viewed?.shard).length
     assert.ok(count > 0)
-    for (const {
-      shards: { copies },
-    } of c.brokers) {
+    for (const { copies } of c.brokers.map((broker) => broker.shards)) {
       const { totalsSource } = copies
       copies.totalsSource = (shard) => (shard === viewed?.shard ? undefined : totalsSource(shard))
     }

@@ -81,54 +81,52 @@ function inOrder(items: readonly unknown[], first?: number): readonly unknown[] 
 
 async function visit(seed: number): Promise<void> {
   const chance = prng(seed)
-  await simulate(
-    { seed, settings: { metadataShards: SHARDS } },
-    async ({ world, brokers, client, sleep }) => {
-      const { topicId } = await client.admin().createTopic('t', {
-        policy: { partitions: 4, ranges: 2, rangeMode: 'fixed', replicationFactor: 3 },
-      })
-      await sleep(5000)
-      const { streams } = world.process('stranger').ports
-      for (let i = 0; i < CONNECTIONS; i++) {
-        const broker = brokers[chance.below(brokers.length)] as RunningBroker
-        const onData = chance.below(2) === 0
-        const me = nodeId(toHex(Uint8Array.from({ length: 16 }, () => chance.below(256))))
-        const known = {
-          topicId,
-          nodes: [me, ...brokers.map((one) => one.nodeId)],
-          endOf: (shard: number) => {
-            const { term, commit } = broker.shards.view(shard) ?? { term: 1, commit: 0 }
-            return { term, index: commit }
-          },
-        }
-        const address = (onData ? broker.data : broker.cluster) as Address
-        const connection = await streams.connect(address, { timeoutMs: 1000 })
-        connection.handle({ onData: () => {}, onClose: () => {} })
-        const hello = {
-          version: 1,
-          clusterId: broker.clusterId,
-          nodeId: me,
-          starts: [{ bootCount: 1, id: '0123456789abcdef' }] as const,
-          to: broker.nodeId,
-        }
-        connection.write([helloFrame(hello, onData ? DATA_MAGIC : PEER_MAGIC)])
-        await sleep(100)
-        const drawn = { numRuns: MESSAGES, seed: seed * CONNECTIONS + i }
-        const frames = onData
-          ? fc.sample(toData, drawn).map((one) => () => [written(aimed(one, known, chance))])
-          : fc.sample(toPeer, drawn).map((one) => () => {
-              return messageFrames([aimed(one, known, chance)]).frames
-            })
-        for (const framesOf of frames) {
-          connection.write(framesOf())
-          if (chance.below(8) === 0) await sleep(chance.below(50))
-        }
-        await sleep(200)
-        connection.destroy()
+  const setup = { seed, settings: { metadataShards: SHARDS } }
+  await simulate(setup, async ({ world, brokers, client, sleep }) => {
+    const { topicId } = await client.admin().createTopic('t', {
+      policy: { partitions: 4, ranges: 2, rangeMode: 'fixed', replicationFactor: 3 },
+    })
+    await sleep(5000)
+    const { streams } = world.process('stranger').ports
+    for (let i = 0; i < CONNECTIONS; i++) {
+      const broker = brokers[chance.below(brokers.length)] as RunningBroker
+      const onData = chance.below(2) === 0
+      const me = nodeId(toHex(Uint8Array.from({ length: 16 }, () => chance.below(256))))
+      const known = {
+        topicId,
+        nodes: [me, ...brokers.map((one) => one.nodeId)],
+        endOf: (shard: number) => {
+          const { term, commit } = broker.shards.view(shard) ?? { term: 1, commit: 0 }
+          return { term, index: commit }
+        },
       }
-      await sleep(5000)
-    },
-  )
+      const address = (onData ? broker.data : broker.cluster) as Address
+      const connection = await streams.connect(address, { timeoutMs: 1000 })
+      connection.handle({ onData: () => {}, onClose: () => {} })
+      const hello = {
+        version: 1,
+        clusterId: broker.clusterId,
+        nodeId: me,
+        starts: [{ bootCount: 1, id: '0123456789abcdef' }] as const,
+        to: broker.nodeId,
+      }
+      connection.write([helloFrame(hello, onData ? DATA_MAGIC : PEER_MAGIC)])
+      await sleep(100)
+      const drawn = { numRuns: MESSAGES, seed: seed * CONNECTIONS + i }
+      const frames = onData
+        ? fc.sample(toData, drawn).map((one) => () => [written(aimed(one, known, chance))])
+        : fc.sample(toPeer, drawn).map((one) => () => {
+            return messageFrames([aimed(one, known, chance)]).frames
+          })
+      for (const framesOf of frames) {
+        connection.write(framesOf())
+        if (chance.below(8) === 0) await sleep(chance.below(50))
+      }
+      await sleep(200)
+      connection.destroy()
+    }
+    await sleep(5000)
+  })
 }
 
 for (let seed = 1; seed <= SEEDS; seed++) {

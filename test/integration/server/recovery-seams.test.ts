@@ -6,11 +6,14 @@ import { forEachConcurrently } from '../../../src/base/concurrently.ts'
 import type { Client } from '../../../src/client/api.ts'
 import { TRANSACTIONS_TOPIC } from '../../../src/model/topic/system-topics.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { brokerHost } from '../../../src/sim/settings.ts'
 import { login } from '../../support/access.ts'
 import { readAll } from '../../support/client/read.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import type { Adjust } from './zones.ts'
+import { idGrant } from '../auth/transaction-support.ts'
+import { cutOff } from '../links.ts'
 import {
+  type Adjust,
   bringBack,
   holdersOf,
   lose,
@@ -28,11 +31,7 @@ async function recoverAndReplace(cluster: Cluster, ...lost: number[]): Promise<v
 
 /** Writes a debit and a credit, and commits after `meanwhile`. */
 async function transfer({ client }: Cluster, meanwhile: () => Promise<unknown>): Promise<void> {
-  await client
-    .access()
-    .grant('admin', [
-      { operation: 'produce', resource: 'transactional-id', name: 'clerk', prefix: false },
-    ])
+  await client.access().grant('admin', [idGrant('produce', 'clerk')])
   const producer = client.producer({ transactionalId: 'clerk', transactionTimeoutMs: 600_000 })
   await producer.transaction(async (tx) => {
     for (const topic of ['debits', 'credits']) await tx.send({ topic, value: '5' })
@@ -54,13 +53,8 @@ test('an open transaction whose records survive commits after the recovery [long
     await createLedger(cluster, 3, 3)
     await transfer(cluster, () => recoverAndReplace(cluster, 1, 2))
     await cluster.sleep(5000)
-    assert.deepEqual(
-      [
-        (await readAll(cluster.client, 'debits')).length,
-        (await readAll(cluster.client, 'credits')).length,
-      ],
-      [1, 1],
-    )
+    for (const topic of ['debits', 'credits'])
+      assert.equal((await readAll(cluster.client, topic)).length, 1)
   }))
 
 test('an open transaction that has lost a record is aborted, and the next one commits', () =>
@@ -114,10 +108,7 @@ for (const survivorHas of ['an old', 'no'] as const) {
       await admin.resetOffsets('g', 'earliest', { topic: 't' })
       if (survivorHas === 'an old') await epochOfNextOwner(client)
       await cluster.sleep(2000)
-      for (const other of [cluster.machine(1).host, cluster.machine(2).host, 'client-0']) {
-        world.network.cut(cluster.machine(0).host, other)
-        world.network.cut(other, cluster.machine(0).host)
-      }
+      cutOff(cluster, brokerHost(0), [brokerHost(1), brokerHost(2), 'client-0'])
       await cluster.sleep(15_000)
       const ofMajority = cluster.connect({ credentials: login('admin') })
       await epochOfNextOwner(ofMajority)

@@ -3,16 +3,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { prng } from '../../../src/base/prng.ts'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import { SimObjectStore } from '../../../src/sim/ports/object-store.ts'
+import { brokerHost } from '../../../src/sim/settings.ts'
 import { listAll, topicDir } from '../../../src/storage/remote/keys.ts'
 import { readAll } from '../../support/client/read.ts'
+import { atLevel } from '../../support/setups.ts'
 import { alertOf } from '../../support/simulate.ts'
-import type { Adjust } from './zones.ts'
+import { cutOff } from '../links.ts'
 import {
+  type Adjust,
   bringBack,
   holdersOf,
   lose,
@@ -46,10 +48,7 @@ test('no shard counts as led once most of its voters are dead', () =>
     assert.equal((await cluster.admin.describeCluster()).shardsLed, 0)
   }))
 
-const atLevel2: Adjust = (settings) => ({
-  ...settings,
-  capabilities: { ...CAPABILITIES, featureLevel: 2 },
-})
+const atLevel2: Adjust = (settings) => ({ ...settings, ...atLevel(2) })
 
 test('a recovery is refused below feature level 3', () =>
   simulateZones({ adjust: atLevel2 }, async (cluster) => {
@@ -149,12 +148,7 @@ test('a majority that was only cut off stops when the network heals [long]', () 
     // Tells the simulator that they may be refused.
     for (const machine of lost) machine.restore(machine.disk.snapshot(), 0, 'now')
     await untilCaughtUp(cluster)
-    for (const { host } of lost) {
-      for (const other of [cluster.machine(0).host, 'client']) {
-        world.network.cut(host, other)
-        world.network.cut(other, host)
-      }
-    }
+    for (const { host } of lost) cutOff(cluster, host, [brokerHost(0), 'client'])
     await cluster.sleep(40_000)
     await admin.recoverMetadata([cluster.broker(1).nodeId, cluster.broker(2).nodeId])
     world.network.calm()
@@ -166,73 +160,66 @@ test('a majority that was only cut off stops when the network heals [long]', () 
 
 test('a broker that is down keeps no other from resuming collection', () =>
   simulateZones({ zones: '     ' }, async (cluster) => {
-    const { admin } = cluster
-    await admin.recoverMetadata(await lose(cluster, 2, 3, 4))
+    await cluster.admin.recoverMetadata(await lose(cluster, 2, 3, 4))
     bringBack(cluster, 2, 'empty')
     await untilCaughtUp(cluster)
     cluster.machine(0).powerOff()
     await cluster.sleep(10_000)
-    await assert.rejects(admin.resumeCollection(), /have not confirmed it: 1$/)
+    await assert.rejects(cluster.admin.resumeCollection(), /have not confirmed it: 1$/)
     assert.equal(await alertOf(cluster, 'CollectionSuspended'), undefined)
   }))
 
 test('uploads replace lost copies, a backup keeps the gap, and objects wait for the release [long]', () => {
   let objectStore: ObjectStoreSettings | undefined
-  return simulateZones(
-    { adjust: (settings) => ({ ...settings, objectStore }) },
-    async (cluster) => {
-      const { admin, client, world } = cluster
-      const store = new SimObjectStore(world.clock, prng(1), { timeoutMs: 3000 })
-      objectStore = {
-        url: 'sim://store',
-        uploadBytesPerSecond: 1e9,
-        deleteDelayMs: 1000,
-        abandonedMs: 60_000,
-        backupIntervalMs: 0,
-        backupsKept: 1,
-      }
-      for (const machine of cluster.machines) {
-        Object.assign(machine['options'], {
-          openObjectStore: (_url: string, clock: Clock) => store.connect(clock),
-        })
-        machine.kill({ keepUnsynced: true }, 0, 'gets an object store')
-      }
-      await untilCaughtUp(cluster)
-      await admin.createTopic('t', { policy: { partitions: 1, replicationFactor: 1 } })
-      const send = () => client.producer().send({ topic: 't', value: 'v' })
-      await send()
-      await admin.backup()
-      await send()
-      const holders = (await admin.describeTopic('t')).ranges[0]?.segments.flatMap(
-        ({ replicas }) => replicas,
+  const adjust: Adjust = (settings) => ({ ...settings, objectStore })
+  return simulateZones({ adjust }, async (cluster) => {
+    const { admin, client, world } = cluster
+    const store = new SimObjectStore(world.clock, prng(1), { timeoutMs: 3000 })
+    objectStore = {
+      url: 'sim://store',
+      uploadBytesPerSecond: 1e9,
+      deleteDelayMs: 1000,
+      abandonedMs: 60_000,
+      backupIntervalMs: 0,
+      backupsKept: 1,
+    }
+    for (const machine of cluster.machines) {
+      Object.assign(machine['options'], {
+        openObjectStore: (_url: string, clock: Clock) => store.connect(clock),
+      })
+      machine.kill({ keepUnsynced: true }, 0, 'gets an object store')
+    }
+    await untilCaughtUp(cluster)
+    await admin.createTopic('t', { policy: { partitions: 1, replicationFactor: 1 } })
+    const send = () => client.producer().send({ topic: 't', value: 'v' })
+    await send()
+    await admin.backup()
+    await send()
+    const holders = (await admin.describeTopic('t')).ranges[0]?.segments.flatMap(
+      ({ replicas }) => replicas,
+    )
+    const lost = [0, 1, 2].filter((broker) => holders?.includes(cluster.broker(broker).nodeId))
+    await admin.recoverMetadata(await lose(cluster, ...lost))
+    for (const broker of lost) bringBack(cluster, broker, 'empty')
+    await untilCaughtUp(cluster)
+    await send()
+    await admin.backup()
+    await admin.restore({ topic: 't', newName: 'copy' })
+    for (const topic of ['t', 'copy']) {
+      const offsets = (await readAll(client, topic, { onUnreadable: () => {} })).map(
+        ({ offset }) => offset,
       )
-      const lost = [0, 1, 2].filter((broker) => holders?.includes(cluster.broker(broker).nodeId))
-      await admin.recoverMetadata(await lose(cluster, ...lost))
-      for (const broker of lost) bringBack(cluster, broker, 'empty')
-      await untilCaughtUp(cluster)
-      await send()
-      await admin.backup()
-      await admin.restore({ topic: 't', newName: 'copy' })
-      for (const topic of ['t', 'copy']) {
-        const offsets: number[] = []
-        for await (const { offset } of client.consumer({
-          topic,
-          stopAtEnd: true,
-          onUnreadable: () => {},
-        }))
-          offsets.push(offset)
-        assert.deepEqual(offsets, [0, 1e9 + 1])
-      }
-      const dir = topicDir((await admin.describeTopic('t')).topicId)
-      const isEmpty = async () =>
-        (await listAll(store.connect(world.clock), dir).next()).done === true
-      await admin.deleteTopic('t')
-      for (const { id } of await admin.listBackups()) await admin.deleteBackup(id)
-      await cluster.sleep(20_000)
-      assert.equal(await isEmpty(), false)
-      await admin.resumeCollection()
-      await cluster.sleep(20_000)
-      assert.equal(await isEmpty(), true)
-    },
-  )
+      assert.deepEqual(offsets, [0, 1e9 + 1])
+    }
+    const dir = topicDir((await admin.describeTopic('t')).topicId)
+    const isEmpty = async () =>
+      (await listAll(store.connect(world.clock), dir).next()).done === true
+    await admin.deleteTopic('t')
+    for (const { id } of await admin.listBackups()) await admin.deleteBackup(id)
+    await cluster.sleep(20_000)
+    assert.equal(await isEmpty(), false)
+    await admin.resumeCollection()
+    await cluster.sleep(20_000)
+    assert.equal(await isEmpty(), true)
+  })
 })

@@ -3,15 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { simulate } from '../../support/simulate.ts'
+import { readAll } from '../../support/client/read.ts'
+import { simulate, timed } from '../../support/simulate.ts'
 
 const SYNC_MS = 500
-
-async function timed({ world }: Cluster, call: () => Promise<unknown>): Promise<number> {
-  const beganMs = world.clock.monotonic()
-  await call()
-  return world.clock.monotonic() - beganMs
-}
 
 async function health({ world, machines }: Cluster): Promise<number> {
   const [path, remote] = ['/healthz', { host: 'probe', port: 1 }]
@@ -62,11 +57,7 @@ for (const [title, prefix, readMs] of [
       const send = (): Promise<unknown> => producer.send({ topic: 'written', value: 'x' })
       const [sendMs, consumeMs, describeMs, healthMs] = await Promise.all([
         Promise.all(Array.from({ length: 4 }, () => slowest(send))).then((all) => Math.max(...all)),
-        slowest(async () => {
-          let count = 0
-          for await (const _ of client.consumer({ topic: 'read', stopAtEnd: true })) count++
-          assert.equal(count, 1)
-        }),
+        slowest(async () => assert.equal((await readAll(client, 'read')).length, 1)),
         slowest(() => admin.describeTopics()),
         slowest(async () => assert.equal(await health(cluster), 200)),
       ])

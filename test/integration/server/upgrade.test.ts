@@ -14,10 +14,11 @@ import type { Cluster } from '../../../src/sim/cluster.ts'
 import { PLAIN_BYTES_MAX, readPacket } from '../../../src/wire/swim/packet.ts'
 import { readSyncAnswer, writeSyncAnswer } from '../../../src/wire/swim/sync.ts'
 import { SWIM_VERSION } from '../../../src/wire/swim/version.ts'
+import { readAll } from '../../support/client/read.ts'
 import { seedCount } from '../../support/seed-count.ts'
 import { unsecured } from '../../support/setups.ts'
 import { shutDown, simulate } from '../../support/simulate.ts'
-import { onCluster, TOPIC } from '../broker/maintenance/support.ts'
+import { TOPIC, withCluster } from '../broker/maintenance/support.ts'
 
 const { peerVersions, dataVersions } = CAPABILITIES
 const NEXT: Capabilities = {
@@ -132,11 +133,7 @@ async function upgradeUnderLoad(cluster: Cluster, old: Capabilities): Promise<vo
     }
     assert(count > 100, `only ${count} records were written`)
     let stored = 0
-    for await (const { offset } of client.consumer({
-      topic: 't',
-      partitions: [partition],
-      stopAtEnd: true,
-    }))
+    for (const { offset } of await readAll(client, 't', { partitions: [partition] }))
       assert.equal(offset, stored++)
     assert.equal(stored, count + 1)
   }
@@ -159,10 +156,8 @@ test('a membership sync from a newer release is decoded, ignoring its new fields
   assert.deepEqual(readSyncAnswer(withNewerFields(writeSyncAnswer(answer))), answer)
 })
 
-onCluster(
-  'a record of a system topic waits for its feature level',
-  { featureLevel: 1 },
-  async ({ admin }) => {
+test('a record of a system topic waits for its feature level', () =>
+  withCluster({ featureLevel: 1 }, async ({ admin }) => {
     const reset = () => admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })
     Object.assign(OFFSETS_SECTION, { levelOf: () => 2 })
     await assert.rejects(
@@ -171,5 +166,4 @@ onCluster(
     )
     assert.deepEqual(await admin.listGroups(), [])
     await reset()
-  },
-)
+  }))

@@ -3,10 +3,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { atLevel } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { acrossClusters, allowTransactions, consume, repeating, text } from './backup-support.ts'
-import { recordsOf, segmentFilesOf, TIERED, valuesOf, withStore, writeRounds } from './support.ts'
+import {
+  recordsOf,
+  segmentFilesOf,
+  startWithOneAtLevel,
+  TIERED,
+  valuesOf,
+  withStore,
+  writeRounds,
+} from './support.ts'
 
 const SLOW = { uploadBytesPerSecond: 20_000 }
 
@@ -20,14 +27,21 @@ function copying(c: Cluster, from: string, to: string) {
   return () => pipeline.close().then(() => running)
 }
 
+/** Starts a backup, and resolves once it has made its cut and is uploading. */
+async function startBackup(c: Cluster) {
+  let step = ''
+  const backup = c.admin.backup({ onProgress: (status) => void (step = status.step) })
+  await c.until('it has cut', () => step === 'uploading')
+  return { backup }
+}
+
 test('a slow backup has both halves of each transfer between a tiered topic and a plain one [long]', async () => {
   let before: string[] = []
   await acrossClusters(
     async (c) => {
-      const admin = c.admin
       await allowTransactions(c)
-      await admin.createTopic('debits', { policy: TIERED })
-      await admin.createTopic('credits', { policy: { partitions: 2 } })
+      await c.admin.createTopic('debits', { policy: TIERED })
+      await c.admin.createTopic('credits', { policy: { partitions: 2 } })
       const committed: string[] = []
       const tellers = ['tx-a', 'tx-b'].map((transactionalId) => {
         const producer = c.client.producer({ transactionalId })
@@ -43,7 +57,7 @@ test('a slow backup has both halves of each transfer between a tiered topic and 
       })
       await c.sleep(1500)
       before = [...committed]
-      const { isConsistent, warnings } = await admin.backup()
+      const { isConsistent, warnings } = await c.admin.backup()
       assert.deepEqual({ isConsistent, warnings }, { isConsistent: true, warnings: [] })
       assert.ok(committed.length > before.length + 20, 'transfers went on during the backup')
       for (const stop of tellers) await stop()
@@ -63,22 +77,18 @@ test('a slow backup has both halves of each transfer between a tiered topic and 
 
 test('an open transaction neither delays a backup nor is restored, also if it commits during the upload', () =>
   simulate(withStore(SLOW), async (c) => {
-    const admin = c.admin
     await allowTransactions(c)
-    await admin.createTopic('t', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
+    await c.admin.createTopic('t', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
     const producer = c.client.producer({ transactionalId: 'tx', codec: 'none' })
     await c.client
       .producer({ codec: 'none' })
       .send({ topic: 't', key: 'big'.padEnd(50_000), value: 'plain' })
-    let backup: Promise<unknown> | undefined
-    await producer.transaction(async (tx) => {
+    const { backup } = await producer.transaction(async (tx) => {
       await tx.send({ topic: 't', key: 'k', value: 'open' })
-      let step = ''
-      backup = admin.backup({ onProgress: (status) => void (step = status.step) })
-      await c.until('it has cut', () => step === 'uploading')
+      return await startBackup(c)
     })
     await backup
-    await admin.restore({ topic: 't', newName: 'copy' })
+    await c.admin.restore({ topic: 't', newName: 'copy' })
     assert.deepEqual(await valuesOf(c.client, 't'), ['open', 'plain'])
     assert.deepEqual(await valuesOf(c.client, 'copy'), ['plain'])
   }))
@@ -87,10 +97,9 @@ for (const order of [[['a', 'b', 'c']], [['c'], ['b'], ['a']]]) {
   test(`chained pipelines store each output once after a restore of ${order.join(' then ')} [long]`, async () => {
     await acrossClusters(
       async (c) => {
-        const admin = c.admin
-        await admin.createTopic('a', { policy: { partitions: 2 } })
-        await admin.createTopic('b', { policy: TIERED })
-        await admin.createTopic('c', { policy: { partitions: 3 } })
+        await c.admin.createTopic('a', { policy: { partitions: 2 } })
+        await c.admin.createTopic('b', { policy: TIERED })
+        await c.admin.createTopic('c', { policy: { partitions: 3 } })
         const producer = c.client.producer()
         const stops = [
           repeating((round) => producer.send({ topic: 'a', key: `${round}`, value: `${round}` })),
@@ -102,9 +111,9 @@ for (const order of [[['a', 'b', 'c']], [['c'], ['b'], ['a']]]) {
           async () => (await recordsOf(c.client, 'c')).length > 0,
         )
         // The pipelines keep writing to the partitions that they first saw.
-        await admin.addPartitions('c', 5)
-        await admin.splitRange('b', 0)
-        assert.equal((await admin.backup()).isConsistent, true)
+        await c.admin.addPartitions('c', 5)
+        await c.admin.splitRange('b', 0)
+        assert.equal((await c.admin.backup()).isConsistent, true)
         for (const stop of stops) await stop()
       },
       async (c) => {
@@ -130,10 +139,9 @@ for (const order of [[['a', 'b', 'c']], [['c'], ['b'], ['a']]]) {
 
 test('a compaction that is requested during the upload leads to a later cut [long]', () =>
   simulate(withStore(SLOW), async (c) => {
-    const admin = c.admin
     await allowTransactions(c)
-    await admin.createTopic('latest', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
-    await admin.createTopic('log', { policy: { partitions: 1 } })
+    await c.admin.createTopic('latest', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
+    await c.admin.createTopic('log', { policy: { partitions: 1 } })
     const producer = c.client.producer({ transactionalId: 'tx', codec: 'none' })
     const write = (value: string, key: string) =>
       producer.transaction(async (tx) => {
@@ -141,42 +149,36 @@ test('a compaction that is requested during the upload leads to a later cut [lon
         await tx.send({ topic: 'log', key, value })
       })
     await write('1', 'slow'.padEnd(200_000))
-    let step = ''
-    const backup = admin.backup({ onProgress: (status) => void (step = status.step) })
-    await c.until('it has cut', () => step === 'uploading')
+    const { backup } = await startBackup(c)
     await write('2', '')
-    await admin.compactTopic('latest')
+    await c.admin.compactTopic('latest')
     assert.equal((await backup).isConsistent, true)
-    for (const topic of ['latest', 'log']) await admin.deleteTopic(topic)
-    await admin.restore()
+    for (const topic of ['latest', 'log']) await c.admin.deleteTopic(topic)
+    await c.admin.restore()
     assert.deepEqual(await valuesOf(c.client, 'latest'), ['2'])
     assert.deepEqual(await valuesOf(c.client, 'log'), ['1', '2'])
   }))
 
 test('records that a group reads and deletes during the upload are restored for it [long]', () =>
   simulate(withStore(SLOW), async (c) => {
-    const admin = c.admin
-    await admin.createTopic('queue', { policy: { partitions: 1 } })
-    await admin.resetOffsets('g', 'earliest', { topic: 'queue' })
+    await c.admin.createTopic('queue', { policy: { partitions: 1 } })
+    await c.admin.resetOffsets('g', 'earliest', { topic: 'queue' })
     const producer = c.client.producer({ codec: 'none' })
     for (const value of ['a', 'b'])
       await producer.send({ topic: 'queue', key: value.padEnd(100_000), value })
-    let step = ''
-    const backup = admin.backup({ onProgress: (status) => void (step = status.step) })
-    await c.until('it has cut', () => step === 'uploading')
-    await admin.deleteRecords('queue', 2)
+    const { backup } = await startBackup(c)
+    await c.admin.deleteRecords('queue', 2)
     assert.equal((await backup).isConsistent, true)
     await c.until('retention goes on', () => segmentFilesOf(c, 'queue').length === 0)
-    await admin.deleteTopic('queue')
-    await admin.restore()
+    await c.admin.deleteTopic('queue')
+    await c.admin.restore()
     assert.deepEqual(await consume(c.client, 'g', 'queue', 2), ['a', 'b'])
   }))
 
 test('a backup whose every cut is overtaken is stored as inconsistent, and says so [long]', () =>
   simulate(withStore(SLOW), async (c) => {
-    const admin = c.admin
-    await admin.createTopic('keyed', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
-    await admin.createTopic('plain', { policy: { partitions: 1 } })
+    await c.admin.createTopic('keyed', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
+    await c.admin.createTopic('plain', { policy: { partitions: 1 } })
     const producer = c.client.producer({ codec: 'none' })
     const write = async () => {
       await producer.send({ topic: 'plain', value: ''.padEnd(100_000) })
@@ -186,11 +188,11 @@ test('a backup whose every cut is overtaken is stored as inconsistent, and says 
       c.logs.filter((line) => JSON.stringify(line).includes('could not use its cut')).length
     await write()
     let step = ''
-    const backup = admin.backup({ onProgress: (status) => void (step = status.step) })
+    const backup = c.admin.backup({ onProgress: (status) => void (step = status.step) })
     for (let failed = 0; failed < 5; failed++) {
       await c.until('it has cut', () => step === 'uploading')
       await write()
-      await admin.compactTopic('keyed')
+      await c.admin.compactTopic('keyed')
       await c.until('the cut has failed', () => cuts() > failed)
       await c.sleep(600)
       step = ''
@@ -201,49 +203,42 @@ test('a backup whose every cut is overtaken is stored as inconsistent, and says 
       warnings.join(),
       /^the backup is inconsistent.*keyed was compacted during the upload$/,
     )
-    assert.equal((await admin.listBackups())[0]?.isConsistent, false)
+    assert.equal((await c.admin.listBackups())[0]?.isConsistent, false)
     assert.match(
-      (await admin.restore({ topic: 'keyed', newName: 'copy' })).warnings.join(),
+      (await c.admin.restore({ topic: 'keyed', newName: 'copy' })).warnings.join(),
       /inconsistent/,
     )
   }))
 
-test('below feature level 3, a backup is inconsistent, in the released format, and restores its offsets', () => {
-  return simulate(withStore(), { brokers: 0 }, async (c) => {
-    await Promise.all(
-      [0, 1, 2].map((index) => c.start(index, withStore({}, index === 0 ? atLevel(2) : {}))),
-    )
+test('below feature level 3, a backup is inconsistent, in the released format, and restores its offsets', () =>
+  simulate(withStore(), { brokers: 0 }, async (c) => {
+    await startWithOneAtLevel(c, 2)
     await c.sleep(5000)
-    const admin = c.admin
-    await admin.createTopic('t', { policy: { partitions: 2 } })
-    await admin.resetOffsets('g', 'earliest', { topic: 't' })
+    await c.admin.createTopic('t', { policy: { partitions: 2 } })
+    await c.admin.resetOffsets('g', 'earliest', { topic: 't' })
     const written = await writeRounds(c, 't', 2)
-    const { backupId, isConsistent } = await admin.backup()
+    const { backupId, isConsistent } = await c.admin.backup()
     assert.equal(isConsistent, false)
     for (const key of c.store.keys(`backups/${backupId}/`))
       assert.match(text(c.store.peek(key) ?? null), /^eastguard-backup 1 /)
-    await admin.deleteTopic('t')
-    await admin.createTopic('other', { policy: { partitions: 1 } })
+    await c.admin.deleteTopic('t')
+    await c.admin.createTopic('other', { policy: { partitions: 1 } })
     const member = c.client.consumer({ group: 'g', topics: ['other'] })
     const running = member.run({ eachRecord: async () => {} })
     await c.until('it has joined', () => member.assignment().length > 0)
-    await assert.rejects(admin.restore(), { code: 'GROUP_ACTIVE', message: /have members: g$/ })
+    await assert.rejects(c.admin.restore(), { code: 'GROUP_ACTIVE', message: /have members: g$/ })
     await member.close()
     await running
-    await Promise.all([admin.restore(), admin.restore()])
+    await Promise.all([c.admin.restore(), c.admin.restore()])
     assert.deepEqual((await consume(c.client, 'g', 't', 4)).sort(), written)
-  })
-})
+  }))
 
 test('a topic that is deleted after the cut is named in a warning', () =>
   simulate(withStore(SLOW), async (c) => {
-    const admin = c.admin
-    await admin.createTopic('t', { policy: { partitions: 1 } })
+    await c.admin.createTopic('t', { policy: { partitions: 1 } })
     await c.client.producer({ codec: 'none' }).send({ topic: 't', value: ''.padEnd(100_000) })
-    let step = ''
-    const backup = admin.backup({ onProgress: (status) => void (step = status.step) })
-    await c.until('it has cut', () => step === 'uploading')
-    await admin.deleteTopic('t')
+    const { backup } = await startBackup(c)
+    await c.admin.deleteTopic('t')
     assert.deepEqual((await backup).warnings, [
       'the topic t was deleted before it was stored, and is left out',
     ])

@@ -6,6 +6,7 @@ import { EastGuardError } from '../../../src/base/errors.ts'
 import type { BackupJobResult } from '../../../src/model/cluster/backup.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { outcomeOf } from '../../support/access.ts'
+import { readValues } from '../../support/client/read.ts'
 import { simulate } from '../../support/simulate.ts'
 import { allowTransactions, text } from './backup-support.ts'
 import { simulateDamage } from './damage-support.ts'
@@ -58,13 +59,8 @@ async function readAroundLosses(c: Cluster, topic: string): Promise<string[]> {
   const values: string[] = []
   for (let from = 0; ; ) {
     try {
-      for await (const { value } of c.client.consumer({
-        topic,
-        partitions: [0],
-        from: { offset: from },
-        stopAtEnd: true,
-      }))
-        values.push(text(value))
+      const options = { topic, partitions: [0], from: { offset: from }, stopAtEnd: true }
+      for await (const { value } of c.client.consumer(options)) values.push(text(value))
       return values
     } catch (error) {
       assert.ok(error instanceof EastGuardError && error.code === 'RECORDS_LOST', String(error))
@@ -76,48 +72,46 @@ async function readAroundLosses(c: Cluster, topic: string): Promise<string[]> {
 
 test('a segment that no replica can read is a named gap, and the rest is backed up [long]', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     await fill(c, ONE_PER_SEGMENT)
     await damageSecondSegment(c)
-    const backup = await damagedJob(admin.backup(), /was stored without offsets 1 to 1 of t\/0$/)
+    const backup = await damagedJob(c.admin.backup(), /was stored without offsets 1 to 1 of t\/0$/)
     assert.deepEqual(backup.gaps, [gap(1, 2)])
     assert.deepEqual(
-      (await admin.listBackups()).map(({ gaps }) => gaps),
+      (await c.admin.listBackups()).map(({ gaps }) => gaps),
       [1],
     )
-    assert.deepEqual((await damagedJob(admin.verifyBackup(), /lacks offsets 1 to 1/)).gaps, [
+    assert.deepEqual((await damagedJob(c.admin.verifyBackup(), /lacks offsets 1 to 1/)).gaps, [
       gap(1, 2),
     ])
-    for (const topic of ['t', 'sound']) await admin.deleteTopic(topic)
+    for (const topic of ['t', 'sound']) await c.admin.deleteTopic(topic)
     await damagedJob(
-      admin.restore(),
+      c.admin.restore(),
       /^all was restored except t, because the backup lacks offsets 1/,
     )
     assert.deepEqual(await valuesOf(c.client, 'sound'), ['v'])
-    assert.equal(await outcomeOf(admin.describeTopic('t')), 'UNKNOWN_TOPIC')
+    assert.equal(await outcomeOf(c.admin.describeTopic('t')), 'UNKNOWN_TOPIC')
     await damagedJob(
-      admin.restore({ allowGaps: true }),
+      c.admin.restore({ allowGaps: true }),
       /^all was restored except offsets 1 to 1 of t\/0$/,
     )
     assert.deepEqual(await readAroundLosses(c, 't'), ['a', '-', 'c'])
-    await damagedJob(admin.restore(), /restored earlier with gaps, and still have them: t$/)
+    await damagedJob(c.admin.restore(), /restored earlier with gaps, and still have them: t$/)
   }))
 
 test('a range without a leader is a gap of unknown length, whose offsets are not used again [long]', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     await fill(c, { partitions: 1, replicationFactor: 1, minInsyncReplicas: 1 })
-    await admin.backup()
+    await c.admin.backup()
     await c.client.producer().send({ topic: 't', value: 'd' })
-    const [leader] = (await admin.describeTopic('t')).ranges[0]?.segments.at(-1)?.replicas ?? []
+    const [leader] = (await c.admin.describeTopic('t')).ranges[0]?.segments.at(-1)?.replicas ?? []
     c.kill(c.indexOf(leader))
     const { gaps, isConsistent } = await damagedJob(
-      admin.backup(),
+      c.admin.backup(),
       /without offsets 3 to the end of t\/0$/,
     )
     assert.deepEqual({ gaps, isConsistent }, { gaps: [gap(3, -1)], isConsistent: true })
     await damagedJob(
-      admin.restore({ topic: 't', newName: 'copy', allowGaps: true }),
+      c.admin.restore({ topic: 't', newName: 'copy', allowGaps: true }),
       /3 to the end/,
     )
     assert.ok((await c.client.producer().send({ topic: 'copy', value: 'e' })).offset > 3)
@@ -130,30 +124,28 @@ for (const [name, kind] of [
 ] as const) {
   test(`a backup replaces an earlier upload whose object ${name} is damaged (${kind}), and reads no sound one twice [long]`, () =>
     simulate(withStore(), async (c) => {
-      const admin = c.admin
       await fill(c, ONE_PER_SEGMENT)
-      await admin.backup()
+      await c.admin.backup()
       await c.sleep(1000)
       c.store.damage(await objectOf(c, 2, name), { kind, touch: true })
-      await admin.backup()
+      await c.admin.backup()
       const { bytesGot } = c.store.counts
-      await admin.backup()
+      await c.admin.backup()
       assert.ok(c.store.counts.bytesGot - bytesGot < 300_000)
-      assert.equal((await admin.verifyBackup()).topicsDone, 2)
-      await admin.restore({ topic: 't', newName: 'copy' })
+      assert.equal((await c.admin.verifyBackup()).topicsDone, 2)
+      await c.admin.restore({ topic: 't', newName: 'copy' })
       assert.deepEqual(await valuesOf(c.client, 'copy'), ['a', 'b', 'c'])
     }))
 }
 
 test('a damaged object without a local copy is a gap, and a restore loses only its damaged piece [long]', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     await fill(c, { ...TIERED, partitions: 1, segmentMs: 5000 })
     await untilOffloaded(c, 't', 1)
     c.store.damage(await objectOf(c, 1, '000000'), { kind: 'flip', at: 450_000 })
-    assert.deepEqual((await damagedJob(admin.backup(), /was stored without/)).gaps, [gap(0, 3)])
+    assert.deepEqual((await damagedJob(c.admin.backup(), /was stored without/)).gaps, [gap(0, 3)])
     await damagedJob(
-      admin.restore({ topic: 't', newName: 'copy', allowGaps: true }),
+      c.admin.restore({ topic: 't', newName: 'copy', allowGaps: true }),
       /except offsets/,
     )
     assert.deepEqual(await readAroundLosses(c, 'copy'), ['a', '-', 'c'])
@@ -161,9 +153,8 @@ test('a damaged object without a local copy is a gap, and a restore loses only i
 
 test('records whose abort marker is in a gap stay hidden', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     await allowTransactions(c)
-    await admin.createTopic('t', { policy: ONE_PER_SEGMENT })
+    await c.admin.createTopic('t', { policy: ONE_PER_SEGMENT })
     const producer = c.client.producer({ transactionalId: 'tx' })
     const aborted = producer.transaction(async (tx) => {
       await tx.send({ topic: 't', value: 'aborted' })
@@ -171,11 +162,11 @@ test('records whose abort marker is in a gap stay hidden', () =>
     })
     await assert.rejects(aborted, /abort/)
     await producer.transaction((tx) => tx.send({ topic: 't', value: 'kept' }))
-    await admin.backup()
+    await c.admin.backup()
     c.store.delete(await objectOf(c, 2, '000000'))
-    await admin.deleteTopic('t')
-    await damagedJob(admin.restore(), /it is missing/)
-    await damagedJob(admin.restore({ allowGaps: true }), /except offsets 1 to 1/)
+    await c.admin.deleteTopic('t')
+    await damagedJob(c.admin.restore(), /it is missing/)
+    await damagedJob(c.admin.restore({ allowGaps: true }), /except offsets 1 to 1/)
     assert.deepEqual(await readAroundLosses(c, 't'), ['-', 'kept'])
   }))
 
@@ -207,9 +198,8 @@ test('damage that a verification finds is repaired, although the object seems un
 
 test('a lost segment hides no transaction of a partition that had no offset in it [long]', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     await allowTransactions(c)
-    await admin.createTopic('t', { policy: { partitions: 2, segmentEntries: 1 } })
+    await c.admin.createTopic('t', { policy: { partitions: 2, segmentEntries: 1 } })
     await c.client.producer({ transactionalId: 'tx' }).transaction(async (tx) => {
       await tx.send({ topic: 't', partition: 1, value: 'debit' })
       await c.client
@@ -217,53 +207,43 @@ test('a lost segment hides no transaction of a partition that had no offset in i
         .send({ topic: 't', partition: 0, value: ''.padEnd(300_000) })
     })
     await damageSecondSegment(c)
-    await damagedJob(admin.backup(), /without offsets 0 to 0 of t\/0$/)
-    await damagedJob(admin.restore({ topic: 't', newName: 'copy', allowGaps: true }), /of t\/0$/)
-    const values: string[] = []
-    for await (const { value } of c.client.consumer({
-      topic: 'copy',
-      partitions: [1],
-      stopAtEnd: true,
-    }))
-      values.push(text(value))
-    assert.deepEqual(values, ['debit'])
+    await damagedJob(c.admin.backup(), /without offsets 0 to 0 of t\/0$/)
+    await damagedJob(c.admin.restore({ topic: 't', newName: 'copy', allowGaps: true }), /of t\/0$/)
+    assert.deepEqual(await readValues(c.client, 'copy', { partitions: [1] }), ['debit'])
   }))
 
 test('a denied object is a gap, and a backup with a denied manifest can be deleted', () =>
   simulateDamage({}, async (c, tap) => {
-    const admin = c.admin
     await fill(c, { ...TIERED, ...ONE_PER_SEGMENT })
     await untilOffloaded(c, 't', 3)
     let denied = await objectOf(c, 2, '000000')
     tap.faultOf = (operation, key) => (operation === 'get' && key === denied ? 'denied' : undefined)
-    const { backupId } = await damagedJob(admin.backup(), /without offsets 1 to 1 of t\/0$/)
-    await damagedJob(admin.restore({ topic: 't', newName: 'copy', allowGaps: true }), /1 to 1/)
+    const { backupId } = await damagedJob(c.admin.backup(), /without offsets 1 to 1 of t\/0$/)
+    await damagedJob(c.admin.restore({ topic: 't', newName: 'copy', allowGaps: true }), /1 to 1/)
     assert.deepEqual(await readAroundLosses(c, 'copy'), ['a', '-', 'c'])
     denied = `backups/${backupId}/manifest`
     const damaged: string[] = []
-    assert.deepEqual(await admin.listBackups({ onDamaged: (id) => void damaged.push(id) }), [])
+    assert.deepEqual(await c.admin.listBackups({ onDamaged: (id) => void damaged.push(id) }), [])
     assert.deepEqual(damaged, [backupId])
-    await admin.deleteBackup(backupId)
+    await c.admin.deleteBackup(backupId)
   }))
 
 test('the backups in a store that refuses writes can be listed, verified and deleted [long]', () =>
   simulateDamage({}, async (c, tap) => {
-    const admin = c.admin
     await fill(c, ONE_PER_SEGMENT)
-    const { backupId } = await admin.backup()
+    const { backupId } = await c.admin.backup()
     tap.faultOf = (operation) => (operation === 'put' ? 'unavailable' : undefined)
     await c.start(2)
     await c.sleep(8000)
-    assert.equal((await admin.listBackups()).length, 1)
-    assert.match((await admin.verifyBackup()).warnings.join(), /^the backup was not pinned/)
-    await admin.deleteBackup(backupId)
+    assert.equal((await c.admin.listBackups()).length, 1)
+    assert.match((await c.admin.verifyBackup()).warnings.join(), /^the backup was not pinned/)
+    await c.admin.deleteBackup(backupId)
   }))
 
 test('a backup that began on full disks is complete once retention has freed them [long]', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
-    await admin.createTopic('t', { policy: { partitions: 1, segmentBytes: 1024 * 1024 } })
-    await admin.resetOffsets('g', 'earliest', { topic: 't' })
+    await c.admin.createTopic('t', { policy: { partitions: 1, segmentBytes: 1024 * 1024 } })
+    await c.admin.resetOffsets('g', 'earliest', { topic: 't' })
     const producer = c.client.producer({ codec: 'none', deliveryTimeoutMs: 5000 })
     const send = () => outcomeOf(producer.send({ topic: 't', value: 'x'.repeat(500_000) }))
     for (let i = 0; i < 11; i++) assert.equal(await send(), 'ok')
@@ -271,12 +251,12 @@ test('a backup that began on full disks is complete once retention has freed the
     for (const { disk } of c.machines) disk.capacityBytes = disk.usedBytes() + 100_000
     await c.sleep(3000)
     assert.equal(await send(), 'STORAGE_FULL')
-    const backup = admin.backup()
+    const backup = c.admin.backup()
     await c.sleep(5000)
-    await admin.deleteRecords('t', 8)
+    await c.admin.deleteRecords('t', 8)
     assert.deepEqual((await backup).gaps, [])
     await c.until('writes go on', async () => (await send()) === 'ok')
-    await admin.restore({ topic: 't', newName: 'copy' })
+    await c.admin.restore({ topic: 't', newName: 'copy' })
     assert.match(
       (await recordsOf(c.client, 'copy')).map((each) => each.slice(0, 5)).join(),
       /0@10 .*0@8 x,0@9 x$/,

@@ -3,42 +3,48 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { clientOf, login, outcomeOf } from '../../support/access.ts'
-import { atLevel } from '../../support/setups.ts'
+import { readAll } from '../../support/client/read.ts'
 import { simulate } from '../../support/simulate.ts'
-import { consume } from './backup-support.ts'
+import { consume, text } from './backup-support.ts'
 import { createTiered, withListeners } from './read-support.ts'
 import { viaWalrus, walrusOf } from './readers.ts'
-import { recordsOf, TIERED, untilOffloaded, valuesOf, withStore, writeRounds } from './support.ts'
+import {
+  createOffloaded,
+  recordsOf,
+  startWithOneAtLevel,
+  untilOffloaded,
+  valuesOf,
+  withStore,
+  writeRounds,
+} from './support.ts'
 
 test('a group resumes in a restored topic where it was, also one that has members', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
-    await admin.createTopic('t', { policy: { partitions: 2 } })
+    await c.admin.createTopic('t', { policy: { partitions: 2 } })
     for (const group of ['stopped', 'running'])
-      await admin.resetOffsets(group, 'earliest', { topic: 't' })
+      await c.admin.resetOffsets(group, 'earliest', { topic: 't' })
     const written = await writeRounds(c, 't', 3)
     const before = await consume(c.client, 'stopped', 't', 2)
-    await admin.backup()
+    await c.admin.backup()
     await consume(c.client, 'stopped', 't', 4)
-    await admin.deleteTopic('t')
-    await admin.createTopic('other', { policy: { partitions: 2 } })
+    await c.admin.deleteTopic('t')
+    await c.admin.createTopic('other', { policy: { partitions: 2 } })
     const member = c.client.consumer({ group: 'running', topics: ['other'] })
     const running = member.run({ eachRecord: async () => {} })
     await c.until('it has joined', () => member.assignment().length > 0)
-    assert.deepEqual((await admin.restore({ topic: 't' })).warnings, [])
+    assert.deepEqual((await c.admin.restore({ topic: 't' })).warnings, [])
     assert.deepEqual([...before, ...(await consume(c.client, 'stopped', 't', 4))].sort(), written)
     await member.close()
     await running
-    assert.deepEqual((await admin.restore({ topic: 't' })).warnings, [
+    assert.deepEqual((await c.admin.restore({ topic: 't' })).warnings, [
       'restored from this backup earlier, and left as they are: t',
     ])
     assert.deepEqual((await consume(c.client, 'running', 't', 6)).sort(), written)
-    assert.equal((await admin.describeGroup('stopped')).lag, 0)
+    assert.equal((await c.admin.describeGroup('stopped')).lag, 0)
   }))
 
 test('a Walrus cursor is restored, and an offset beyond the records is restored as their end', () =>
   simulate(withListeners(1), async (c) => {
-    const admin = c.admin
     const walrus = await walrusOf(c, 0)
     await createTiered(c, { partitions: 1 })
     for (const value of ['a', 'b', 'c']) await walrus.request(`PUT t ${value}`)
@@ -50,48 +56,44 @@ test('a Walrus cursor is restored, and an offset beyond the records is restored 
       await member.commit([{ topic: 't', partition: 0, offset: 100 }])
       break
     }
-    const committed = async () => (await admin.describeGroup('ahead')).partitions[0]?.committed
+    const committed = async () => (await c.admin.describeGroup('ahead')).partitions[0]?.committed
     assert.equal(await committed(), 100)
-    await admin.backup()
-    await admin.deleteTopic('t')
-    assert.deepEqual((await admin.restore()).warnings, [])
+    await c.admin.backup()
+    await c.admin.deleteTopic('t')
+    assert.deepEqual((await c.admin.restore()).warnings, [])
     assert.deepEqual(await viaWalrus(await walrusOf(c, 0)), ['b', 'c'])
     assert.equal(await committed(), 3)
   }))
 
 test('a backup finishes although compaction rewrites a topic faster than it is uploaded [long]', () =>
   simulate(withStore({ uploadBytesPerSecond: 3000 }), async (c) => {
-    const admin = c.admin
     const policy = {
       partitions: 1,
       cleanupPolicy: 'compact',
       segmentMs: 1000,
       minCleanableRatio: 0.01,
     } as const
-    await admin.createTopic('t', { policy })
+    await c.admin.createTopic('t', { policy })
     const producer = c.client.producer({ codec: 'none' })
     const send = (key: number) =>
       producer.send({ topic: 't', key: `${key % 20}`, value: 'x'.repeat(1000) })
     for (let key = 0; key < 20; key++) await send(key)
     let isDone = false
-    const backup = admin.backup().finally(() => {
+    const backup = c.admin.backup().finally(() => {
       isDone = true
     })
     const startMs = c.now
     for (let key = 0; !isDone; key++) await Promise.all([send(key), c.sleep(400)])
     await backup
     assert.ok(c.now - startMs < 30_000)
-    await admin.restore({ topic: 't', newName: 'copy' })
-    const keys = new Set<string>()
-    for await (const { key } of c.client.consumer({ topic: 'copy', stopAtEnd: true }))
-      keys.add(Buffer.from(key ?? []).toString())
+    await c.admin.restore({ topic: 't', newName: 'copy' })
+    const keys = new Set((await readAll(c.client, 'copy')).map(({ key }) => text(key)))
     assert.equal(keys.size, 20)
     await c.until('compaction goes on', async () => (await recordsOf(c.client, 't')).length === 20)
   }))
 
 test('restored records outlive their retention, and size retention drops the oldest first [long]', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     const policy = {
       partitions: 2,
       ranges: 2,
@@ -99,21 +101,21 @@ test('restored records outlive their retention, and size retention drops the old
       segmentMs: 1000,
       retentionMs: 40_000,
     } as const
-    await admin.createTopic('t', { policy })
+    await c.admin.createTopic('t', { policy })
     const producer = c.client.producer({ codec: 'none' })
     const partitions = [1, 1, 1, 0, 0, 0]
     for (const partition of partitions) {
       await producer.send({ topic: 't', partition, value: 'x'.repeat(400_000) })
       await c.sleep(1600)
     }
-    await admin.backup()
+    await c.admin.backup()
     await c.until('expired', async () => (await recordsOf(c.client, 't')).length === 0, 60_000)
-    await admin.restore({ topic: 't', newName: 'copy' })
+    await c.admin.restore({ topic: 't', newName: 'copy' })
     const places = async () =>
       (await recordsOf(c.client, 'copy')).map((record) => record.slice(0, 3))
     await c.sleep(5000)
     assert.deepEqual(await places(), ['0@0', '0@1', '0@2', '1@0', '1@1', '1@2'])
-    await admin.alterTopic('copy', { retentionBytes: 1024 * 1024 })
+    await c.admin.alterTopic('copy', { retentionBytes: 1024 * 1024 })
     await c.sleep(3000)
     const left = await places()
     assert.deepEqual(left.slice(0, 3), ['0@0', '0@1', '0@2'])
@@ -122,14 +124,13 @@ test('restored records outlive their retention, and size retention drops the old
 
 test('a backup finishes while a broker is down, and is restored before it returns', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     const topics = ['a', 'b', 'c']
-    for (const topic of topics) await admin.createTopic(topic, { policy: { partitions: 2 } })
+    for (const topic of topics) await c.admin.createTopic(topic, { policy: { partitions: 2 } })
     const [written] = await Promise.all(topics.map((topic) => writeRounds(c, topic, 1)))
     await c.stop(2)
-    await admin.backup()
-    for (const topic of topics) await admin.deleteTopic(topic)
-    await admin.restore()
+    await c.admin.backup()
+    for (const topic of topics) await c.admin.deleteTopic(topic)
+    await c.admin.restore()
     await c.start(2, withStore())
     await c.sleep(10_000)
     for (const topic of topics)
@@ -138,8 +139,7 @@ test('a backup finishes while a broker is down, and is restored before it return
 
 test('tiering frees disks that are full [long]', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
-    await admin.createTopic('t', { policy: { partitions: 1, segmentBytes: 1024 * 1024 } })
+    await c.admin.createTopic('t', { policy: { partitions: 1, segmentBytes: 1024 * 1024 } })
     const producer = c.client.producer({ codec: 'none', deliveryTimeoutMs: 5000 })
     const send = () => outcomeOf(producer.send({ topic: 't', value: 'x'.repeat(500_000) }))
     let stored = 0
@@ -148,27 +148,24 @@ test('tiering frees disks that are full [long]', () =>
     for (const { disk } of c.machines) disk.capacityBytes = disk.usedBytes() + 100_000
     await c.sleep(3000)
     assert.equal(await send(), 'STORAGE_FULL')
-    await admin.alterTopic('t', { remoteStorage: 'enabled', localRetentionMs: 0 })
+    await c.admin.alterTopic('t', { remoteStorage: 'enabled', localRetentionMs: 0 })
     await c.until('writes go on', async () => (await send()) === 'ok')
     assert.equal((await recordsOf(c.client, 't')).length, stored + 1)
   }))
 
 test('a broker is drained and removed while the history is only in the store', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
-    await admin.createTopic('t', { policy: TIERED })
-    const written = await writeRounds(c, 't', 2)
-    await untilOffloaded(c, 't', 2)
+    const written = await createOffloaded(c, 't', 2)
     await c.start(3, withStore())
     await c.sleep(5000)
     const { nodeId } = c.broker(1)
-    await admin.setBrokerRole(nodeId, 'draining')
+    await c.admin.setBrokerRole(nodeId, 'draining')
     await c.until(
       'removed',
-      async () => (await outcomeOf(admin.setBrokerRole(nodeId, 'removed'))) === 'ok',
+      async () => (await outcomeOf(c.admin.setBrokerRole(nodeId, 'removed'))) === 'ok',
     )
     await c.stop(1)
-    const { ranges } = await admin.describeTopic('t')
+    const { ranges } = await c.admin.describeTopic('t')
     assert.deepEqual(
       ranges[0]?.segments.slice(0, 2).map(({ replicas }) => replicas),
       [[], []],
@@ -176,13 +173,9 @@ test('a broker is drained and removed while the history is only in the store', (
     assert.deepEqual(await valuesOf(clientOf(c, login('admin'), 3), 't'), written)
   }))
 
-test('the store stays untouched until the last broker is upgraded', () => {
-  return simulate(withStore(), { brokers: 0 }, async (c) => {
-    await Promise.all(
-      [0, 1, 2].map((index) =>
-        c.start(index, withStore({ backupIntervalMs: 2000 }, index === 0 ? atLevel(1) : {})),
-      ),
-    )
+test('the store stays untouched until the last broker is upgraded', () =>
+  simulate(withStore(), { brokers: 0 }, async (c) => {
+    await startWithOneAtLevel(c, 1, { backupIntervalMs: 2000 })
     await c.sleep(5000)
     const admin = c.admin
     await admin.createTopic('t', { policy: { partitions: 2, segmentMs: 1000 } })
@@ -198,5 +191,4 @@ test('the store stays untouched until the last broker is upgraded', () => {
     await c.until('upgraded', async () => (await outcomeOf(admin.alterTopic('t', tiered))) === 'ok')
     await untilOffloaded(c, 't', 2)
     assert.deepEqual(await valuesOf(c.client, 't'), written)
-  })
-})
+  }))

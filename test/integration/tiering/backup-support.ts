@@ -4,18 +4,13 @@ import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import type { Client } from '../../../src/client/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { simulate } from '../../support/simulate.ts'
+import { idGrant } from '../auth/transaction-support.ts'
 import { withStore } from './support.ts'
 
 export const text = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString()
 
 export async function allowTransactions(c: Cluster): Promise<void> {
-  const grant = {
-    operation: 'produce',
-    resource: 'transactional-id',
-    name: 'tx',
-    prefix: true,
-  } as const
-  await c.access.grant('admin', [grant])
+  await c.access.grant('admin', [idGrant('produce', 'tx*')])
 }
 
 /** Repeats `step` until the returned function is called. */

@@ -3,8 +3,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import type { StoreTap } from './damage-support.ts'
-import { createUploaded, SCRUBBED, simulateDamage } from './damage-support.ts'
+import {
+  createUploaded,
+  isAlerting,
+  SCRUBBED,
+  type StoreTap,
+  simulateDamage,
+} from './damage-support.ts'
 import { NO_STORE } from './read-support.ts'
 import { TIERED, valuesOf, withStore } from './support.ts'
 
@@ -20,8 +25,8 @@ const FAULTS: Readonly<Record<string, (c: Cluster, key: string, tap: StoreTap) =
   },
 }
 
-async function isFailing(c: Cluster): Promise<boolean> {
-  return (await c.admin.listAlerts()).some(({ name }) => name === 'ObjectStoreFailing')
+function isFailing(c: Cluster): Promise<boolean> {
+  return isAlerting(c, 'ObjectStoreFailing')
 }
 
 test('a description that is empty, corrupt, missing or archived is written again, once [long]', () =>

@@ -1,11 +1,14 @@
 // A cluster whose store can fail single requests, and what the tests of damaged objects share.
 
 import assert from 'node:assert/strict'
+import { prng } from '../../../src/base/prng.ts'
 import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
 import { type ObjectFault, ObjectStoreError } from '../../../src/ports/object-store.ts'
+import { repairDataDir } from '../../../src/server/offline-repair.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { simulate } from '../../support/simulate.ts'
+import { brokerSettings, SIZES } from '../../../src/sim/settings.ts'
+import { alertOf, simulate } from '../../support/simulate.ts'
 import { segmentFilesOf, TIERED, untilOffloaded, withStore, writeRounds } from './support.ts'
 
 export const SCRUBBED = { scrub: { intervalMs: 2000, bytesPerSecond: 1e9 } }
@@ -64,8 +67,34 @@ export function firstObject(c: Cluster, name: 'index' | '000000'): string {
   return c.store.keys('segments/').find((key) => key.endsWith(name)) ?? assert.fail(name)
 }
 
-export async function isAlerting(c: Cluster): Promise<boolean> {
-  return (await c.admin.listAlerts()).some(({ name }) => name === 'ObjectDamaged')
+export async function isAlerting(c: Cluster, name: string = 'ObjectDamaged'): Promise<boolean> {
+  return (await alertOf(c, name)) !== undefined
+}
+
+/** Stops the only replica of `t`, damages its first segment and accepts the loss. Returns the broker. */
+export async function repairWithHoles(c: Cluster): Promise<number> {
+  const path = segmentFilesOf(c, 't').sort()[0] ?? ''
+  const index = c.machines.findIndex(({ disk }) => disk.paths().includes(path))
+  await c.stop(index)
+  const files = c.machine(index).disk
+  files.replace(path, files.bytesOf(path).slice().fill(0, 300_000, 300_100))
+  const { ports, disk } = c.world.process('repair', files)
+  const settings = brokerSettings('repair', SIZES)
+  await repairDataDir({ ports: { ...ports, disk }, settings, accept: async () => true })
+  return index
+}
+
+/** Creates the topic `t` with one replica, and writes records that do not compress. */
+export async function createUnreplicated(c: Cluster, records: number): Promise<void> {
+  const policy = { partitions: 1, replicationFactor: 1, segmentBytes: 1024 * 1024 }
+  await c.admin.createTopic('t', { policy })
+  const producer = c.client.producer()
+  const random = prng(1)
+  for (let i = 0; i < records; i++) {
+    const value = Uint8Array.from({ length: 200_000 }, () => random.below(256))
+    await producer.send({ topic: 't', value })
+    await c.sleep(300)
+  }
 }
 
 export async function untilCleared(c: Cluster): Promise<void> {

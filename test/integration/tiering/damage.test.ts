@@ -3,13 +3,13 @@ import { test } from 'node:test'
 import { knownDamagedUploads } from '../../../src/broker/tiering/damaged-uploads.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { outcomeOf } from '../../support/access.ts'
-import type { StoreTap } from './damage-support.ts'
 import {
   createUploaded,
   firstObject,
   isAlerting,
   offloadUploaded,
   SCRUBBED,
+  type StoreTap,
   simulateDamage,
   untilCleared,
 } from './damage-support.ts'
@@ -70,10 +70,9 @@ test('an upload that cannot be repaired keeps its local copies, and does not hol
 
 test('the background scrub heals the backup of a plain topic, and rewrites only what is damaged', () =>
   simulateDamage(SCRUBBED, async (c, tap) => {
-    const admin = c.admin
-    await admin.createTopic('t', { policy: { partitions: 2, segmentMs: 1000 } })
+    await c.admin.createTopic('t', { policy: { partitions: 2, segmentMs: 1000 } })
     const values = await writeRounds(c, 't', 3)
-    await admin.backup()
+    await c.admin.backup()
     const keys = c.store.keys('segments/')
     const [lostPart = '', lostIndex = '', flipped = ''] = keys
     tap.requests.put.length = 0
@@ -84,17 +83,16 @@ test('the background scrub heals the backup of a plain topic, and rewrites only 
     await c.until('rewritten', () => rewritten().length >= 3)
     await untilCleared(c)
     assert.deepEqual(rewritten().sort(), [lostPart, lostIndex, flipped])
-    await admin.deleteTopic('t')
-    await admin.restore()
+    await c.admin.deleteTopic('t')
+    await c.admin.restore()
     assert.deepEqual(await valuesOf(c.client, 't'), values)
   }))
 
 test('damage that only a backup suffers is reported across restarts, until the backup is deleted', () =>
   simulateDamage(SCRUBBED, async (c) => {
-    const admin = c.admin
     await createUploaded(c, 1)
-    await admin.backup()
-    await admin.deleteTopic('t')
+    await c.admin.backup()
+    await c.admin.deleteTopic('t')
     const index = firstObject(c, 'index')
     c.store.delete(index)
     await c.until('the alert fires', () => isAlerting(c))
@@ -103,22 +101,21 @@ test('damage that only a backup suffers is reported across restarts, until the b
     assert.deepEqual([...known], [index.replace(/index$/, '')])
     for (const index of [0, 1, 2]) await c.start(index, withStore())
     await c.until('the alert fires again', () => isAlerting(c))
-    for (const { id } of await admin.listBackups()) await admin.deleteBackup(id)
+    for (const { id } of await c.admin.listBackups()) await c.admin.deleteBackup(id)
     await untilCleared(c)
   }))
 
 test("a backup's damaged page is reported across restarts, until the backup is deleted", () =>
   simulateDamage(SCRUBBED, async (c) => {
-    const admin = c.admin
     await createUploaded(c, 1)
-    const { backupId } = await admin.backup()
+    const { backupId } = await c.admin.backup()
     c.store.corrupt(c.store.keys('backups/').find((key) => key.endsWith('.topics')) ?? '')
     await c.until('the alert fires', () => isAlerting(c))
     const rarely = { scrub: { ...SCRUBBED.scrub, intervalMs: 3_600_000 } }
     await c.sleep(1000)
     for (const index of [0, 1, 2]) await c.start(index, withStore(rarely))
     await c.until('the alert fires again', () => isAlerting(c))
-    await admin.deleteBackup(backupId)
+    await c.admin.deleteBackup(backupId)
     await untilCleared(c)
   }))
 
@@ -144,16 +141,15 @@ for (const fault of ['corrupt', 'denied']) {
 
 test('outages, failed requests and retention are not damage [long]', () =>
   simulateDamage(SCRUBBED, async (c) => {
-    const admin = c.admin
     await createUploaded(c, 3)
     for (const outage of ['refuse', 'hang'] as const) {
       c.store.faults.outage = outage
-      const { healthy, damaged, unchecked } = await admin.scrub('t')
+      const { healthy, damaged, unchecked } = await c.admin.scrub('t')
       assert.deepEqual([healthy, damaged, unchecked], [false, 0, 3])
     }
     Object.assign(c.store.faults, { outage: 'none', failBefore: 0.2 })
     await c.sleep(30_000)
-    await admin.alterTopic('t', { retentionMs: 1000 })
+    await c.admin.alterTopic('t', { retentionMs: 1000 })
     await c.until('collected', () => c.store.keys('segments/').length === 0)
     assert.deepEqual(
       c.logs.filter(({ message }) => message.includes('is damaged')),

@@ -88,8 +88,8 @@ for (const [when, settings, reason] of [
   ['without an object store', NO_STORE, /no object store/],
   ['at feature level 1', atLevel(1), /feature level/],
 ] as const) {
-  test(`remote storage is refused ${when}, and its defaults are accepted`, () => {
-    const run = async (c: Cluster): Promise<void> => {
+  test(`remote storage is refused ${when}, and its defaults are accepted`, () =>
+    simulate(withListeners(1, settings), async (c) => {
       const topic = new ConfigClient(await connectKafka(c))
       const refused = await topic.create(ENABLED, 1)
       assert.equal(refused.errorCode, INVALID_CONFIG)
@@ -99,14 +99,11 @@ for (const [when, settings, reason] of [
       for (const validateOnly of [true, false])
         assert.equal(await topic.edit([[SET, REMOTE, 'true']], validateOnly), INVALID_CONFIG)
       assert.deepEqual(await policyOf(c), ['disabled', -1, -1])
-    }
-    return simulate(withListeners(1, settings), run)
-  })
+    }))
 }
 
 test('each partition keeps its own local amount, and a restored topic its limit per partition', () =>
   simulate(withListeners(1), async (c) => {
-    const admin = c.admin
     const limits = { 'retention.bytes': '400000', 'local.retention.bytes': '50000' }
     await new ConfigClient(await connectKafka(c)).create(
       { ...ENABLED, ...limits, 'segment.ms': '1000' },
@@ -117,7 +114,7 @@ test('each partition keeps its own local amount, and a restored topic its limit 
       for (let i = 0; i < records; i++)
         await producer.send({ topic: 't', partition: 1, value: 'x'.repeat(100_000) })
       await c.sleep(8000)
-      return await admin.describeTopic('t')
+      return await c.admin.describeTopic('t')
     }
     await new TieredTopic(c).append([0])
     await c.sleep(3000)
@@ -126,9 +123,9 @@ test('each partition keeps its own local amount, and a restored topic its limit 
       ranges.map(({ segments }) => segments[0]?.replicas.length),
       [1, 0, 1],
     )
-    await admin.backup()
-    await admin.deleteTopic('t')
-    await admin.restore()
+    await c.admin.backup()
+    await c.admin.deleteTopic('t')
+    await c.admin.restore()
     assert.deepEqual((await fill(18)).logStartOffsets, [0, 16, 0])
   }))
 

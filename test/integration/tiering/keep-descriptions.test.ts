@@ -12,7 +12,7 @@ import type { Cluster } from '../../../src/sim/cluster.ts'
 import { atLevel } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { restartAll, segmentKeys } from './keep-support.ts'
-import { recordsOf, TIERED, untilOffloaded, withStore, writeRounds } from './support.ts'
+import { createOffloaded, recordsOf, TIERED, withStore, writeRounds } from './support.ts'
 
 async function described(c: Cluster): Promise<readonly Topic[]> {
   const { topics, damaged } = await readUploadedTopics(c.store.connect())
@@ -52,17 +52,16 @@ async function matches(c: Cluster, count: number): Promise<void> {
 
 test('a description follows uploads, a split, delete-records, retention and the policy', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
-    await admin.createTopic('plain', { policy: { partitions: 2 } })
-    await admin.createTopic('t', { policy: TIERED })
+    await c.admin.createTopic('plain', { policy: { partitions: 2 } })
+    await c.admin.createTopic('t', { policy: TIERED })
     await writeRounds(c, 't', 2)
     await matches(c, 4)
-    await admin.splitRange('t', 0)
+    await c.admin.splitRange('t', 0)
     await writeRounds(c, 't', 1)
     await matches(c, 6)
-    await admin.deleteRecords('t', 1, { partitions: [0] })
+    await c.admin.deleteRecords('t', 1, { partitions: [0] })
     await matches(c, 5)
-    await admin.alterTopic('t', { retentionMs: 1000 })
+    await c.admin.alterTopic('t', { retentionMs: 1000 })
     await matches(c, 0)
     await c.until('the objects are gone', () => segmentKeys(c).length === 0)
     const topics = await described(c)
@@ -71,19 +70,18 @@ test('a description follows uploads, a split, delete-records, retention and the 
       [['t', 1000]],
     )
     assert.equal(c.store.keys('topics/').length, 1)
-    await admin.alterTopic('t', { remoteStorage: 'disabled', localRetentionMs: -1 })
+    await c.admin.alterTopic('t', { remoteStorage: 'disabled', localRetentionMs: -1 })
     await c.until('it is removed', () => c.store.keys('topics/').length === 0)
   }))
 
 test("a description keeps compaction's inputs until the outputs are uploaded", () =>
   simulate(withStore({ uploadBytesPerSecond: 30, deleteDelayMs: 0 }), async (c) => {
-    const admin = c.admin
     const policy = { ...TIERED, cleanupPolicy: 'compact', minCleanableRatio: 1 } as const
-    await admin.createTopic('t', { policy })
+    await c.admin.createTopic('t', { policy })
     await writeRounds(c, 't', 3)
     await c.until('described', async () => (await recoverable(c)).includes('1@2'))
     await writeRounds(c, 't', 1)
-    await admin.compactTopic('t')
+    await c.admin.compactTopic('t')
     await c.until('the outputs are described', async () => {
       const places = await recoverable(c)
       assert.ok(places.length >= 2, `only ${places.length} records could be restored`)
@@ -106,13 +104,12 @@ test('descriptions go on after a fail-over, with more brokers than replicas [lon
 
 test('a deleted topic does not return, even if its description arrives late', () =>
   simulate(withStore({ deleteDelayMs: 10_000 }), async (c) => {
-    const admin = c.admin
-    await admin.createTopic('t', { policy: TIERED })
+    await c.admin.createTopic('t', { policy: TIERED })
     await writeRounds(c, 't', 1)
     await matches(c, 2)
     const [key = ''] = c.store.keys('topics/')
     const bytes = c.store.peek(key) as Uint8Array
-    await admin.deleteTopic('t')
+    await c.admin.deleteTopic('t')
     await c.sleep(1500)
     await c.store.connect().put(key, bytes)
     assert.deepEqual(await described(c), [])
@@ -125,11 +122,10 @@ test('a deleted topic does not return, even if its description arrives late', ()
 
 test('of two topics with one name the later wins, and a damaged description is named', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     const copy = c.storeAt('copy')
     let topicId = ''
     for (let i = 0; i < 4; i++) {
-      ;({ topicId } = await admin.createTopic('t', { policy: TIERED }))
+      ;({ topicId } = await c.admin.createTopic('t', { policy: TIERED }))
       await c.sleep(2000)
       for (const key of c.store.keys(`topics/${topicId}/`))
         await copy.connect().put(key, c.store.peek(key) as Uint8Array)
@@ -138,28 +134,25 @@ test('of two topics with one name the later wins, and a damaged description is n
         topics.map((topic) => topic.topicId),
         [topicId],
       )
-      await admin.deleteTopic('t')
+      await c.admin.deleteTopic('t')
     }
     const damaged = copy.keys(`topics/${topicId}/`)
     copy.corrupt(damaged[0] ?? '')
     assert.deepEqual((await readUploadedTopics(copy.connect())).damaged, damaged)
   }))
 
-test('a topic that was tiered at feature level 2 is described after the upgrade', () => {
-  return simulate(withStore(), { brokers: 0 }, async (c) => {
+test('a topic that was tiered at feature level 2 is described after the upgrade', () =>
+  simulate(withStore(), { brokers: 0 }, async (c) => {
     await restartAll(c, {}, atLevel(2))
     await c.sleep(5000)
-    await c.admin.createTopic('t', { policy: TIERED })
-    await writeRounds(c, 't', 2)
-    await untilOffloaded(c, 't', 2)
+    await createOffloaded(c, 't', 2)
     for (const index of [0, 1, 2]) {
       assert.deepEqual(c.store.keys('topics/'), [])
       await c.start(index, withStore())
       await c.sleep(3000)
     }
     await matches(c, 4)
-  })
-})
+  }))
 
 test('the description of 10,000 segments is one object of at most 2.2 MB', () =>
   simulate(withStore(), async (c) => {

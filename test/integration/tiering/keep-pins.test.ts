@@ -5,12 +5,12 @@ import { test } from 'node:test'
 import { utf8 } from '../../../src/base/bytes.ts'
 import type { BackupJobRef } from '../../../src/model/cluster/backup.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
-import type { Cluster } from '../../../src/sim/cluster.ts'
 import { outcomeOf } from '../../support/access.ts'
 import { simulate, timed } from '../../support/simulate.ts'
 import {
   ABANDONED_MS,
   backupIds,
+  freed,
   logText,
   onlyInBackup,
   pinOf,
@@ -18,19 +18,15 @@ import {
   segmentKeys,
 } from './keep-support.ts'
 import {
+  createOffloaded,
   DELETE_DELAY_MS,
   TIERED,
-  untilOffloaded,
   valuesOf,
   withStore,
   writeRounds,
 } from './support.ts'
 
 const NEW_ID = 'ab'.repeat(16) as TopicId
-
-function freed(c: Cluster): Promise<unknown> {
-  return c.until('the objects are gone', () => segmentKeys(c).length === 0, 60_000)
-}
 
 test('the schedule keeps a backup that a restore has pinned, and prunes it afterwards', () =>
   simulate(withStore({ backupIntervalMs: 4000, backupsKept: 1 }), async (c) => {
@@ -44,32 +40,30 @@ test('the schedule keeps a backup that a restore has pinned, and prunes it after
     assert.ok((await backupIds(c)).includes(id))
     assert.equal(segmentKeys(c).length, 2)
     await pin.remove()
-    await freed(c)
+    await freed(c, 60_000)
   }))
 
 test('delete-backup refuses while a restore may run, and goes ahead once its job has ended', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     const { id } = await onlyInBackup(c)
     const silent = await pinOf(c, 'restore', id)
-    await assert.rejects(admin.deleteBackup(id), { code: 'BACKUP_IN_USE', message: /not answer/ })
+    await assert.rejects(c.admin.deleteBackup(id), { code: 'BACKUP_IN_USE', message: /not answer/ })
     await silent.remove()
     await (await pinOf(c, 'restore', id, { broker: c.broker(1).nodeId })).stop()
-    await admin.deleteBackup(id)
+    await c.admin.deleteBackup(id)
     assert.deepEqual(c.store.keys('backups/'), [])
-    await freed(c)
+    await freed(c, 60_000)
   }))
 
 test('delete-backup refuses while a restore is running', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     const { id, written } = await onlyInBackup(c)
     c.store.faults.latencyMs = [500, 500]
     const jobs: BackupJobRef[] = []
-    const restore = admin.restore({ onProgress: (job) => void jobs.push(job) })
+    const restore = c.admin.restore({ onProgress: (job) => void jobs.push(job) })
     await c.until('it has started', () => jobs.length > 0)
     await pinOf(c, 'restore', id, jobs[0])
-    await assert.rejects(admin.deleteBackup(id), { code: 'BACKUP_IN_USE', message: /is reading/ })
+    await assert.rejects(c.admin.deleteBackup(id), { code: 'BACKUP_IN_USE', message: /is reading/ })
     await restore
     assert.deepEqual(await valuesOf(c.client, 't'), written)
   }))
@@ -101,7 +95,7 @@ test('a pin that arrives during a deletion keeps the pages and the uploads until
     assert.deepEqual([await backupIds(c), segmentKeys(c)], [[], keys])
     assert.ok(c.store.keys('backups/').includes(`backups/${id}/0.topics`))
     await pin.remove()
-    assert.ok((await timed(c, () => freed(c))) >= DELETE_DELAY_MS)
+    assert.ok((await timed(c, () => freed(c, 60_000))) >= DELETE_DELAY_MS)
     assert.deepEqual(c.store.keys('backups/'), [])
   }))
 
@@ -110,15 +104,13 @@ test('the delete delay starts when the last backup goes', () =>
     const { id } = await onlyInBackup(c)
     await c.sleep(30_000)
     await c.admin.deleteBackup(id)
-    assert.ok((await timed(c, () => freed(c))) >= 10_000)
+    assert.ok((await timed(c, () => freed(c, 60_000))) >= 10_000)
   }))
 
 test('the delete delay adds up over restarts that are more frequent than passes [long]', () => {
   const settings = { deleteDelayMs: 60_000 }
   return simulate(withStore(settings), async (c) => {
-    await c.admin.createTopic('t', { policy: TIERED })
-    await writeRounds(c, 't', 1)
-    await untilOffloaded(c, 't', 1)
+    await createOffloaded(c, 't', 1)
     await c.admin.deleteTopic('t')
     const tookMs = await timed(c, async () => {
       for (let restarts = 0; segmentKeys(c).length > 0; restarts++) {
@@ -140,7 +132,7 @@ test('an unfinished backup is given up only after its pin has stopped changing [
     await c.sleep(3 * ABANDONED_MS)
     assert.deepEqual([segmentKeys(c), c.store.peek(`backups/${id}/manifest`)], [keys, undefined])
     await pin.stop()
-    await freed(c)
+    await freed(c, 60_000)
     assert.deepEqual(c.store.keys('pins/'), [])
   }))
 
@@ -155,40 +147,36 @@ test("a killed restore's copies and records stay until its pin expires, and the 
     })
     await c.sleep(23 * 2000)
     assert.deepEqual(removed, [])
-    await freed(c)
+    await freed(c, 60_000)
     assert.deepEqual(removed.slice(1), keys)
   }))
 
 for (const name of ['manifest', '0.pins']) {
   test(`a damaged ${name} causes no deletion, and the error says how to go on`, () =>
     simulate(withStore(), async (c) => {
-      const admin = c.admin
-      await admin.createTopic('t', { policy: TIERED })
+      await c.admin.createTopic('t', { policy: TIERED })
       await writeRounds(c, 't', 1)
-      const { backupId } = await admin.backup()
+      const { backupId } = await c.admin.backup()
       c.store.corrupt(`backups/${backupId}/${name}`, 30)
-      await admin.deleteTopic('t')
+      await c.admin.deleteTopic('t')
       await c.sleep(30_000)
       assert.equal(segmentKeys(c).length, 2)
       assert.match(logText(c), new RegExp(`eg-cli delete-backup ${backupId}`))
-      await admin.deleteBackup(backupId)
-      await freed(c)
+      await c.admin.deleteBackup(backupId)
+      await freed(c, 60_000)
     }))
 }
 
 test('a damaged pin causes no deletion, and stops no scheduled backup', () =>
   simulate(withStore({ backupIntervalMs: 4000 }), async (c) => {
-    const admin = c.admin
     await c.store.connect().put('pins/0123456789abcdef', utf8('rubbish'))
-    await admin.createTopic('t', { policy: TIERED })
-    await writeRounds(c, 't', 1)
-    await untilOffloaded(c, 't', 1)
-    await admin.deleteTopic('t')
+    await createOffloaded(c, 't', 1)
+    await c.admin.deleteTopic('t')
     await c.sleep(30_000)
     const ids = await backupIds(c)
     assert.ok(ids.length > 5 && segmentKeys(c).length > 0)
-    assert.equal(await outcomeOf(admin.deleteBackup(ids[0] ?? '')), 'DAMAGED')
+    assert.equal(await outcomeOf(c.admin.deleteBackup(ids[0] ?? '')), 'DAMAGED')
     assert.match(logText(c), /delete the object pins\/0123456789abcdef/)
     c.store.delete('pins/0123456789abcdef')
-    await freed(c)
+    await freed(c, 60_000)
   }))

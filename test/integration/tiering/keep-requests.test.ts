@@ -19,8 +19,8 @@ function dirOf(topicId: TopicId, segment: number): string {
   return uploadDir({ topicId, range: 0, segment }, '0'.repeat(16))
 }
 
-test('a search of the pins reads only the pages of its topics, several at a time', () => {
-  return simulate(withStore(), { brokers: 0 }, async (c) => {
+test('a search of the pins reads only the pages of its topics, several at a time', () =>
+  simulate(withStore(), { brokers: 0 }, async (c) => {
     const topics = TOPIC_IDS.map((topicId, page) => ({ name: `t${page}`, topicId, page, bytes: 0 }))
     const all = new Set<string>()
     for (let day = 0; day < BACKUPS; day++) {
@@ -52,8 +52,7 @@ test('a search of the pins reads only the pages of its topics, several at a time
       assert.ok(pagesRead <= 2 * BACKUPS + 1, `${pagesRead} pages`)
     }
     assert.deepEqual(found, [...all].sort())
-  })
-})
+  }))
 
 test('freeing the uploads of many ranges does not list all backups for each [long]', () => {
   const listed: string[] = []
@@ -71,13 +70,12 @@ test('freeing the uploads of many ranges does not list all backups for each [lon
   }
   const count = (directory: string): number => listed.filter((each) => each === directory).length
   return simulate(withStore(), { prepare }, async (c) => {
-    const admin = c.admin
     await plantBackup(c, { startedAtMs: DAY_MS, clusterId: 'c', scheduled: false })
     for (let i = 0; i < 6; i++) {
-      await admin.createTopic(`t${i}`, { policy: { partitions: 2 } })
+      await c.admin.createTopic(`t${i}`, { policy: { partitions: 2 } })
       await writeRounds(c, `t${i}`, 1)
     }
-    await admin.deleteBackup((await admin.backup()).backupId)
+    await c.admin.deleteBackup((await c.admin.backup()).backupId)
     listed.length = 0
     await c.until('the objects are gone', () => segmentKeys(c).length === 0)
     assert.ok(count('backups/') <= count('segments/') + 1, `${count('backups/')} listings`)

@@ -80,14 +80,13 @@ for (const [what, fields, code] of [
     }))
 }
 
-test('at feature level 2 backups neither pile up nor count as failing', () => {
-  return simulate(withStore(), { brokers: 0 }, async (c) => {
+test('at feature level 2 backups neither pile up nor count as failing', () =>
+  simulate(withStore(), { brokers: 0 }, async (c) => {
     await restartAll(c, { backupIntervalMs: 3000 }, atLevel(2))
     await c.sleep(30_000)
     await c.until('two are left', async () => (await backupIds(c)).length === 2)
     assert.doesNotMatch(logText(c), /scheduled backup/)
-  })
-})
+  }))
 
 test('the backups of release 0.2.0 raise no alert after the upgrade', () =>
   simulate(withStore(), async (c) => {
@@ -101,7 +100,6 @@ test('the backups of release 0.2.0 raise no alert after the upgrade', () =>
 test('a year of daily backups of 1,000 topics is listed, found, collected and pruned at 40 ms per request [long]', () => {
   const settings = { deleteDelayMs: 20_000 }
   return simulate(withStore(settings), async (c) => {
-    const admin = c.admin
     const topics = Array.from({ length: 1000 }, (_, i) => {
       const topicId = i.toString(16).padStart(32, '0') as TopicId
       return { name: `topic-${i}`, topicId, page: Math.floor(i / 100), bytes: 1 }
@@ -119,7 +117,7 @@ test('a year of daily backups of 1,000 topics is listed, found, collected and pr
     await within(2000, async () => assert.deepEqual(await backupIds(c), ids))
     await within(500, async () => assert.equal((await findBackup(store, '')).id, ids.at(-1)))
     await within(50, () => findBackup(store, ids[7] ?? ''))
-    await within(500, () => admin.deleteBackup(ids[0] ?? ''))
+    await within(500, () => c.admin.deleteBackup(ids[0] ?? ''))
 
     const unused = dirs.map((dir) => dir.replace('0-1-', '0-2-'))
     await Promise.all([...dirs, ...unused].map((dir) => store.put(`${dir}index`, utf8('x'))))

@@ -82,16 +82,19 @@ export function segmentKeys(c: Cluster): string[] {
   return c.store.keys('segments/')
 }
 
+export function freed(c: Cluster, withinMs?: number): Promise<unknown> {
+  return c.until('the objects are gone', () => segmentKeys(c).length === 0, withinMs)
+}
+
 export function logText(c: Cluster): string {
   return JSON.stringify(c.logs)
 }
 
 /** Creates the topic `t`, backs it up and deletes it. */
 export async function onlyInBackup(c: Cluster): Promise<{ id: string; written: string[] }> {
-  const admin = c.admin
-  await admin.createTopic('t', { policy: { partitions: 2, segmentMs: 1000 } })
+  await c.admin.createTopic('t', { policy: { partitions: 2, segmentMs: 1000 } })
   const written = await writeRounds(c, 't', 2)
-  const { backupId: id } = await admin.backup()
-  await admin.deleteTopic('t')
+  const { backupId: id } = await c.admin.backup()
+  await c.admin.deleteTopic('t')
   return { id, written }
 }

@@ -3,16 +3,21 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { atLevel } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
-import { pinOf, restartAll, segmentKeys } from './keep-support.ts'
-import { segmentFilesOf, TIERED, valuesOf, withStore, writeRounds } from './support.ts'
+import { freed, pinOf, restartAll, segmentKeys } from './keep-support.ts'
+import {
+  segmentFilesOf,
+  startWithOneAtLevel,
+  TIERED,
+  valuesOf,
+  withStore,
+  writeRounds,
+} from './support.ts'
 
 async function backedUp(c: Cluster, policy: object = {}) {
-  const admin = c.admin
-  await admin.createTopic('t', { policy: { partitions: 2, ...policy } })
+  await c.admin.createTopic('t', { policy: { partitions: 2, ...policy } })
   const written = await writeRounds(c, 't', 1)
-  const { backupId } = await admin.backup()
+  const { backupId } = await c.admin.backup()
   return { written, backupId, keys: segmentKeys(c) }
 }
 
@@ -20,26 +25,21 @@ async function uploaded(c: Cluster): Promise<number> {
   return (await c.admin.describeRemoteStorage('t')).uploadedSegments
 }
 
-function freed(c: Cluster): Promise<unknown> {
-  return c.until('the objects are gone', () => segmentKeys(c).length === 0)
-}
-
 test('deleting the last backup frees its uploads once no backup runs, and the next one uploads again [long]', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     for (const index of [3, 4]) await c.start(index)
     await c.sleep(5000)
     const { written, backupId, keys } = await backedUp(c)
     await c.sleep(30_000)
     const pin = await pinOf(c, 'backup', 'next')
-    await admin.deleteBackup(backupId)
+    await c.admin.deleteBackup(backupId)
     await c.sleep(30_000)
     assert.deepEqual([segmentKeys(c), await uploaded(c)], [keys, 1])
     await pin.remove()
     await freed(c)
     assert.deepEqual(await valuesOf(c.client, 't'), written)
-    await admin.backup()
-    await admin.restore({ topic: 't', newName: 'copy' })
+    await c.admin.backup()
+    await c.admin.restore({ topic: 't', newName: 'copy' })
     assert.deepEqual(await valuesOf(c.client, 'copy'), written)
   }))
 
@@ -77,9 +77,9 @@ test('the uploads of a tiered topic stay', () =>
     assert.deepEqual(segmentKeys(c), keys)
   }))
 
-test('uploads are freed only from feature level 3 [long]', () => {
-  return simulate(withStore(), { brokers: 0 }, async (c) => {
-    await Promise.all([0, 1, 2].map((i) => c.start(i, withStore({}, i === 0 ? atLevel(2) : {}))))
+test('uploads are freed only from feature level 3 [long]', () =>
+  simulate(withStore(), { brokers: 0 }, async (c) => {
+    await startWithOneAtLevel(c, 2)
     await c.sleep(5000)
     const { backupId, keys } = await backedUp(c)
     await c.admin.deleteBackup(backupId)
@@ -87,5 +87,4 @@ test('uploads are freed only from feature level 3 [long]', () => {
     assert.deepEqual(segmentKeys(c), keys)
     await restartAll(c)
     await freed(c)
-  })
-})
+  }))

@@ -2,20 +2,18 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { prng } from '../../../src/base/prng.ts'
 import { ABANDONED, encodeObject, MANIFEST } from '../../../src/broker/backup/manifest.ts'
-import { repairDataDir } from '../../../src/server/offline-repair.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import type { DiskImage } from '../../../src/sim/ports/disk.ts'
-import { brokerSettings, SIZES } from '../../../src/sim/settings.ts'
 import { FETCH } from '../../../src/wire/kafka/messages/fetch.ts'
 import { addUser, clientOf, login, outcomeOf } from '../../support/access.ts'
 import { connectKafka } from '../../support/kafka/raw-client.ts'
 import { simulate, timed } from '../../support/simulate.ts'
+import { createUnreplicated, repairWithHoles } from './damage-support.ts'
 import { logText } from './keep-support.ts'
 import { createTiered, NO_STORE, withListeners } from './read-support.ts'
 import {
-  segmentFilesOf,
+  createOffloaded,
   TIERED,
   untilOffloaded,
   valuesOf,
@@ -30,16 +28,11 @@ test("a cluster started from old data directories deletes none of the original's
   const images: DiskImage[] = []
   const objects = new Map<string, Uint8Array>()
   await simulate(withStore(), async (c) => {
-    const admin = c.admin
-    await admin.createTopic('old', { policy: TIERED })
-    await writeRounds(c, 'old', 1)
-    await untilOffloaded(c, 'old', 1)
+    await createOffloaded(c, 'old', 1)
     for (const index of BROKERS) await c.stop(index)
     images.push(...c.machines.map(({ disk }) => disk.snapshot()))
     await c.startAll(BROKERS.length, withStore())
-    await admin.createTopic('new', { policy: TIERED })
-    await writeRounds(c, 'new', 2)
-    await untilOffloaded(c, 'new', 2)
+    await createOffloaded(c, 'new', 2)
     assert.ok(!logText(c).includes('another copy of this cluster'))
     for (const key of c.store.keys()) objects.set(key, c.store.peek(key) as Uint8Array)
   })
@@ -63,9 +56,7 @@ for (const [what, key] of [
 ] as const) {
   test(`the original stops deleting when a copy of it ${what}`, () =>
     simulate(withStore(), async (c) => {
-      await c.admin.createTopic('t', { policy: TIERED })
-      await writeRounds(c, 't', 1)
-      await untilOffloaded(c, 't', 1)
+      await createOffloaded(c, 't', 1)
       await c.until('between passes', () => c.store.keys('collections/').length === 1)
       await c.store.connect().put(key(c.store.keys('collections/')[0] ?? ''), new Uint8Array(0))
       await c.admin.deleteTopic('t')
@@ -77,23 +68,20 @@ for (const [what, key] of [
 
 test('nothing is offloaded into an empty store that has taken the place of the real one [long]', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
-    await admin.createTopic('t', { policy: TIERED })
-    const old = await writeRounds(c, 't', 1, 'a')
-    await untilOffloaded(c, 't', 1)
+    const old = await createOffloaded(c, 't', 1, 'a')
     const real = c.store.keys().map((key) => [key, c.store.peek(key) as Uint8Array] as const)
     for (const key of c.store.keys()) c.store.delete(key)
     await assert.rejects(valuesOf(c.client, 't'), { retriable: true })
     const fresh = await writeRounds(c, 't', 3, 'b')
     await c.sleep(3000)
-    assert.equal((await admin.describeRemoteStorage('t')).pendingSegments, 3)
-    assert.equal(await outcomeOf(admin.listBackups()), 'OBJECT_STORE_MISCONFIGURED')
-    assert.match(JSON.stringify(await admin.listAlerts()), /ObjectStoreFailing/)
+    assert.equal((await c.admin.describeRemoteStorage('t')).pendingSegments, 3)
+    assert.equal(await outcomeOf(c.admin.listBackups()), 'OBJECT_STORE_MISCONFIGURED')
+    assert.match(JSON.stringify(await c.admin.listAlerts()), /ObjectStoreFailing/)
     for (const key of c.store.keys()) c.store.delete(key)
     for (const [key, bytes] of real) await c.store.connect().put(key, bytes)
     await untilOffloaded(c, 't', 4)
     assert.deepEqual(await valuesOf(c.client, 't'), [...old, ...fresh])
-    await c.until('the alert clears', async () => (await admin.listAlerts()).length === 0)
+    await c.until('the alert clears', async () => (await c.admin.listAlerts()).length === 0)
   }))
 
 test('a broker that is asked for an upload but has no store raises an alert', () =>
@@ -109,30 +97,29 @@ test('a broker that is asked for an upload but has no store raises an alert', ()
 
 test('a restore brings back all but a damaged topic, names it, and adds it once it is mended', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
-    const { topicId } = await admin.createTopic('bad', { policy: { partitions: 2 } })
-    await admin.createTopic('good', { policy: { partitions: 2 } })
+    const { topicId } = await c.admin.createTopic('bad', { policy: { partitions: 2 } })
+    await c.admin.createTopic('good', { policy: { partitions: 2 } })
     const [written] = await Promise.all([writeRounds(c, 'bad', 1), writeRounds(c, 'good', 1)])
-    await admin.resetOffsets('g', 'latest', { topic: 'good' })
+    await c.admin.resetOffsets('g', 'latest', { topic: 'good' })
     await addUser(c, 'reader')
-    await admin.backup()
-    for (const topic of ['bad', 'good']) await admin.deleteTopic(topic)
+    await c.admin.backup()
+    for (const topic of ['bad', 'good']) await c.admin.deleteTopic(topic)
     await c.access.deleteUser('reader')
     const key = c.store.keys(`segments/${topicId}/`)[0] ?? ''
     const bytes = (c.store.peek(key) as Uint8Array).slice()
     c.store.corrupt(key)
-    await assert.rejects(admin.restore(), {
+    await assert.rejects(c.admin.restore(), {
       code: 'DAMAGED',
       message: /^all was restored except bad, /,
     })
-    assert.deepEqual(await admin.listTopics(), ['good'])
+    assert.deepEqual(await c.admin.listTopics(), ['good'])
     assert.deepEqual(
-      (await admin.describeGroup('g')).partitions.map((p) => p.committed),
+      (await c.admin.describeGroup('g')).partitions.map((p) => p.committed),
       [1, 1],
     )
     assert.equal((await clientOf(c, login('reader')).access().whoami()).user, 'reader')
     await c.store.connect().put(key, bytes)
-    await admin.restore()
+    await c.admin.restore()
     assert.deepEqual(await valuesOf(c.client, 'bad'), written)
   }))
 
@@ -190,40 +177,15 @@ test('a scheduled backup that keeps failing is tried ever more rarely [long]', (
 
 test('a segment with an accepted loss is backed up, and the restored copy reports the loss [long]', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
-    const policy = { partitions: 1, replicationFactor: 1, segmentBytes: 1024 * 1024 }
-    await admin.createTopic('t', { policy })
-    const producer = c.client.producer()
-    const random = prng(1)
-    for (let i = 0; i < 14; i++) {
-      await producer.send({
-        topic: 't',
-        value: Uint8Array.from({ length: 200_000 }, () => random.below(256)),
-      })
-      await c.sleep(300)
-    }
+    await createUnreplicated(c, 14)
     await c.sleep(40_000)
-    const path = segmentFilesOf(c, 't').sort()[0] ?? ''
-    const index = c.machines.findIndex(({ disk }) => disk.paths().includes(path))
-    await c.stop(index)
-    const files = c.machine(index).disk
-    const bytes = files.bytesOf(path).slice()
-    bytes.fill(0, 300_000, 300_100)
-    files.replace(path, bytes)
-    const { ports, disk } = c.world.process('repair', files)
-    const settings = brokerSettings('repair', SIZES)
-    await repairDataDir({ ports: { ...ports, disk }, settings, accept: async () => true })
-    await c.start(index, withStore())
-    await admin.backup()
-    await admin.restore({ topic: 't', newName: 'copy' })
+    await c.start(await repairWithHoles(c), withStore())
+    await c.admin.backup()
+    await c.admin.restore({ topic: 't', newName: 'copy' })
     const offsets: number[] = []
     const read = async (offset: number): Promise<void> => {
-      for await (const record of c.client.consumer({
-        topic: 'copy',
-        from: { offset },
-        stopAtEnd: true,
-      }))
-        offsets.push(record.offset)
+      const consumer = c.client.consumer({ topic: 'copy', from: { offset }, stopAtEnd: true })
+      for await (const record of consumer) offsets.push(record.offset)
     }
     assert.equal(await outcomeOf(read(0)), 'RECORDS_LOST')
     await read(10)

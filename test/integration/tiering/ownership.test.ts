@@ -3,14 +3,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromUtf8, utf8 } from '../../../src/base/bytes.ts'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { ObjectStoreError } from '../../../src/ports/object-store.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { outcomeOf } from '../../support/access.ts'
+import { atLevel } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { createTiered, NO_STORE, withListeners } from './read-support.ts'
 import { assertReadable } from './readers.ts'
 import {
+  createOffloaded,
   OBJECT_STORE,
   TIERED,
   untilOffloaded,
@@ -72,15 +73,14 @@ for (const isCopied of [false, true]) {
     simulate(withStore(), { brokers: 0 }, async (c) => {
       await c.start(0, withStore({ url: '0' }))
       await c.sleep(3000)
-      const admin = c.admin
-      await admin.createTopic('t', { policy: { ...TIERED, replicationFactor: 1 } })
+      await c.admin.createTopic('t', { policy: { ...TIERED, replicationFactor: 1 } })
       for (const url of ['1', '2']) {
         if (isCopied) await copyOwner(c, '0', url)
         await c.start(Number(url), withStore({ url }))
       }
       await c.sleep(3000)
       const written = await writeRounds(c, 't', 3)
-      await assert.rejects(admin.backup(), { code: 'OBJECT_STORE_MISCONFIGURED' })
+      await assert.rejects(c.admin.backup(), { code: 'OBJECT_STORE_MISCONFIGURED' })
       await c.until('every broker raises the alert', async () => (await alerts(c)) === 3)
       assert.match(JSON.stringify(c.logs), /does not see what this broker writes/)
       assert.doesNotMatch(JSON.stringify(c.logs), /must read/)
@@ -94,9 +94,7 @@ for (const isCopied of [false, true]) {
 
 test('a broker with a copied owner stops uploads but not reads, and only while it is alive', () =>
   simulate(withStore(), async (c) => {
-    await c.admin.createTopic('t', { policy: TIERED })
-    const written = await writeRounds(c, 't', 2)
-    await untilOffloaded(c, 't', 2)
+    const written = await createOffloaded(c, 't', 2)
     await copyOwner(c, 'own', 'copy')
     await c.start(2, withStore({ url: 'copy' }))
     await c.until('every broker raises the alert', async () => (await alerts(c)) === 3)
@@ -123,12 +121,10 @@ for (const [what, start] of Object.entries(OTHERS)) {
 
 test('brokers of an earlier release are not asked for a proof', () =>
   simulate(withStore(), { brokers: 0 }, async (c) => {
-    const earlier = { capabilities: { ...CAPABILITIES, featureLevel: 2 } }
+    const earlier = atLevel(2)
     await Promise.all(BROKERS.map((i) => c.start(i, withStore({}, i === 2 ? {} : earlier))))
     await c.sleep(3000)
-    await c.admin.createTopic('t', { policy: TIERED })
-    await writeRounds(c, 't', 1)
-    await untilOffloaded(c, 't', 1)
+    await createOffloaded(c, 't', 1)
     await c.admin.backup()
   }))
 

@@ -10,8 +10,14 @@ import { connectKafka } from '../../support/kafka/raw-client.ts'
 import { errorName } from '../../support/kafka/raw-transaction.ts'
 import { simulate, timed } from '../../support/simulate.ts'
 import { HttpClient } from '../listeners/http/client.ts'
-import type { TieredTopic } from './read-support.ts'
-import { byPartition, createTiered, type Stored, withListeners } from './read-support.ts'
+import { assertError } from '../listeners/kafka/support.ts'
+import {
+  byPartition,
+  createTiered,
+  type Stored,
+  type TieredTopic,
+  withListeners,
+} from './read-support.ts'
 import {
   assertReadable,
   collect,
@@ -73,7 +79,7 @@ for (const outage of ['refuse', 'hang'] as const) {
           ),
         )
       assert.deepEqual(await fetch({ 0: 0 }), ['NOT_LEADER_OR_FOLLOWER'])
-      assert.equal(errorName((await reader.list(0, 1)).errorCode), 'NOT_LEADER_OR_FOLLOWER')
+      assertError(await reader.list(0, 1), 'NOT_LEADER_OR_FOLLOWER')
       // At any partition's error, kafkajs drops the whole response and rebalances its group.
       assert.deepEqual(await fetch({ 0: 0, 1: 0 }), [[], local])
       const idle = async (): Promise<void> =>

@@ -21,13 +21,10 @@ import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import type { Decoded, Item } from '../../../src/wire/kafka/schema.ts'
 import { clientOf } from '../../support/access.ts'
 import { first } from '../../support/kafka/partition.ts'
-import type { RawClient } from '../../support/kafka/raw-client.ts'
-import { connectKafka } from '../../support/kafka/raw-client.ts'
-import { errorName } from '../../support/kafka/raw-transaction.ts'
-import { KAFKA_PORT } from '../../support/setups.ts'
+import { connectKafka, type RawClient } from '../../support/kafka/raw-client.ts'
 import { HttpClient } from '../listeners/http/client.ts'
-import type { TieredTopic } from './read-support.ts'
-import { byPartition, type Stored } from './read-support.ts'
+import { assertError, connectTo } from '../listeners/kafka/support.ts'
+import { byPartition, type Stored, type TieredTopic } from './read-support.ts'
 
 type Fetched = Item<Item<Decoded<typeof FETCH.response>['responses']>['partitions']>
 type Listed = Item<Item<Decoded<typeof LIST_OFFSETS.response>['topics']>['partitions']>
@@ -95,7 +92,7 @@ export class KafkaReader {
     return await Promise.all(
       first(topics).partitions.map(async ({ leaderId }) => {
         const { host } = first(brokers.filter(({ nodeId }) => nodeId === leaderId))
-        return new KafkaReader(c, await connectKafka(c, { host, port: KAFKA_PORT }), isolationLevel)
+        return new KafkaReader(c, await connectTo(c, host), isolationLevel)
       }),
     )
   }
@@ -134,11 +131,11 @@ export class KafkaReader {
 
   async read(partition: number, timestamp: number): Promise<Stored[]> {
     const start = await this.list(partition, timestamp)
-    assert.equal(errorName(start.errorCode), 'NONE')
+    assertError(start, 'NONE')
     const records: Stored[] = []
     for (let { offset } = start; offset >= 0; ) {
       const fetched = first(await this.fetch({ [partition]: offset }))
-      assert.equal(errorName(fetched.errorCode), 'NONE')
+      assertError(fetched, 'NONE')
       const last = batchesIn(fetched.records ?? EMPTY).at(-1)
       if (last === undefined) break
       records.push(...(await this.recordsIn(fetched, offset)))

@@ -6,16 +6,15 @@ import { isDeepStrictEqual } from 'node:util'
 import { CODECS } from '../../../src/base/compression/codecs.ts'
 import type { ApiDescribedTopic } from '../../../src/model/http-api.ts'
 import { memoryLimits } from '../../../src/model/memory-limits.ts'
-import type { Cluster } from '../../../src/sim/cluster.ts'
 import { addUser, outcomeOf, REQUIRED, topicGrant } from '../../support/access.ts'
+import { numbers } from '../../support/groups/records.ts'
 import { first } from '../../support/kafka/partition.ts'
 import { connectKafka } from '../../support/kafka/raw-client.ts'
 import { errorName } from '../../support/kafka/raw-transaction.ts'
 import { simulate, timed } from '../../support/simulate.ts'
 import { loggedIn } from '../auth/kafka-support.ts'
 import { HttpClient } from '../listeners/http/client.ts'
-import type { TieredTopic } from './read-support.ts'
-import { createTiered, type Stored, withListeners } from './read-support.ts'
+import { createTiered, type Stored, type TieredTopic, withListeners } from './read-support.ts'
 import {
   assertReadable,
   collect,
@@ -66,12 +65,8 @@ test('a broker that never held the topic serves its offloaded records of every c
     await c.start(3)
     await assertReadable(topic)
     assert.deepEqual(await viaWalrus(await walrusOf(c, 3)), valuesIn(topic.written))
-    assert.ok(
-      !c
-        .machine(3)
-        .disk.paths()
-        .some((path) => path.startsWith('topics/t-')),
-    )
+    const paths = c.machine(3).disk.paths()
+    assert.ok(!paths.some((path) => path.startsWith('topics/t-')))
   }))
 
 test('ListOffsets finds the earliest offset, each timestamp and the greatest one', () =>
@@ -146,17 +141,16 @@ test('a list of aborted transactions is read from the object store [long]', () =
 
 test('offloaded records are read across a split, a merge and added partitions', () =>
   simulate(withListeners(3), async (c) => {
-    const admin = c.admin
     const topic = await createTiered(c, { rangeMode: 'auto' })
     await topic.append(BOTH)
     await abort(topic, BOTH)
-    const [left, right] = await admin.splitRange('t', 0)
+    const [left, right] = await c.admin.splitRange('t', 0)
     await topic.append(BOTH)
     await topic.offload()
     await topic.append([1])
-    await admin.mergeRanges('t', left.range, right.range)
+    await c.admin.mergeRanges('t', left.range, right.range)
     await topic.append([0])
-    await admin.addPartitions('t', 3)
+    await c.admin.addPartitions('t', 3)
     await topic.append([0, 1, 2])
     await topic.offload()
     await topic.append([0, 2])
@@ -187,10 +181,9 @@ test('a search by time does not download the deleted records of a segment', () =
       await producer.send({ topic: 't', value: new Uint8Array(200_000) })
     await topic.append([0])
     await topic.offload()
-    const admin = c.admin
-    await admin.deleteRecords('t', 8)
+    await c.admin.deleteRecords('t', 8)
     const before = c.store.counts.bytesGot
-    assert.equal(first(await admin.listOffsets('t', { timestampMs: 0 })).offset, 8)
+    assert.equal(first(await c.admin.listOffsets('t', { timestampMs: 0 })).offset, 8)
     assert.ok(c.store.counts.bytesGot - before < 500_000)
   }))
 
@@ -212,8 +205,8 @@ test('a pipeline reads offloaded input', () =>
     assert.deepEqual(valuesIn(copied).sort(), valuesIn(topic.written).sort())
   }))
 
-test('offloaded records need the same grant as local ones', () => {
-  const run = async (c: Cluster): Promise<void> => {
+test('offloaded records need the same grant as local ones', () =>
+  simulate(withListeners(1, {}, REQUIRED), async (c) => {
     const topic = await createTiered(c, { partitions: 1 })
     await topic.append([0])
     await topic.offload()
@@ -239,13 +232,11 @@ test('offloaded records need the same grant as local ones', () => {
     assert.equal(c.store.counts.bytesGot, before)
     assert.deepEqual(await collect(reader.consumer(options)), topic.written)
     assert.deepEqual(await (await kafkaAs('reader')).read(0, EARLIEST), topic.written)
-  }
-  return simulate(withListeners(1, {}, REQUIRED), run)
-})
+  }))
 
 test('a fetch of many offloaded partitions does not wait for them one by one', () =>
   simulate(withListeners(1), async (c) => {
-    const partitions = Array.from({ length: 100 }, (_, partition) => partition)
+    const partitions = numbers(100)
     const topic = await createTiered(c, { partitions: partitions.length })
     await topic.append(partitions)
     await topic.offload()
@@ -266,21 +257,21 @@ test('offloaded segments have a size, and do not count as under-replicated', () 
     const topic = await createTiered(c)
     await topic.append(BOTH)
     await topic.offload()
-    const admin = c.admin
-    const { offloadedBytes } = await admin.describeRemoteStorage('t')
-    const { held, replicas } = first(first((await admin.describeTopic('t')).ranges).segments)
+    const { offloadedBytes } = await c.admin.describeRemoteStorage('t')
+    const { held, replicas } = first(first((await c.admin.describeTopic('t')).ranges).segments)
     assert.deepEqual([held, replicas], [{ entries: 2, bytes: offloadedBytes }, []])
     await c.sleep(5000)
-    const { underReplicated, unavailable, issues } = await admin.describeCluster()
+    const { underReplicated, unavailable, issues } = await c.admin.describeCluster()
     assert.deepEqual([underReplicated, unavailable, issues], [0, 0, []])
-    const alerts = await admin.listAlerts()
+    const alerts = await c.admin.listAlerts()
     assert.doesNotMatch(JSON.stringify(alerts), /replica|unavailable/i)
     const { usage } = await new HttpClient(c).ok<ApiDescribedTopic>('GET /v1/topics/t')
     assert.deepEqual([usage.records, usage.bytes], [topic.written.length, offloadedBytes])
   }))
 
 test('concurrent readers get all records through a cache that holds few of them [long]', () => {
-  const run = async (c: Cluster): Promise<void> => {
+  const memory = { ...memoryLimits(2 ** 31), fileReadBytes: 2 ** 20 }
+  return simulate(withListeners(1, { memory }), async (c) => {
     const topic = await createTiered(c, { partitions: 20 })
     await using producer = c.client.producer()
     for (let round = 0; round < 3; round++) {
@@ -296,9 +287,5 @@ test('concurrent readers get all records through a cache that holds few of them 
       collect(c.client.consumer({ topic: 't', stopAtEnd: true })),
     ])
     for (const records of reads) assert.ok(isDeepStrictEqual(records, topic.expected()))
-  }
-  return simulate(
-    withListeners(1, { memory: { ...memoryLimits(2 ** 31), fileReadBytes: 2 ** 20 } }),
-    run,
-  )
+  })
 })

@@ -18,15 +18,14 @@ const SEGMENTS = 12
 
 /** Backs up and deletes a topic that has one record in each segment. */
 async function lostTopic(c: Cluster, before: () => Promise<unknown> = async () => {}) {
-  const admin = c.admin
-  await admin.createTopic('t', { policy: { partitions: 1, segmentEntries: 1 } })
+  await c.admin.createTopic('t', { policy: { partitions: 1, segmentEntries: 1 } })
   await before()
   const producer = c.client.producer({ codec: 'none' })
   const values = Array.from({ length: SEGMENTS }, (_, i) => `${i + 10}`)
   for (const value of values)
     await producer.send({ topic: 't', key: ''.padEnd(RECORD_BYTES), value })
-  const { backupId } = await admin.backup()
-  await admin.deleteTopic('t')
+  const { backupId } = await c.admin.backup()
+  await c.admin.deleteTopic('t')
   return { values, backupId }
 }
 
@@ -60,14 +59,13 @@ test('clients that return during a restore cannot create its topic, and their gr
 
 test('a restore goes on where it was after its broker has restarted, and the name stays reserved [long]', () =>
   simulate(withStore(SLOW), async (c) => {
-    const admin = c.admin
     const { values } = await lostTopic(c)
     const { outcome, broker } = await twoThirdsRestored(c)
     await c.start(broker, withStore(SLOW))
     assert.notEqual(await outcome, 'ok')
     await c.sleep(30_000)
-    await assert.rejects(admin.createTopic('t', { timeoutMs: 1000 }), /is being restored/)
-    const { bytesDone } = await admin.restore()
+    await assert.rejects(c.admin.createTopic('t', { timeoutMs: 1000 }), /is being restored/)
+    const { bytesDone } = await c.admin.restore()
     assert.ok(bytesDone < (RECORD_BYTES * SEGMENTS) / 2, `it copied ${bytesDone} bytes again`)
     assert.deepEqual(await valuesOf(c.client, 't'), values)
     await c.until(
@@ -78,28 +76,26 @@ test('a restore goes on where it was after its broker has restarted, and the nam
 
 test('a cancelled restore frees the name and can be resumed, and no id is used twice [long]', () =>
   simulate(withStore(SLOW), async (c) => {
-    const admin = c.admin
     const { values } = await lostTopic(c)
     const stop = new AbortController()
     const { outcome } = await twoThirdsRestored(c, stop.signal)
     stop.abort()
     assert.equal(await outcome, 'ABORTED')
-    assert.equal(await outcomeOf(admin.deleteTopic('t')), 'UNKNOWN_TOPIC')
-    assert.ok((await admin.restore()).bytesDone < (RECORD_BYTES * SEGMENTS) / 2)
-    const { topicId } = await admin.describeTopic('t')
-    await admin.deleteTopic('t')
-    await admin.restore()
-    assert.notEqual((await admin.describeTopic('t')).topicId, topicId)
+    assert.equal(await outcomeOf(c.admin.deleteTopic('t')), 'UNKNOWN_TOPIC')
+    assert.ok((await c.admin.restore()).bytesDone < (RECORD_BYTES * SEGMENTS) / 2)
+    const { topicId } = await c.admin.describeTopic('t')
+    await c.admin.deleteTopic('t')
+    await c.admin.restore()
+    assert.notEqual((await c.admin.describeTopic('t')).topicId, topicId)
     assert.deepEqual(await valuesOf(c.client, 't'), values)
   }))
 
 test('deleting a topic that is being restored gives the restore up [long]', () =>
   simulate(withStore(SLOW), async (c) => {
-    const admin = c.admin
     await lostTopic(c)
     const { outcome } = await twoThirdsRestored(c)
-    await admin.deleteTopic('t')
-    await admin.createTopic('t')
+    await c.admin.deleteTopic('t')
+    await c.admin.createTopic('t')
     assert.equal(await outcome, 'TOPIC_EXISTS')
     assert.deepEqual(await recordsOf(c.client, 't'), [])
   }))
@@ -117,44 +113,42 @@ test('of two restores at once, one copies and the other waits for it [long]', ()
 test('a slow restore of a deleted topic finishes although the schedule would prune its backup [long]', () => {
   const scheduled = { ...SLOW, backupIntervalMs: 3000, backupsKept: 1 }
   return simulate(withStore(scheduled), async (c) => {
-    const admin = c.admin
-    await admin.createTopic('t', { policy: { partitions: 1, segmentEntries: 1 } })
+    await c.admin.createTopic('t', { policy: { partitions: 1, segmentEntries: 1 } })
     const producer = c.client.producer({ codec: 'none' })
     for (let i = 0; i < SEGMENTS; i++)
       await producer.send({ topic: 't', value: ''.padEnd(RECORD_BYTES) })
     let backupId = ''
     await c.until('a backup has it all', async () => {
-      const latest = (await admin.listBackups()).at(-1)
+      const latest = (await c.admin.listBackups()).at(-1)
       backupId = latest?.id ?? ''
       return (latest?.bytes ?? 0) > RECORD_BYTES * SEGMENTS
     })
-    await admin.deleteTopic('t')
-    const restore = admin.restore({ backupId })
+    await c.admin.deleteTopic('t')
+    const restore = c.admin.restore({ backupId })
     await c.sleep(10_000)
-    assert.notEqual(await outcomeOf(admin.deleteBackup(backupId)), 'ok')
+    assert.notEqual(await outcomeOf(c.admin.deleteBackup(backupId)), 'ok')
     await restore
     assert.equal((await recordsOf(c.client, 't')).length, SEGMENTS)
     await c.until('it is pruned', async () =>
-      (await admin.listBackups()).every(({ id }) => id !== backupId),
+      (await c.admin.listBackups()).every(({ id }) => id !== backupId),
     )
   })
 })
 
 test('a restore takes several names and patterns', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     const names = ['orders-eu', 'orders-us', 'orders', 'eu', 'old.orders-eu']
-    for (const name of names) await admin.createTopic(name, { policy: { partitions: 1 } })
-    await admin.backup()
-    for (const name of names) await admin.deleteTopic(name)
-    assert.equal(await outcomeOf(admin.restore({ topics: ['orders', 'or*x'] })), 'UNKNOWN_TOPIC')
+    for (const name of names) await c.admin.createTopic(name, { policy: { partitions: 1 } })
+    await c.admin.backup()
+    for (const name of names) await c.admin.deleteTopic(name)
+    assert.equal(await outcomeOf(c.admin.restore({ topics: ['orders', 'or*x'] })), 'UNKNOWN_TOPIC')
     assert.equal(
-      await outcomeOf(admin.restore({ topic: 'orders-*', newName: 'x' })),
+      await outcomeOf(c.admin.restore({ topic: 'orders-*', newName: 'x' })),
       'INVALID_ARGUMENT',
     )
-    assert.equal(await outcomeOf(admin.restore({ topics: [] })), 'INVALID_ARGUMENT')
-    assert.equal((await admin.restore({ topics: ['o*s-*u', 'eu', 'orders-*'] })).topicsDone, 4)
-    const restored = await admin.listTopics()
+    assert.equal(await outcomeOf(c.admin.restore({ topics: [] })), 'INVALID_ARGUMENT')
+    assert.equal((await c.admin.restore({ topics: ['o*s-*u', 'eu', 'orders-*'] })).topicsDone, 4)
+    const restored = await c.admin.listTopics()
     assert.deepEqual(restored, ['eu', 'old.orders-eu', 'orders-eu', 'orders-us'])
     assert.deepEqual(c.store.keys('pins/'), [])
   }))
@@ -177,13 +171,12 @@ test('without a backup, a new cluster restores what the tiered topics had upload
       await c.sleep(15_000)
     },
     async (c) => {
-      const admin = c.admin
-      assert.equal((await admin.verifyBackup({ from: 'old' })).topicsDone, 1)
-      const { backupId, warnings } = await admin.restore({ from: 'old' })
+      assert.equal((await c.admin.verifyBackup({ from: 'old' })).topicsDone, 1)
+      const { backupId, warnings } = await c.admin.restore({ from: 'old' })
       assert.equal(backupId, 'uploads')
       assert.match(warnings.join(), /^this is no backup/)
       assert.deepEqual(await valuesOf(c.client, 't'), written)
-      await assert.rejects(admin.restore({ from: 'empty' }), {
+      await assert.rejects(c.admin.restore({ from: 'empty' }), {
         code: 'UNKNOWN_BACKUP',
         message: /has no cluster.json/,
       })
@@ -213,18 +206,17 @@ test('brokers that keep only some topics respect a reservation that they learn l
 
 test('a restore that is run again after a newer backup asks which one is meant [long]', () =>
   simulate(withStore(SLOW), async (c) => {
-    const admin = c.admin
     const { values, backupId } = await lostTopic(c)
     const { outcome, broker } = await twoThirdsRestored(c)
     await c.start(broker, withStore(SLOW))
     await outcome
-    await admin.backup()
+    await c.admin.backup()
     for (const options of [{}, { topic: 't' }])
-      await assert.rejects(admin.restore(options), {
+      await assert.rejects(c.admin.restore(options), {
         code: 'INVALID_ARGUMENT',
         hint: new RegExp(backupId),
       })
-    await admin.restore({ backupId })
+    await c.admin.restore({ backupId })
     assert.deepEqual(await valuesOf(c.client, 't'), values)
   }))
 

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { SegmentView } from '../../../src/model/topic/metadata.ts'
 import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { membershipOf } from '../../../src/sim/settings.ts'
+import { atLevel } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
-import type { StoreTap } from './damage-support.ts'
-import { isAlerting, simulateDamage, untilCleared } from './damage-support.ts'
+import { idGrant } from '../auth/transaction-support.ts'
+import { isAlerting, type StoreTap, simulateDamage, untilCleared } from './damage-support.ts'
 import { NO_STORE } from './read-support.ts'
 import {
   recordsOf,
@@ -28,12 +28,11 @@ async function saved(
   policy: Partial<TopicPolicy> = PLAIN,
   fill: () => Promise<unknown> = () => writeRounds(c, 't', 3),
 ): Promise<string[]> {
-  const admin = c.admin
-  await admin.createTopic('t', { policy })
+  await c.admin.createTopic('t', { policy })
   await fill()
   const records = await recordsOf(c.client, 't')
-  await admin.backup()
-  await admin.deleteTopic('t')
+  await c.admin.backup()
+  await c.admin.deleteTopic('t')
   await c.until('the files are gone', () => segmentFilesOf(c, 't').length === 0)
   return records
 }
@@ -83,10 +82,7 @@ function isRestored(key: string): boolean {
 
 test('a restored topic with splits and transactions gets its replicas, and outlives the store [long]', () =>
   simulateDamage({}, async (c) => {
-    const admin = c.admin
-    await c.access.grant('admin', [
-      { operation: 'produce', resource: 'transactional-id', name: 'tx' },
-    ])
+    await c.access.grant('admin', [idGrant('produce', 'tx')])
     const records = await saved(c, { partitions: 2 }, async () => {
       const producer = c.client.producer({ transactionalId: 'tx' })
       for (const [i, value] of ['aborted', 'aborted', 'aborted', 'kept', 'aborted'].entries()) {
@@ -96,69 +92,66 @@ test('a restored topic with splits and transactions gets its replicas, and outli
         })
         await outcome.catch(() => {})
       }
-      await admin.splitRange('t', 0)
+      await c.admin.splitRange('t', 0)
       await writeRounds(c, 't', 1)
     })
     assert.equal(records.length, 4)
-    await admin.restore()
+    await c.admin.restore()
     await replicated(c)
     for (const index of [0, 1, 2]) await c.start(index)
     await readsWithoutStore(c, records)
-    for (const { id } of await admin.listBackups()) await admin.deleteBackup(id)
+    for (const { id } of await c.admin.listBackups()) await c.admin.deleteBackup(id)
     await c.until('the store is empty', () => c.store.keys('segments/').length === 0)
     await readsWithoutStore(c, records)
   }))
 
 test('a segment of several parts is repaired in place, restored and downloaded [long]', () =>
   simulateDamage({}, async (c, tap) => {
-    const admin = c.admin
-    await admin.createTopic('t', { policy: { partitions: 2, segmentBytes: 2 ** 26 } })
+    await c.admin.createTopic('t', { policy: { partitions: 2, segmentBytes: 2 ** 26 } })
     const producer = c.client.producer()
     for (let i = 0; i < 45; i++)
       await producer.send({ topic: 't', partition: i % 2, value: String(i).padEnd(200_000) })
     const records = await recordsOf(c.client, 't')
-    await admin.backup()
+    await c.admin.backup()
     const keys = c.store.keys('segments/')
     assert.equal(keys.length, 3)
     c.store.damage(keys[1] ?? '', { kind: 'truncate' })
     tap.requests.put.length = 0
-    assert.equal((await admin.scrub('t')).repaired, 1)
+    assert.equal((await c.admin.scrub('t')).repaired, 1)
     assert.deepEqual(
       tap.requests.put.filter((key) => key.startsWith('segments/')),
       [keys[1]],
     )
-    await admin.deleteTopic('t')
-    await admin.restore()
+    await c.admin.deleteTopic('t')
+    await c.admin.restore()
     await replicated(c)
     await readsWithoutStore(c, records)
   }))
 
 test('a restored compacted topic gets its replicas despite remote_storage, and is compacted again', () =>
   simulateDamage({}, async (c) => {
-    const admin = c.admin
     const records = await saved(c, { ...TIERED, cleanupPolicy: 'compact' }, async () => {
       await writeRounds(c, 't', 2)
-      await admin.compactTopic('t')
+      await c.admin.compactTopic('t')
     })
-    await admin.restore()
+    await c.admin.restore()
     await replicated(c)
     await readsWithoutStore(c, records)
     const newest = await writeRounds(c, 't', 1, 'n')
-    await admin.compactTopic('t')
+    await c.admin.compactTopic('t')
     assert.deepEqual(await valuesOf(c.client, 't'), newest)
   }))
 
 test('disabling remote_storage downloads nothing until the local limits are removed too', () =>
   simulateDamage({}, async (c) => {
-    const admin = c.admin
     const records = await saved(c, TIERED)
-    await admin.restore()
+    await c.admin.restore()
     await writeRounds(c, 't', 1, 'n')
     await untilOffloaded(c, 't', 4)
-    await admin.alterTopic('t', { remoteStorage: 'disabled' })
+    await c.admin.alterTopic('t', { remoteStorage: 'disabled' })
     await c.sleep(5000)
     assert.deepEqual([await replicaCounts(c), await issuesOf(c)], [[0, 0, 0, 0], ''])
-    await admin.alterTopic('t', { localRetentionMs: -1 })
+    await c.admin.alterTopic('t', { localRetentionMs: -1 })
     await c.until('replicated', async () => (await replicaCounts(c)).join() === '3,3,3,0')
     assert.equal((await recordsOf(c.client, 't')).length, records.length + 2)
   }))
@@ -234,7 +227,6 @@ test('downloads wait for disk space without stopping writes', () =>
 
 test('replicas go to different zones, and not to a draining broker [long]', () =>
   simulateDamage({}, async (c) => {
-    const admin = c.admin
     const records = await saved(c, { ...PLAIN, replicationFactor: 2, minInsyncReplicas: 1 })
     for (const [index, rackLabel] of ['a', 'a', 'a', 'b', 'b'].entries())
       await c.start(
@@ -242,10 +234,10 @@ test('replicas go to different zones, and not to a draining broker [long]', () =
         withStore({}, { membership: { ...membershipOf([0], 60_000), rackLabel } }),
       )
     await c.sleep(5000)
-    const { brokers } = await admin.describeCluster()
+    const { brokers } = await c.admin.describeCluster()
     const [draining, other] = brokers.filter(({ rackLabel }) => rackLabel === 'b')
-    await admin.setBrokerRole(draining?.nodeId ?? assert.fail(), 'draining')
-    await admin.restore()
+    await c.admin.setBrokerRole(draining?.nodeId ?? assert.fail(), 'draining')
+    await c.admin.restore()
     await replicated(c, 2)
     for (const { replicas } of await sealed(c))
       assert.deepEqual(
@@ -266,10 +258,9 @@ test('a broker without the store gets its replicas from the others', () =>
     assert.deepEqual(await recordsOf(c.client, 't'), records)
   }))
 
-test('a topic that was restored at feature level 2 gets its replicas after the upgrade', async () => {
-  const older = { capabilities: { ...CAPABILITIES, featureLevel: 2 } }
-  await simulate(withStore(), { brokers: 0 }, async (c) => {
-    await c.startAll(3, withStore({}, older))
+test('a topic that was restored at feature level 2 gets its replicas after the upgrade', () =>
+  simulate(withStore(), { brokers: 0 }, async (c) => {
+    await c.startAll(3, withStore({}, atLevel(2)))
     await c.sleep(3000)
     const records = await saved(c)
     await c.admin.restore()
@@ -280,8 +271,7 @@ test('a topic that was restored at feature level 2 gets its replicas after the u
     }
     await replicated(c)
     await readsWithoutStore(c, records)
-  })
-})
+  }))
 
 const ENDINGS: Readonly<Record<string, (c: Cluster) => Promise<unknown>>> = {
   retention: (c) => c.admin.alterTopic('t', { retentionMs: 1000 }),

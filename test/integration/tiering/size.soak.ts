@@ -8,17 +8,16 @@ import { recordsOf, withStore } from './support.ts'
 
 test('a backup of 1,000 topics is restored whole', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     const producer = c.client.producer()
     const topics = Array.from({ length: 1000 }, (_, i) => `t${i}`)
     await forEachConcurrently(topics, 50, async (topic) => {
-      await admin.createTopic(topic, { policy: { partitions: 1 } })
+      await c.admin.createTopic(topic, { policy: { partitions: 1 } })
       await producer.send({ topic, value: topic })
     })
-    await admin.backup()
-    await forEachConcurrently(topics, 50, (topic) => admin.deleteTopic(topic))
+    await c.admin.backup()
+    await forEachConcurrently(topics, 50, (topic) => c.admin.deleteTopic(topic))
     await c.sleep(10_000)
-    assert.equal((await admin.restore()).topicsDone, topics.length)
+    assert.equal((await c.admin.restore()).topicsDone, topics.length)
     await forEachConcurrently(topics, 50, async (topic) =>
       assert.deepEqual(await recordsOf(c.client, topic), [`0@0 ${topic}`]),
     )
@@ -26,16 +25,15 @@ test('a backup of 1,000 topics is restored whole', () =>
 
 test('a topic with too many segments for one metadata command is restored with fewer', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     const policy = { partitions: 1024, ranges: 1, rangeMode: 'fixed', segmentEntries: 1 } as const
-    await admin.createTopic('t', { policy })
+    await c.admin.createTopic('t', { policy })
     const producer = c.client.producer()
     for (let i = 0; i < 600; i++)
       await producer.send({ topic: 't', partition: i % 7, value: `${i}` })
-    await admin.backup()
-    await admin.restore({ topic: 't', newName: 'copy' })
+    await c.admin.backup()
+    await c.admin.restore({ topic: 't', newName: 'copy' })
     const count = async (topic: string) =>
-      (await admin.describeTopic(topic)).ranges[0]?.segments.length ?? 0
+      (await c.admin.describeTopic(topic)).ranges[0]?.segments.length ?? 0
     assert.ok((await count('copy')) < 0.6 * (await count('t')))
     for (const topic of ['t', 'copy']) await producer.send({ topic, partition: 0, value: 'new' })
     const records = await recordsOf(c.client, 'copy')
@@ -45,7 +43,6 @@ test('a topic with too many segments for one metadata command is restored with f
 
 test('a topic with too many segments for one response is described in part, and says so', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
     const policy = { partitions: 10_000, ranges: 1, rangeMode: 'fixed', segmentEntries: 1 } as const
     const producer = c.client.producer()
     for (const [topic, segments] of [
@@ -53,10 +50,10 @@ test('a topic with too many segments for one response is described in part, and 
       ['b', 120],
       ['c', 220],
     ] as const) {
-      await admin.createTopic(topic, { policy })
+      await c.admin.createTopic(topic, { policy })
       for (let i = 0; i < segments; i++) await producer.send({ topic, partition: 0, value: `${i}` })
     }
-    const views = await admin.describeTopics(['a', 'b', 'c'])
+    const views = await c.admin.describeTopics(['a', 'b', 'c'])
     assert.deepEqual(
       views.map(({ isPartial, ranges }) => [isPartial, (ranges[0]?.segments.length ?? 0) > 1]),
       [

@@ -4,7 +4,7 @@ import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import type { Client } from '../../../src/client/api.ts'
 import type { Cluster, Settings } from '../../../src/sim/cluster.ts'
 import { readAll } from '../../support/client/read.ts'
-import { secured } from '../../support/setups.ts'
+import { atLevel, secured } from '../../support/setups.ts'
 import type { TestSetup } from '../../support/simulate.ts'
 
 export const DELETE_DELAY_MS = 2000
@@ -34,6 +34,17 @@ export function withStore(
   return { ...secured(3, settings), warmUpMs: 3000, deadlineMs: 400_000 }
 }
 
+/** Starts three brokers, of which the first has an earlier feature level. */
+export async function startWithOneAtLevel(
+  c: Cluster,
+  level: number,
+  changes: Partial<ObjectStoreSettings> = {},
+): Promise<void> {
+  await Promise.all(
+    [0, 1, 2].map((i) => c.start(i, withStore(changes, i === 0 ? atLevel(level) : {}))),
+  )
+}
+
 /** Writes `rounds` segments, each with one record per partition. Returns the values. */
 export async function writeRounds(
   c: Cluster,
@@ -59,6 +70,19 @@ export async function untilOffloaded(c: Cluster, topic: string, segments: number
     const status = await c.admin.describeRemoteStorage(topic)
     return status.offloadedSegments >= segments && status.pendingSegments === 0
   })
+}
+
+/** Creates a tiered topic whose first segments are only in the store. Returns their values. */
+export async function createOffloaded(
+  c: Cluster,
+  topic: string,
+  segments: number,
+  label?: string,
+): Promise<string[]> {
+  await c.admin.createTopic(topic, { policy: TIERED })
+  const values = await writeRounds(c, topic, segments, label)
+  await untilOffloaded(c, topic, segments)
+  return values
 }
 
 export function segmentFilesOf(c: Cluster, topic: string): string[] {

@@ -3,8 +3,11 @@ import { test } from 'node:test'
 import { utf8 } from '../../../src/base/bytes.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { outcomeOf } from '../../support/access.ts'
+import { readValues } from '../../support/client/read.ts'
 import { simulate } from '../../support/simulate.ts'
+import { createUploaded } from './damage-support.ts'
 import {
+  createOffloaded,
   DELETE_DELAY_MS,
   segmentFilesOf,
   TIERED,
@@ -26,22 +29,14 @@ test('offloaded records are read by offset and by time, also after every broker 
     const readBefore = c.store.counts.bytesGot
     assert.deepEqual(await valuesOf(c.client, 't'), [...early, ...late])
     assert.ok(c.store.counts.bytesGot > readBefore)
-    const values: string[] = []
-    for await (const { value } of c.client.consumer({
-      topic: 't',
-      from: { timestampMs },
-      stopAtEnd: true,
-    }))
-      values.push(Buffer.from(value ?? []).toString())
+    const values = await readValues(c.client, 't', { from: { timestampMs } })
     assert.deepEqual(values.sort(), late)
     await c.until('healthy', async () => (await c.admin.describeCluster()).issues.length === 0)
   }))
 
 test('during an outage writes go on and keep their local copies, and old records fail retriably [long]', () =>
   simulate(withStore(), async (c) => {
-    await c.admin.createTopic('t', { policy: TIERED })
-    const old = await writeRounds(c, 't', 1, 'a')
-    await untilOffloaded(c, 't', 1)
+    const old = await createOffloaded(c, 't', 1, 'a')
     c.store.faults.outage = 'hang'
     const fresh = await writeRounds(c, 't', 3, 'b')
     await assert.rejects(valuesOf(c.client, 't'), { retriable: true })
@@ -58,9 +53,7 @@ for (const [fault, state] of [
 ] as const) {
   test(`an object that is ${state} is reported as damage`, () =>
     simulate(withStore(), async (c) => {
-      await c.admin.createTopic('t', { policy: TIERED })
-      await writeRounds(c, 't', 1)
-      await untilOffloaded(c, 't', 1)
+      await createOffloaded(c, 't', 1)
       await c.sleep(1000)
       c.store[fault](c.store.keys('segments/').find((key) => key.endsWith('/000000')) ?? '')
       assert.equal(await outcomeOf(valuesOf(c.client, 't')), 'DAMAGED')
@@ -72,15 +65,9 @@ for (const [fault, state] of [
 
 test('an upload that was lost before its local copies go is uploaded again', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
-    await admin.createTopic('t', { policy: { ...TIERED, localRetentionMs: -1 } })
-    const values = await writeRounds(c, 't', 2)
-    await c.until(
-      'uploaded',
-      async () => (await admin.describeRemoteStorage('t')).uploadedSegments === 2,
-    )
+    const values = await createUploaded(c, 2)
     for (const key of c.store.keys('segments/')) c.store.delete(key)
-    await admin.alterTopic('t', { localRetentionMs: 0 })
+    await c.admin.alterTopic('t', { localRetentionMs: 0 })
     await untilOffloaded(c, 't', 2)
     await c.sleep(1000)
     assert.deepEqual(await valuesOf(c.client, 't'), values)
@@ -88,14 +75,11 @@ test('an upload that was lost before its local copies go is uploaded again', () 
 
 test("a deleted topic's objects go after the delay, and an abandoned upload after a longer one [long]", () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
-    const { topicId } = await admin.createTopic('kept', { policy: { partitions: 1 } })
+    const { topicId } = await c.admin.createTopic('kept', { policy: { partitions: 1 } })
     const abandoned = `segments/${topicId}/0-1-0123456789abcdef/000000`
-    await admin.createTopic('t', { policy: TIERED })
-    await writeRounds(c, 't', 2)
-    await untilOffloaded(c, 't', 2)
+    await createOffloaded(c, 't', 2)
     await c.store.connect().put(abandoned, utf8('part'))
-    await admin.deleteTopic('t')
+    await c.admin.deleteTopic('t')
     await c.sleep(DELETE_DELAY_MS - 100)
     assert.equal(c.store.keys('segments/').length, 5)
     await c.until('deleted', () => c.store.keys('segments/').length === 1)
@@ -104,28 +88,25 @@ test("a deleted topic's objects go after the delay, and an abandoned upload afte
     await c.until('collected', () => c.store.keys('segments/').length === 0)
   }))
 
-test("another cluster's prefix is refused and left alone", async () => {
-  const owner = utf8(JSON.stringify({ format: 1, clusterId: 'other', storeId: 'id' }))
-  const prepare = (c: Cluster): void => void c.store.connect().put('cluster.json', owner)
-  const run = async (c: Cluster): Promise<void> => {
-    const admin = c.admin
-    await assert.rejects(admin.createTopic('t', { policy: TIERED }), /belongs to another cluster/)
-    assert.equal(await outcomeOf(admin.backup()), 'OBJECT_STORE_MISCONFIGURED')
+const owner = utf8(JSON.stringify({ format: 1, clusterId: 'other', storeId: 'id' }))
+const prepare = (c: Cluster): void => void c.store.connect().put('cluster.json', owner)
+
+test("another cluster's prefix is refused and left alone", () =>
+  simulate(withStore(), { prepare }, async (c) => {
+    await assert.rejects(c.admin.createTopic('t', { policy: TIERED }), /belongs to another cluster/)
+    assert.equal(await outcomeOf(c.admin.backup()), 'OBJECT_STORE_MISCONFIGURED')
     assert.deepEqual([c.store.keys(), c.store.peek('cluster.json')], [['cluster.json'], owner])
-  }
-  await simulate(withStore(), { prepare }, run)
-})
+  }))
 
 test('a segment that retention drops during its upload is not reported as a failure', () =>
   simulate(withStore(), async (c) => {
-    const admin = c.admin
-    await admin.createTopic('t', { policy: { ...TIERED, replicationFactor: 1 } })
+    await c.admin.createTopic('t', { policy: { ...TIERED, replicationFactor: 1 } })
     c.store.faults.latencyMs = [10_000, 10_000]
     await writeRounds(c, 't', 1)
     await c.until('the upload has begun', () => c.store.keys('segments/').length > 0)
-    await admin.alterTopic('t', { retentionMs: 1000 })
+    await c.admin.alterTopic('t', { retentionMs: 1000 })
     await c.sleep(30_000)
-    assert.equal((await admin.describeRemoteStorage('t')).uploadedSegments, 0)
+    assert.equal((await c.admin.describeRemoteStorage('t')).uploadedSegments, 0)
     assert.deepEqual(
       c.logs.filter(({ message }) => message.includes('upload')).map(({ fields }) => fields),
       [],

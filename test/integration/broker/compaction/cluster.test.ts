@@ -1,7 +1,7 @@
 // Compaction on whole brokers in virtual time.
 
 import assert from 'node:assert/strict'
-import { mock } from 'node:test'
+import { mock, test } from 'node:test'
 import { fromUtf8 } from '../../../../src/base/bytes.ts'
 import { LogConsumer } from '../../../../src/client/consumer/consumer.ts'
 import { emptyState, putTopic } from '../../../../src/core/metadata/machine.ts'
@@ -10,16 +10,16 @@ import { GENERATION_BASE, parseKeyText } from '../../../../src/model/segment/key
 import { type Copy, currentCopies } from '../../../../src/sim/checkers/segment-files.ts'
 import type { Machine } from '../../../../src/sim/machine.ts'
 import { connectClient } from '../../../../src/sim/workloads/client.ts'
+import { cutOff } from '../../links.ts'
 import {
   compactNow,
   isAlertFiring,
-  isolateBroker,
   lastReplica,
   listRecords,
-  onCluster,
   scanText,
   TOPIC,
   topicOf,
+  withChangelog,
   writePairs,
 } from './support.ts'
 
@@ -30,10 +30,8 @@ function outputOf({ disk }: Machine): Copy {
   return found?.[1] ?? assert.fail('no compacted segment')
 }
 
-onCluster(
-  'compaction combines the segments of split and merged ranges, and seeks skip the gaps [long]',
-  {},
-  async (c) => {
+test('compaction combines the segments of split and merged ranges, and seeks skip the gaps [long]', () =>
+  withChangelog({}, async (c) => {
     const admin = c.admin
     await writePairs(c, 'a=1 b=2 c=3')
     const [left, right] = await admin.splitRange(TOPIC, 0)
@@ -52,46 +50,44 @@ onCluster(
     const state = emptyState()
     putTopic(state, topic)
     assert.deepEqual(decodeSnapshot(encodeSnapshot(state)), state)
-  },
-)
+  }))
 
-onCluster('a compacted topic refuses a record without a key, compressed or not', {}, async (c) => {
-  const value = 'v'.repeat(2000)
-  for (const codec of ['none', 'gzip'] as const) {
-    const producer = c.client.producer({ codec })
-    await assert.rejects(producer.send({ topic: TOPIC, partition: 0, value }), {
-      code: 'KEY_REQUIRED',
-    })
-    await producer.send({ topic: TOPIC, partition: 0, key: codec, value })
-  }
-  assert.deepEqual(
-    (await scanText(c.client)).map(({ key }) => key),
-    ['none', 'gzip'],
-  )
-})
+test('a compacted topic refuses a record without a key, compressed or not', () =>
+  withChangelog({}, async (c) => {
+    const value = 'v'.repeat(2000)
+    for (const codec of ['none', 'gzip'] as const) {
+      const producer = c.client.producer({ codec })
+      await assert.rejects(producer.send({ topic: TOPIC, partition: 0, value }), {
+        code: 'KEY_REQUIRED',
+      })
+      await producer.send({ topic: TOPIC, partition: 0, key: codec, value })
+    }
+    assert.deepEqual(
+      (await scanText(c.client)).map(({ key }) => key),
+      ['none', 'gzip'],
+    )
+  }))
 
-onCluster(
-  'background compaction waits for min_compaction_lag_ms and delete_retention_ms [long]',
-  { minCompactionLagMs: 3000, deleteRetentionMs: 4000, retentionMs: 1000 },
-  async (c) => {
-    await writePairs(c, 'b=2 b a=1')
-    assert.equal(await compactNow(c), 'deferred')
-    assert.equal(await listRecords(c.client), '0:b=2 1:b=null 2:a=1')
-    await c.sleep(6000)
-    assert.equal(await listRecords(c.client), '1:b=null 2:a=1')
-    await c.sleep(4000)
-    assert.equal(await listRecords(c.client), '2:a=1')
-    await c.admin.alterTopic(TOPIC, { cleanupPolicy: 'delete' })
-    await assert.rejects(compactNow(c), { code: 'INVALID_POLICY' })
-    await c.sleep(2000)
-    assert.equal(await listRecords(c.client), '')
-  },
-)
+test('background compaction waits for min_compaction_lag_ms and delete_retention_ms [long]', () =>
+  withChangelog(
+    { minCompactionLagMs: 3000, deleteRetentionMs: 4000, retentionMs: 1000 },
+    async (c) => {
+      await writePairs(c, 'b=2 b a=1')
+      assert.equal(await compactNow(c), 'deferred')
+      assert.equal(await listRecords(c.client), '0:b=2 1:b=null 2:a=1')
+      await c.sleep(6000)
+      assert.equal(await listRecords(c.client), '1:b=null 2:a=1')
+      await c.sleep(4000)
+      assert.equal(await listRecords(c.client), '2:a=1')
+      await c.admin.alterTopic(TOPIC, { cleanupPolicy: 'delete' })
+      await assert.rejects(compactNow(c), { code: 'INVALID_POLICY' })
+      await c.sleep(2000)
+      assert.equal(await listRecords(c.client), '')
+    },
+  ))
 
-onCluster(
-  'a broker that is cut off does not serve records that compaction has since removed [long]',
-  { deleteRetentionMs: 0 },
-  async (c) => {
+test('a broker that is cut off does not serve records that compaction has since removed [long]', () =>
+  withChangelog({ deleteRetentionMs: 0 }, async (c) => {
     await writePairs(c, 'a=1 b=2')
     await compactNow(c)
     const away = lastReplica(c)
@@ -101,7 +97,7 @@ onCluster(
     const records = consumer[Symbol.asyncIterator]()
     await records.next()
     consumer.pause()
-    isolateBroker(c, away)
+    cutOff(c, away.host)
     await writePairs(c, 'a c=3')
     await compactNow(c)
     await c.sleep(3000)
@@ -112,13 +108,10 @@ onCluster(
       break
     }
     c.world.network.calm()
-  },
-)
+  }))
 
-onCluster(
-  'a compacted segment is scrubbed, repaired and moved off a lost broker [long]',
-  {},
-  async (c) => {
+test('a compacted segment is scrubbed, repaired and moved off a lost broker [long]', () =>
+  withChangelog({}, async (c) => {
     await writePairs(c, 'a=1 a=2')
     await compactNow(c)
     const replica = lastReplica(c)
@@ -130,34 +123,31 @@ onCluster(
     await c.sleep(14_000)
     assert.notEqual(lastReplica(c), replica)
     assert.equal(await listRecords(c.client), '1:a=2')
-  },
-)
+  }))
 
-onCluster(
-  'a full disk stops a compaction job, raises an alert and loses no records [long]',
-  { replicationFactor: 1, segmentEntries: 1, minCompactionLagMs: 4000 },
-  async (c) => {
-    await writePairs(c, 'a=1 a=2')
-    await c.sleep(1000)
-    for (const machine of c.machines) machine.fill(200_000)
-    await c.sleep(4000)
-    await assert.rejects(compactNow(c), {
-      message: /compaction of topic changelog failed: the disk of a replica is full/,
-    })
-    assert.equal(await listRecords(c.client), '0:a=1 1:a=2')
-    assert.equal(await isAlertFiring(c), true)
-    for (const machine of c.machines) machine.clearFaults()
-    await c.sleep(2000)
-    await compactNow(c)
-    assert.equal(await isAlertFiring(c), false)
-    assert.equal(await listRecords(c.client), '1:a=2')
-  },
-)
+test('a full disk stops a compaction job, raises an alert and loses no records [long]', () =>
+  withChangelog(
+    { replicationFactor: 1, segmentEntries: 1, minCompactionLagMs: 4000 },
+    async (c) => {
+      await writePairs(c, 'a=1 a=2')
+      await c.sleep(1000)
+      for (const machine of c.machines) machine.fill(200_000)
+      await c.sleep(4000)
+      await assert.rejects(compactNow(c), {
+        message: /compaction of topic changelog failed: the disk of a replica is full/,
+      })
+      assert.equal(await listRecords(c.client), '0:a=1 1:a=2')
+      assert.equal(await isAlertFiring(c), true)
+      for (const machine of c.machines) machine.clearFaults()
+      await c.sleep(2000)
+      await compactNow(c)
+      assert.equal(await isAlertFiring(c), false)
+      assert.equal(await listRecords(c.client), '1:a=2')
+    },
+  ))
 
-onCluster(
-  'a disk that fills during compaction loses no records, and other topics are still compacted [long]',
-  { minCompactionLagMs: 1000 },
-  async (c) => {
+test('a disk that fills during compaction loses no records, and other topics are still compacted [long]', () =>
+  withChangelog({ minCompactionLagMs: 1000 }, async (c) => {
     const admin = c.admin
     const producer = c.client.producer()
     const value = 'v'.repeat(100_000)
@@ -184,13 +174,10 @@ onCluster(
     await compactNow(c)
     assert.deepEqual(await scanText(c.client), before.slice(1))
     assert.equal(await isAlertFiring(c), false)
-  },
-)
+  }))
 
-onCluster(
-  'an SDK table loads the live keys of a compacted topic and follows changes',
-  { deleteRetentionMs: 0 },
-  async (c) => {
+test('an SDK table loads the live keys of a compacted topic and follows changes', () =>
+  withChangelog({ deleteRetentionMs: 0 }, async (c) => {
     await writePairs(c, 'a=1 é=2 a=3 c=4 c')
     await compactNow(c)
     const table = c.client.table(TOPIC)
@@ -204,21 +191,19 @@ onCluster(
     await table.close()
     assert.throws(() => table.get('d'), { code: 'CLOSED' })
     await assert.rejects(c.client.table('absent').ready, { code: 'UNKNOWN_TOPIC' })
-  },
-)
+  }))
 
-onCluster('an SDK table fails when its onChange callback rejects', {}, async (c) => {
-  const table = c.client.table(TOPIC, { onChange: () => Promise.reject(new Error('declined')) })
-  await table.ready
-  await writePairs(c, 'a=1')
-  await c.sleep(1000)
-  assert.throws(() => table.get('a'), { message: 'declined' })
-})
+test('an SDK table fails when its onChange callback rejects', () =>
+  withChangelog({}, async (c) => {
+    const table = c.client.table(TOPIC, { onChange: () => Promise.reject(new Error('declined')) })
+    await table.ready
+    await writePairs(c, 'a=1')
+    await c.sleep(1000)
+    assert.throws(() => table.get('a'), { message: 'declined' })
+  }))
 
-onCluster(
-  'an SDK table is not ready while compaction has hidden a live key from it',
-  {},
-  async (c) => {
+test('an SDK table is not ready while compaction has hidden a live key from it', () =>
+  withChangelog({}, async (c) => {
     await writePairs(c, 'a=1')
     const overwrites = ['a=2', 'a=3', 'a=4']
     // Each read fixes its end offsets, and then loses its only record to compaction.
@@ -242,13 +227,10 @@ onCluster(
     } finally {
       spy.mock.restore()
     }
-  },
-)
+  }))
 
-onCluster(
-  'a consumer group reads across compaction gaps and commits the end offset [long]',
-  { partitions: 1, deleteRetentionMs: 0 },
-  async (c) => {
+test('a consumer group reads across compaction gaps and commits the end offset [long]', () =>
+  withChangelog({ partitions: 1, deleteRetentionMs: 0 }, async (c) => {
     await writePairs(c, 'a=1 a=2 b=3 b')
     await compactNow(c)
     await c.sleep(2000)
@@ -262,13 +244,10 @@ onCluster(
       partitions.map(({ lag }) => lag),
       [0],
     )
-  },
-)
+  }))
 
-onCluster(
-  'compaction stops starting jobs when several partitions end in expired tombstones [long]',
-  { deleteRetentionMs: 2000 },
-  async (c, generations) => {
+test('compaction stops starting jobs when several partitions end in expired tombstones [long]', () =>
+  withChangelog({ deleteRetentionMs: 2000 }, async (c, generations) => {
     const producer = c.client.producer()
     for (const partition of [0, 1]) {
       await producer.send({ topic: TOPIC, partition, key: 'a', value: null })
@@ -279,5 +258,4 @@ onCluster(
     const { size } = generations
     await c.sleep(10_000)
     assert.equal(generations.size, size)
-  },
-)
+  }))

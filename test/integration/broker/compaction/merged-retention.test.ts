@@ -1,10 +1,11 @@
 // Size retention of a topic that was compacted after a merge.
 
 import assert from 'node:assert/strict'
+import { test } from 'node:test'
 import type { Range } from '../../../../src/core/metadata/types.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { compactNow, onCluster, scanText, TOPIC, topicOf } from './support.ts'
+import { compactNow, scanText, TOPIC, topicOf, withChangelog } from './support.ts'
 
 const POLICY = { cleanupPolicy: 'compact,delete', retentionBytes: MIB, segmentEntries: 1 } as const
 const OLD = ['old0', 'old1', 'old2', 'old3', 'old4']
@@ -25,26 +26,23 @@ function sealedRanges(c: Cluster): readonly Range[] {
 
 /** The record `new` is the newest, but the number of its segment is that of the oldest. */
 async function mergeAndCompact(c: Cluster): Promise<void> {
-  const admin = c.admin
-  await admin.alterTopic(TOPIC, { minCompactionLagMs: 600_000 })
-  const [left, right] = await admin.splitRange(TOPIC, 0)
+  await c.admin.alterTopic(TOPIC, { minCompactionLagMs: 600_000 })
+  const [left, right] = await c.admin.splitRange(TOPIC, 0)
   for (const key of OLD) await send(c, 0, key)
   await send(c, 1, 'new', 10)
-  await admin.mergeRanges(TOPIC, left.range, right.range)
+  await c.admin.mergeRanges(TOPIC, left.range, right.range)
   // Otherwise a job could rewrite each parent alone.
   const isSettled = () =>
     sealedRanges(c).length === 3 &&
     sealedRanges(c).every(({ segments }) => segments.every(({ digest }) => digest !== ''))
   await c.until(isSettled)
-  await admin.alterTopic(TOPIC, { minCompactionLagMs: 0 })
+  await c.admin.alterTopic(TOPIC, { minCompactionLagMs: 0 })
   assert.equal(await compactNow(c), 'done')
   assert.deepEqual(await keys(c), ['new', ...OLD])
 }
 
-onCluster(
-  'size retention drops the oldest records of a merged range first [long]',
-  POLICY,
-  async (c) => {
+test('size retention drops the oldest records of a merged range first [long]', () =>
+  withChangelog(POLICY, async (c) => {
     await mergeAndCompact(c)
     let kept = await keys(c)
     const oldCounts = new Set<number>()
@@ -58,13 +56,10 @@ onCluster(
       assert.deepEqual(old, kept.includes('new') ? OLD.slice(OLD.length - old.length) : [])
     }
     assert.ok(oldCounts.size > 2, 'the old records went in several steps')
-  },
-)
+  }))
 
-onCluster(
-  'the parents of a merged range are rewritten in place until their records fit into one output',
-  POLICY,
-  async (c, generations) => {
+test('the parents of a merged range are rewritten in place until their records fit into one output', () =>
+  withChangelog(POLICY, async (c, generations) => {
     await mergeAndCompact(c)
     await send(c, 0, 'old2', 10)
     assert.equal(await compactNow(c), 'done')
@@ -87,5 +82,4 @@ onCluster(
     assert.deepEqual(sealedRanges(c), [])
     assert.deepEqual(await offsets(), [7, 8, 9, 10, 11])
     assert.deepEqual(await keys(c), ['new', ...OLD])
-  },
-)
+  }))

@@ -1,14 +1,15 @@
 // Readers whose unread records are removed by compaction.
 
 import assert from 'node:assert/strict'
-import { mock } from 'node:test'
+import { mock, test } from 'node:test'
 import { fromUtf8 } from '../../../../src/base/bytes.ts'
 import { ClusterAdmin } from '../../../../src/client/admin/admin.ts'
 import type { ConsumerOptions } from '../../../../src/client/api.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { connectClient } from '../../../../src/sim/workloads/client.ts'
 import { briefTopicView } from '../../../../src/wire/native/topic-view.ts'
-import { compactNow, listRecords, onCluster, TOPIC, writePairs } from './support.ts'
+import { cutOff } from '../../links.ts'
+import { compactNow, listRecords, TOPIC, withChangelog, writePairs } from './support.ts'
 
 /** Reads to the end. `meanwhile` runs after each record, with the prefetched ones discarded. */
 async function slowRead(
@@ -33,10 +34,8 @@ async function overwrite(c: Cluster, pairs: string): Promise<void> {
   await c.sleep(2000)
 }
 
-onCluster(
-  'a read to the end of a compacted topic gets the keys that are overwritten meanwhile [long]',
-  {},
-  async (c) => {
+test('a read to the end of a compacted topic gets the keys that are overwritten meanwhile [long]', () =>
+  withChangelog({}, async (c) => {
     await writePairs(c, 'a=1 b=1 c=1 d=1')
     const overwrites = ['b=2 d=2', 'c=3 d=3', 'd=4']
     const seen = await slowRead(c, (count) => {
@@ -44,26 +43,24 @@ onCluster(
       return pairs === undefined ? undefined : overwrite(c, pairs)
     })
     assert.equal(seen, 'a=1 c=1 b=2 c=3 d=4')
-  },
-)
+  }))
 
-onCluster("a group's read gets keys that are overwritten beyond its prefetch", {}, async (c) => {
-  const keys = Array.from({ length: 8 }, (_, n) => `k${n}`)
-  const padding = '0'.repeat(3000)
-  for (const key of keys) await writePairs(c, `${key}=${padding}1`)
-  const options = { topic: TOPIC, group: 'g', stopAtEnd: true, prefetchBytes: 1024 }
-  const seen = new Set<string>()
-  for await (const { key } of c.client.consumer(options)) {
-    if (seen.size === 0) await overwrite(c, keys.map((one) => `${one}=2`).join(' '))
-    seen.add(fromUtf8(key ?? assert.fail('no key')))
-  }
-  assert.deepEqual([...seen].sort(), keys)
-})
+test("a group's read gets keys that are overwritten beyond its prefetch", () =>
+  withChangelog({}, async (c) => {
+    const keys = Array.from({ length: 8 }, (_, n) => `k${n}`)
+    const padding = '0'.repeat(3000)
+    for (const key of keys) await writePairs(c, `${key}=${padding}1`)
+    const options = { topic: TOPIC, group: 'g', stopAtEnd: true, prefetchBytes: 1024 }
+    const seen = new Set<string>()
+    for await (const { key } of c.client.consumer(options)) {
+      if (seen.size === 0) await overwrite(c, keys.map((one) => `${one}=2`).join(' '))
+      seen.add(fromUtf8(key ?? assert.fail('no key')))
+    }
+    assert.deepEqual([...seen].sort(), keys)
+  }))
 
-onCluster(
-  'a read gets every live key of a compacted topic that is too large to describe',
-  {},
-  async (c) => {
+test('a read gets every live key of a compacted topic that is too large to describe', () =>
+  withChangelog({}, async (c) => {
     const describe: ClusterAdmin['describeTopic'] = Reflect.get(
       ClusterAdmin.prototype,
       'describeTopic',
@@ -78,13 +75,10 @@ onCluster(
     await writePairs(c, 'a=1 b=1')
     const read = slowRead(c, (count) => (count === 1 ? overwrite(c, 'b=2') : undefined))
     assert.equal(await read.finally(() => spy.mock.restore()), 'a=1 b=2')
-  },
-)
+  }))
 
-onCluster(
-  'a read to the end survives a split and a change to the compact policy',
-  { cleanupPolicy: 'delete' },
-  async (c) => {
+test('a read to the end survives a split and a change to the compact policy', () =>
+  withChangelog({ cleanupPolicy: 'delete' }, async (c) => {
     const admin = c.admin
     await writePairs(c, 'a=1 b=1')
     const seen = await slowRead(c, async (count) => {
@@ -94,14 +88,11 @@ onCluster(
       await overwrite(c, 'b=2')
     })
     assert.equal(seen, 'a=1 b=2')
-  },
-)
+  }))
 
 for (const group of [undefined, 'g']) {
-  onCluster(
-    `a read ${group ? 'with' : 'without'} a group gets every key if compaction is turned on and off meanwhile`,
-    { cleanupPolicy: 'delete' },
-    async (c) => {
+  test(`a read ${group ? 'with' : 'without'} a group gets every key if compaction is turned on and off meanwhile`, () =>
+    withChangelog({ cleanupPolicy: 'delete' }, async (c) => {
       const admin = c.admin
       const keys = Array.from({ length: 8 }, (_, n) => `k${n}`)
       for (const key of keys) await writePairs(c, `${key}=${'0'.repeat(3000)}`)
@@ -117,32 +108,27 @@ for (const group of [undefined, 'g']) {
         seen.add(fromUtf8(key ?? assert.fail('no key')))
       }
       assert.deepEqual([...seen].sort(), keys)
-    },
-  )
+    }))
 }
 
-onCluster(
-  'earlier compaction gaps and a roll neither extend nor fail a read to the end',
-  { deleteRetentionMs: 0, segmentEntries: 1, minCleanableRatio: 1 },
-  async (c) => {
+test('earlier compaction gaps and a roll neither extend nor fail a read to the end', () =>
+  withChangelog({ deleteRetentionMs: 0, segmentEntries: 1, minCleanableRatio: 1 }, async (c) => {
     await overwrite(c, 'a=1 b=1 b=2')
     const seen = await slowRead(c, () => writePairs(c, 'c=1').then(() => c.sleep(1000)))
     assert.equal(seen, 'a=1 b=2')
-  },
-)
+  }))
 
-onCluster('a read to the end fails if compaction keeps overtaking it [long]', {}, async (c) => {
-  await writePairs(c, 'a=1 b=1')
-  await assert.rejects(
-    slowRead(c, (count) => writePairs(c, `a=${count} b=${count}`).then(() => compactNow(c))),
-    { code: 'TIMEOUT', message: /compacted 20 times/ },
-  )
-})
+test('a read to the end fails if compaction keeps overtaking it [long]', () =>
+  withChangelog({}, async (c) => {
+    await writePairs(c, 'a=1 b=1')
+    await assert.rejects(
+      slowRead(c, (count) => writePairs(c, `a=${count} b=${count}`).then(() => compactNow(c))),
+      { code: 'TIMEOUT', message: /compacted 20 times/ },
+    )
+  }))
 
-onCluster(
-  'a read to the end fails if a tombstone expires during the read',
-  { deleteRetentionMs: 1000 },
-  async (c) => {
+test('a read to the end fails if a tombstone expires during the read', () =>
+  withChangelog({ deleteRetentionMs: 1000 }, async (c) => {
     const expire = (count: number): Promise<void> | undefined =>
       count === 1 ? compactNow(c).then(() => c.sleep(3000)) : undefined
     await writePairs(c, 'a=1 a b=1')
@@ -150,13 +136,10 @@ onCluster(
     await writePairs(c, 'c=1 c d=1')
     const options = { from: { offsets: { 0: 3 } }, onOffsetOutOfRange: 'earliest' } as const
     assert.equal(await slowRead(c, expire, options), 'c=1 d=1')
-  },
-)
+  }))
 
-onCluster(
-  'an SDK table drops a key whose tombstone expired while the client was cut off',
-  { deleteRetentionMs: 1000 },
-  async (c) => {
+test('an SDK table drops a key whose tombstone expired while the client was cut off', () =>
+  withChangelog({ deleteRetentionMs: 1000 }, async (c) => {
     await writePairs(c, 'a=1 b=1')
     const { network } = c.world
     const far = connectClient({ cluster: c }, 'far')
@@ -165,10 +148,7 @@ onCluster(
       onChange: (key, value) => changes.push(`${fromUtf8(key)}=${value && fromUtf8(value)}`),
     })
     await table.ready
-    for (const { host } of c.machines) {
-      network.cut('far', host)
-      network.cut(host, 'far')
-    }
+    cutOff(c, 'far')
     await c.sleep(10_000)
     await overwrite(c, 'a c=1')
     assert.equal(await listRecords(c.client), '1:b=1 3:c=1')
@@ -178,13 +158,10 @@ onCluster(
     await c.sleep(1000)
     assert.equal(changes.join(' '), 'a=1 b=1 c=1 a=null d=1')
     assert.equal(table.has('a'), false)
-  },
-)
+  }))
 
-onCluster(
-  'concurrent next() calls and a pause stay in effect when compaction extends a read',
-  {},
-  async (c) => {
+test('concurrent next() calls and a pause stay in effect when compaction extends a read', () =>
+  withChangelog({}, async (c) => {
     await writePairs(c, 'a=1 b=1')
     const consumer = c.client.consumer({ topic: TOPIC, stopAtEnd: true })
     const records = consumer[Symbol.asyncIterator]()
@@ -202,5 +179,4 @@ onCluster(
       results.map((result) => (result.done === true ? 'end' : result.value.partition)),
       [0, 1, 'end'],
     )
-  },
-)
+  }))

@@ -2,7 +2,6 @@
 // is committed, and that obsolete files are deleted in the end.
 
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
 import { fromUtf8 } from '../../../../src/base/bytes.ts'
 import type { Client } from '../../../../src/client/api.ts'
 import type { ConsumerOptions } from '../../../../src/client/consumer/api.ts'
@@ -42,7 +41,7 @@ export function withChangelog(
   }
   return simulate({ brokers: 4, warmUpMs: 5000, settings, client: SHORT_TIMEOUTS }, async (c) => {
     await c.admin.createTopic(TOPIC, {
-      policy: { cleanupPolicy: 'compact', replicationFactor: 3, ...policy },
+      policy: { partitions: 2, cleanupPolicy: 'compact', replicationFactor: 3, ...policy },
     })
     const generations = new Set<number>()
     const watch = (): void => {
@@ -53,10 +52,6 @@ export function withChangelog(
     await body(c, generations)
     await c.until('obsolete files are deleted', async () => !hasObsoleteFile(c))
   })
-}
-
-export function onCluster(name: string, policy: Partial<TopicPolicy>, body: Body): void {
-  test(name, () => withChangelog({ partitions: 2, ...policy }, body))
 }
 
 /** The newest metadata that a running broker has applied. */
@@ -133,12 +128,4 @@ export async function isAlertFiring({ admin }: Cluster): Promise<boolean> {
 /** The last replica of a segment, by default of the oldest. */
 export function lastReplica(c: Cluster, segmentIndex: number = 0): Machine {
   return c.machine(c.indexOf(topicOf(c)?.ranges[0]?.segments.at(segmentIndex)?.replicas.at(-1)))
-}
-
-/** Cuts a broker off from the others, but not from clients. */
-export function isolateBroker({ machines, world }: Cluster, { host }: Machine): void {
-  for (const other of machines.filter((each) => each.host !== host)) {
-    world.network.cut(host, other.host)
-    world.network.cut(other.host, host)
-  }
 }

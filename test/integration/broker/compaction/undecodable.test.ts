@@ -22,10 +22,8 @@ test('an undecodable batch stops only its own compaction job, with an alert, unt
     const compute = { ...ports.compute, compress: async () => new Uint8Array(40) }
 
     const record = { topic: 't', key: 'b', value: 'v'.repeat(2000) }
-    await cluster
-      .connect({}, { ...ports, compute })
-      .producer({ codec: 'gzip' })
-      .sendBatch([record, record])
+    const faulty = cluster.connect({}, { ...ports, compute })
+    await faulty.producer({ codec: 'gzip' }).sendBatch([record, record])
     await writeTwice('t')
     const stored = (await poll(leader, 0)).records
     await admin.alterTopic('t', { cleanupPolicy: 'compact' })

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { ACKS_ALL, type AppendResult, append, requestContext } from '../../../../src/broker/api.ts'
+import { TopicRuntimes } from '../../../../src/broker/range/topic-runtimes.ts'
 import { batchOf, forwarding, valuesOf, withOutsider } from './support.ts'
 
 const numbers = (from: number, to: number): number[] =>
@@ -84,22 +85,20 @@ test('a tail read without a local replica wakes on a commit and on deletion [lon
   }))
 
 test('a forwarded batch is stored once if the leader fails before its reply arrives', () =>
-  withOutsider(
-    { replicationFactor: 3 },
-    async ({ world, leader, outsider, sleep, write, read }) => {
-      await write(outsider, [0])
-      const tail = read(outsider, 1, { minBytes: 1, maxWaitMs: 60_000 })
-      await sleep(100)
-      world.network.cut(leader.machine.host, outsider.machine.host)
-      const written = write(outsider, numbers(1, 20))
-      await sleep(300)
-      assert.deepEqual(valuesOf(await read(leader, 0)), [0, 1], 'committed but unacknowledged')
-      leader.machine.kill()
-      assert.deepEqual(outcomes(await written), numbers(1, 20))
-      assert.deepEqual(valuesOf(await read(outsider, 0)), numbers(0, 20))
-      assert.equal(valuesOf(await tail)[0], 1)
-    },
-  ))
+  withOutsider({ replicationFactor: 3 }, async (rig) => {
+    const { world, leader, outsider, sleep, write, read } = rig
+    await write(outsider, [0])
+    const tail = read(outsider, 1, { minBytes: 1, maxWaitMs: 60_000 })
+    await sleep(100)
+    world.network.cut(leader.machine.host, outsider.machine.host)
+    const written = write(outsider, numbers(1, 20))
+    await sleep(300)
+    assert.deepEqual(valuesOf(await read(leader, 0)), [0, 1], 'committed but unacknowledged')
+    leader.machine.kill()
+    assert.deepEqual(outcomes(await written), numbers(1, 20))
+    assert.deepEqual(valuesOf(await read(outsider, 0)), numbers(0, 20))
+    assert.equal(valuesOf(await tail)[0], 1)
+  }))
 
 test('forwarding continues after its producer id expires', () =>
   withOutsider({ replicationFactor: 1, producerIdExpiryMs: 1000 }, async (rig) => {
@@ -109,43 +108,36 @@ test('forwarding continues after its producer id expires', () =>
     assert.deepEqual(outcomes(await rig.write(rig.outsider, [2, 3])), [2, 3])
   }))
 
+const SMALL_SEGMENTS = { segmentEntries: 4, partitions: 2, retentionMs: -1 }
+
 test('deleteRecords trims by offset, time and latest, and frees whole segments [long]', () =>
-  withOutsider(
-    { replicationFactor: 2, segmentEntries: 4, partitions: 2, retentionMs: -1 },
-    async (rig) => {
-      const { client, nodes, outsider, until, write, read } = rig
-      const admin = client.admin()
-      const trim = async (...args: Parameters<typeof admin.deleteRecords>): Promise<number[]> =>
-        (await admin.deleteRecords(...args)).map(({ offset }) => offset)
-      await write(outsider, numbers(0, 14))
-      await assert.rejects(trim('t', 3), { code: 'INVALID_ARGUMENT' })
-      await assert.rejects(trim('t', 0, { partitions: [2] }), { code: 'UNKNOWN_PARTITION' })
-      await assert.rejects(trim('t', 5, { partitions: [0, 1] }), { code: 'OFFSET_OUT_OF_RANGE' })
-      assert.deepEqual(await trim('t', 3, { partitions: [0] }), [3])
-      assert.deepEqual(await trim('t', 1, { partitions: [0] }), [3])
-      assert.deepEqual(await trim('t', { timestampMs: 11 }), [11, 0])
-      const firstStored = async (): Promise<unknown> =>
-        (await admin.describeTopic('t')).ranges[0]?.segments[0]?.firstOffsets[0]
-      await until(async () => (await firstStored()) !== 0)
-      assert.equal(await firstStored(), 8)
-      for (const node of nodes) {
-        assert.equal((await read(node, 10)).error?.code, 'OFFSET_OUT_OF_RANGE')
-        assert.deepEqual(valuesOf(await read(node, 11)), [11, 12, 13])
-      }
-      assert.deepEqual(await trim('t', 'latest'), [14, 0])
-      assert.deepEqual(outcomes(await write(outsider, [14])), [14])
-    },
-  ))
+  withOutsider({ ...SMALL_SEGMENTS, replicationFactor: 2 }, async (rig) => {
+    const { client, nodes, outsider, until, write, read } = rig
+    const admin = client.admin()
+    const trim = async (...args: Parameters<typeof admin.deleteRecords>): Promise<number[]> =>
+      (await admin.deleteRecords(...args)).map(({ offset }) => offset)
+    await write(outsider, numbers(0, 14))
+    await assert.rejects(trim('t', 3), { code: 'INVALID_ARGUMENT' })
+    await assert.rejects(trim('t', 0, { partitions: [2] }), { code: 'UNKNOWN_PARTITION' })
+    await assert.rejects(trim('t', 5, { partitions: [0, 1] }), { code: 'OFFSET_OUT_OF_RANGE' })
+    assert.deepEqual(await trim('t', 3, { partitions: [0] }), [3])
+    assert.deepEqual(await trim('t', 1, { partitions: [0] }), [3])
+    assert.deepEqual(await trim('t', { timestampMs: 11 }), [11, 0])
+    const firstStored = async (): Promise<unknown> =>
+      (await admin.describeTopic('t')).ranges[0]?.segments[0]?.firstOffsets[0]
+    await until(async () => (await firstStored()) !== 0)
+    assert.equal(await firstStored(), 8)
+    for (const node of nodes) {
+      assert.equal((await read(node, 10)).error?.code, 'OFFSET_OUT_OF_RANGE')
+      assert.deepEqual(valuesOf(await read(node, 11)), [11, 12, 13])
+    }
+    assert.deepEqual(await trim('t', 'latest'), [14, 0])
+    assert.deepEqual(outcomes(await write(outsider, [14])), [14])
+  }))
 
 test('reads, searches and deletion follow a partition across brokers and a split', () =>
   withOutsider(
-    {
-      replicationFactor: 1,
-      segmentEntries: 4,
-      partitions: 2,
-      leaderRotation: 'round-robin',
-      retentionMs: -1,
-    },
+    { ...SMALL_SEGMENTS, replicationFactor: 1, leaderRotation: 'round-robin' },
     async (rig) => {
       const { client, nodes, outsider, topicId, sleep, until, write, read } = rig
       const admin = client.admin()
@@ -168,3 +160,15 @@ test('reads, searches and deletion follow a partition across brokers and a split
       assert.deepEqual(valuesOf(await read(outsider, 10)), numbers(10, 20))
     },
   ))
+
+test('a broker without a replica creates a runtime only on the first request for the topic', (t) => {
+  const { mock } = t.mock.method(TopicRuntimes.prototype, 'add')
+  const runtimes = (): number =>
+    mock.calls.filter((call) => call.arguments[0].topic.name === 't').length
+  return withOutsider({ replicationFactor: 1 }, async ({ outsider, write, read }) => {
+    assert.equal(runtimes(), 1)
+    await write(outsider, [7])
+    assert.deepEqual(valuesOf(await read(outsider, 0)), [7])
+    assert.equal(runtimes(), 2)
+  })
+})

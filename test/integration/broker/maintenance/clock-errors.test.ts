@@ -1,9 +1,10 @@
 // Retention, compaction and offset expiry under wrong clocks and long outages.
 
 import assert from 'node:assert/strict'
+import { test } from 'node:test'
 import { OFFSETS_TOPIC } from '../../../../src/model/topic/system-topics.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { contentsOf, onCluster, putPairs, restartAll, TOPIC, YEAR_MS } from './support.ts'
+import { contentsOf, putPairs, restartAll, TOPIC, withCluster, YEAR_MS } from './support.ts'
 
 async function withClockOff(cluster: Cluster, offMs: number, run: () => Promise<unknown>) {
   cluster.machine().setWall(offMs)
@@ -12,36 +13,28 @@ async function withClockOff(cluster: Cluster, offMs: number, run: () => Promise<
   cluster.machine().setWall(-offMs)
 }
 
-onCluster(
-  'retention resumes after a roll under a clock that was a year ahead',
-  { policy: { retentionMs: 10_000, segmentEntries: 1 } },
-  async (cluster) => {
+test('retention resumes after a roll under a clock that was a year ahead', () =>
+  withCluster({ policy: { retentionMs: 10_000, segmentEntries: 1 } }, async (cluster) => {
     await withClockOff(cluster, YEAR_MS, () => putPairs(cluster, 'a=1'))
     await restartAll(cluster)
     await cluster.sleep(5000)
     assert.equal(await contentsOf(cluster), 'a=1')
     await cluster.sleep(10_000)
     assert.equal(await contentsOf(cluster), '')
-  },
-)
+  }))
 
-onCluster(
-  'retention resumes in an idle range after a split under a clock that was a year ahead',
-  { policy: { partitions: 2, retentionMs: 10_000 } },
-  async (cluster) => {
+test('retention resumes in an idle range after a split under a clock that was a year ahead', () =>
+  withCluster({ policy: { partitions: 2, retentionMs: 10_000 } }, async (cluster) => {
     await putPairs(cluster, 'a=1')
     await withClockOff(cluster, YEAR_MS, () => cluster.admin.splitRange(TOPIC, 0))
     await cluster.sleep(7000)
     assert.equal(await contentsOf(cluster), 'a=1')
     await cluster.sleep(7000)
     assert.equal(await contentsOf(cluster), '')
-  },
-)
+  }))
 
-onCluster(
-  'records written with the clock a year behind are not expired early once it is corrected',
-  { policy: { retentionMs: 20_000, segmentEntries: 1 } },
-  async (cluster) => {
+test('records written with the clock a year behind are not expired early once it is corrected', () =>
+  withCluster({ policy: { retentionMs: 20_000, segmentEntries: 1 } }, async (cluster) => {
     await withClockOff(cluster, -YEAR_MS, async () => {
       await restartAll(cluster)
       await putPairs(cluster, 'a=1')
@@ -51,13 +44,10 @@ onCluster(
     assert.equal(await contentsOf(cluster), 'a=1')
     await cluster.sleep(15_000)
     assert.equal(await contentsOf(cluster), '')
-  },
-)
+  }))
 
-onCluster(
-  'retention resumes when a clock that fell a year behind is corrected after a restart',
-  { policy: { retentionMs: 20_000, segmentEntries: 1 } },
-  async (cluster) => {
+test('retention resumes when a clock that fell a year behind is corrected after a restart', () =>
+  withCluster({ policy: { retentionMs: 20_000, segmentEntries: 1 } }, async (cluster) => {
     await putPairs(cluster, 'a=1')
     await withClockOff(cluster, -YEAR_MS, async () => {
       await cluster.sleep(6000)
@@ -66,18 +56,17 @@ onCluster(
     assert.equal(await contentsOf(cluster), 'a=1')
     await cluster.sleep(25_000)
     assert.equal(await contentsOf(cluster), '')
-  },
-)
+  }))
 
-onCluster(
-  'compaction resumes after a roll under a clock that was a year ahead',
-  { policy: { cleanupPolicy: 'compact', minCompactionLagMs: 3000, segmentEntries: 1 } },
-  async (cluster) => {
-    await withClockOff(cluster, YEAR_MS, () => putPairs(cluster, 'a=1 a=2'))
-    await cluster.sleep(7000)
-    assert.equal(await contentsOf(cluster), 'a=2')
-  },
-)
+test('compaction resumes after a roll under a clock that was a year ahead', () =>
+  withCluster(
+    { policy: { cleanupPolicy: 'compact', minCompactionLagMs: 3000, segmentEntries: 1 } },
+    async (cluster) => {
+      await withClockOff(cluster, YEAR_MS, () => putPairs(cluster, 'a=1 a=2'))
+      await cluster.sleep(7000)
+      assert.equal(await contentsOf(cluster), 'a=2')
+    },
+  ))
 
 const TOMBSTONES = { policy: { cleanupPolicy: 'compact', deleteRetentionMs: 10_000 } } as const
 
@@ -93,24 +82,18 @@ async function assertTombstoneGoesLater(cluster: Cluster): Promise<void> {
   assert.equal(await contentsOf(cluster), 'b=2')
 }
 
-onCluster(
-  'a tombstone expires after compaction under a clock that was a year ahead',
-  TOMBSTONES,
-  async (cluster) => {
+test('a tombstone expires after compaction under a clock that was a year ahead', () =>
+  withCluster(TOMBSTONES, async (cluster) => {
     await withClockOff(cluster, YEAR_MS, () => compactTombstone(cluster))
     await assertTombstoneGoesLater(cluster)
-  },
-)
+  }))
 
-onCluster(
-  'a tombstone that expired during an outage stays readable after it',
-  TOMBSTONES,
-  async (cluster) => {
+test('a tombstone that expired during an outage stays readable after it', () =>
+  withCluster(TOMBSTONES, async (cluster) => {
     await compactTombstone(cluster)
     await restartAll(cluster, 60_000)
     await assertTombstoneGoesLater(cluster)
-  },
-)
+  }))
 
 const OFFSETS = { settings: { offsetsRetentionMs: 20_000 } }
 
@@ -121,31 +104,23 @@ async function assertGroupExpiresLater(cluster: Cluster): Promise<void> {
   assert.deepEqual(await cluster.admin.listGroups(), [])
 }
 
-onCluster(
-  'committed offsets get a full retention period after an outage longer than that period',
-  OFFSETS,
-  async (cluster) => {
+test('committed offsets get a full retention period after an outage longer than that period', () =>
+  withCluster(OFFSETS, async (cluster) => {
     await cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })
     await restartAll(cluster, 60_000)
     await assertGroupExpiresLater(cluster)
-  },
-)
+  }))
 
-onCluster(
-  'committed offsets expire after a commit under a clock that was a year ahead',
-  OFFSETS,
-  async (cluster) => {
+test('committed offsets expire after a commit under a clock that was a year ahead', () =>
+  withCluster(OFFSETS, async (cluster) => {
     await withClockOff(cluster, YEAR_MS, () =>
       cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC }),
     )
     await assertGroupExpiresLater(cluster)
-  },
-)
+  }))
 
-onCluster(
-  'committed offsets survive a long outage during which only their leader stayed up [long]',
-  { ...OFFSETS, brokers: 3 },
-  async (cluster) => {
+test('committed offsets survive a long outage during which only their leader stayed up [long]', () =>
+  withCluster({ ...OFFSETS, brokers: 3 }, async (cluster) => {
     await cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })
     const { ranges } = await cluster.admin.describeTopic(OFFSETS_TOPIC)
     const leader = ranges[0]?.segments.at(-1)?.replicas[0]
@@ -154,8 +129,7 @@ onCluster(
     await cluster.sleep(65_000)
     assert.equal((await cluster.admin.listGroups()).length, 1)
     await cluster.until('expiry', async () => (await cluster.admin.listGroups()).length === 0)
-  },
-)
+  }))
 
 const DAY_MS = 86_400_000
 const WEEKLY = { retentionMs: 7 * DAY_MS, segmentEntries: 1 }
@@ -170,10 +144,8 @@ async function restartAndExpect(cluster: Cluster, contents: string, alerts: read
   )
 }
 
-onCluster(
-  'a lone broker that starts 30 days ahead, twice, keeps its records and raises an alert',
-  { policy: WEEKLY },
-  async (cluster) => {
+test('a lone broker that starts 30 days ahead, twice, keeps its records and raises an alert', () =>
+  withCluster({ policy: WEEKLY }, async (cluster) => {
     await putPairs(cluster, 'a=1')
     await cluster.sleep(2000)
     await withClockOff(cluster, 30 * DAY_MS, async () => {
@@ -181,13 +153,10 @@ onCluster(
       await restartAndExpect(cluster, 'a=1', ['RetentionHeld'])
     })
     assert.deepEqual(await cluster.admin.listAlerts(), [])
-  },
-)
+  }))
 
-onCluster(
-  'the hold after a gap ends by itself, and the confirmed time outlasts a restart',
-  { policy: WEEKLY, settings: { clockGapHoldMs: 15_000 } },
-  async (cluster) => {
+test('the hold after a gap ends by itself, and the confirmed time outlasts a restart', () =>
+  withCluster({ policy: WEEKLY, settings: { clockGapHoldMs: 15_000 } }, async (cluster) => {
     await putPairs(cluster, 'a=1')
     await cluster.sleep(2000)
     cluster.machine().setWall(30 * DAY_MS)
@@ -197,24 +166,18 @@ onCluster(
     await cluster.admin.alterTopic(TOPIC, { retentionMs: 3000 })
     await putPairs(cluster, 'b=2')
     await restartAndExpect(cluster, '', [])
-  },
-)
+  }))
 
-onCluster(
-  'a start without a hold confirms the gap',
-  { policy: WEEKLY, settings: { clockGapHoldMs: 0 } },
-  async (cluster) => {
+test('a start without a hold confirms the gap', () =>
+  withCluster({ policy: WEEKLY, settings: { clockGapHoldMs: 0 } }, async (cluster) => {
     await putPairs(cluster, 'a=1')
     await cluster.sleep(2000)
     cluster.machine().setWall(30 * DAY_MS)
     await restartAndExpect(cluster, '', [])
-  },
-)
+  }))
 
-onCluster(
-  'records that are written during the hold expire on time, and the alert ends with the last held one',
-  { policy: { retentionMs: 20_000, segmentEntries: 1 } },
-  async (cluster) => {
+test('records that are written during the hold expire on time, and the alert ends with the last held one', () =>
+  withCluster({ policy: { retentionMs: 20_000, segmentEntries: 1 } }, async (cluster) => {
     await putPairs(cluster, 'a=1')
     await cluster.sleep(2000)
     cluster.machine().setWall(30 * DAY_MS)
@@ -226,13 +189,10 @@ onCluster(
     await cluster.sleep(10_000)
     assert.equal(await contentsOf(cluster), '')
     assert.deepEqual(await cluster.admin.listAlerts(), [])
-  },
-)
+  }))
 
-onCluster(
-  'a second gap during the hold does not expire what was written after the first',
-  { policy: WEEKLY },
-  async (cluster) => {
+test('a second gap during the hold does not expire what was written after the first', () =>
+  withCluster({ policy: WEEKLY }, async (cluster) => {
     await cluster.sleep(2000)
     cluster.machine().setWall(30 * DAY_MS)
     await restartAll(cluster)
@@ -240,5 +200,4 @@ onCluster(
     await cluster.sleep(2000)
     cluster.machine().setWall(30 * DAY_MS)
     await restartAndExpect(cluster, 'a=1', ['RetentionHeld'])
-  },
-)
+  }))

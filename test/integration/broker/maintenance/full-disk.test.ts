@@ -1,9 +1,10 @@
 // Groups on brokers whose free space is below the reserve.
 
 import assert from 'node:assert/strict'
+import { test } from 'node:test'
 import { MIB } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { contentsOf, onCluster, putPairs, restartAll, segmentsIn, TOPIC } from './support.ts'
+import { contentsOf, putPairs, restartAll, segmentsIn, TOPIC, withCluster } from './support.ts'
 
 const settings = { reserveBytes: 256 * MIB }
 
@@ -34,10 +35,8 @@ for (const [brokers, full] of [
   [3, 2],
   [3, 3],
 ] as const) {
-  onCluster(
-    `groups start, deliver and commit with ${full} of ${brokers} disks full, also after restarts [long]`,
-    { brokers, settings },
-    async (cluster) => {
+  test(`groups start, deliver and commit with ${full} of ${brokers} disks full, also after restarts [long]`, () =>
+    withCluster({ brokers, settings }, async (cluster) => {
       await putPairs(cluster, 'a=1 b=2 c=3')
       await fillDisks(cluster, full)
       assert.equal(await readOne(cluster), 'a')
@@ -53,14 +52,11 @@ for (const [brokers, full] of [
       for (const machine of cluster.machines) machine.clearFaults()
       await putPairs(cluster, 'd=4')
       assert.match((await readOne(cluster)) ?? '', /^[vd]$/)
-    },
-  )
+    }))
 }
 
-onCluster(
-  'every consumer finds the only replica that serves a segment, wherever it starts [long]',
-  { brokers: 3, settings },
-  async (cluster) => {
+test('every consumer finds the only replica that serves a segment, wherever it starts [long]', () =>
+  withCluster({ brokers: 3, settings }, async (cluster) => {
     await putPairs(cluster, 'a=1')
     const [segment] = await segmentsIn(cluster)
     // The full followers cannot store the segment's last record, so they redirect its readers.
@@ -71,13 +67,10 @@ onCluster(
     await restartAll(cluster)
     await cluster.sleep(5000)
     for (let i = 0; i < 12; i++) assert.equal(await contentsOf(cluster), 'a=1 v=v')
-  },
-)
+  }))
 
-onCluster(
-  'a group fails over while all disks are full [long]',
-  { brokers: 3, settings },
-  async (cluster) => {
+test('a group fails over while all disks are full [long]', () =>
+  withCluster({ brokers: 3, settings }, async (cluster) => {
     await putPairs(cluster, 'a=1 b=2 c=3 d=4')
     await fillDisks(cluster, 3)
     const keys = [await readOne(cluster)]
@@ -88,13 +81,10 @@ onCluster(
       await cluster.sleep(45_000)
     }
     assert.deepEqual(keys, ['a', 'b', 'c', 'd'])
-  },
-)
+  }))
 
-onCluster(
-  'a purge by retention_ms frees full disks, and writes resume [long]',
-  { brokers: 3, settings },
-  async (cluster) => {
+test('a purge by retention_ms frees full disks, and writes resume [long]', () =>
+  withCluster({ brokers: 3, settings }, async (cluster) => {
     const producer = cluster.client.producer({ codec: 'none' })
     const record = { topic: TOPIC, key: 'a', value: new Uint8Array(MIB / 2) }
     for (let i = 0; i < 24; i++) await producer.send(record)
@@ -108,13 +98,10 @@ onCluster(
     await cluster.admin.alterTopic(TOPIC, { retentionMs: -1 })
     await putPairs(cluster, 'b=2')
     assert.equal(await contentsOf(cluster), 'b=2')
-  },
-)
+  }))
 
-onCluster(
-  'an alert fires while a full disk keeps a replica from copying its segment [long]',
-  { brokers: 3, settings },
-  async (cluster) => {
+test('an alert fires while a full disk keeps a replica from copying its segment [long]', () =>
+  withCluster({ brokers: 3, settings }, async (cluster) => {
     const { admin, machines } = cluster
     const isFiring = async (): Promise<boolean> =>
       (await admin.listAlerts()).some(({ name }) => name === 'RepairStalled')
@@ -128,13 +115,10 @@ onCluster(
     await cluster.until('the alert', isFiring, 60_000)
     last.clearFaults()
     await cluster.until('the repair', async () => !(await isFiring()))
-  },
-)
+  }))
 
-onCluster(
-  'a topic can be created while the disk of one seed is full',
-  { brokers: 3, settings },
-  async (cluster) => {
+test('a topic can be created while the disk of one seed is full', () =>
+  withCluster({ brokers: 3, settings }, async (cluster) => {
     for (const [i, machine] of cluster.machines.entries()) {
       machine.fill(100 * MIB)
       await cluster.sleep(2000)
@@ -143,5 +127,4 @@ onCluster(
       machine.clearFaults()
       await cluster.sleep(5000)
     }
-  },
-)
+  }))

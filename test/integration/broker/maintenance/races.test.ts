@@ -1,11 +1,11 @@
 // Metadata commands that are applied after the state that their proposer saw has changed.
 
 import assert from 'node:assert/strict'
-import { mock } from 'node:test'
+import { mock, test } from 'node:test'
 import { OutputWriter } from '../../../../src/broker/compaction/output.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { readAll } from '../../../support/client/read.ts'
-import { contentsOf, holdNext, onCluster, putPairs, segmentsIn, TOPIC } from './support.ts'
+import { contentsOf, holdNext, putPairs, segmentsIn, TOPIC, withCluster } from './support.ts'
 
 const KEYS = 'a=1 b=2 c=3 d=4 e=5'
 
@@ -18,10 +18,8 @@ async function fiveSegments(cluster: Cluster): Promise<void> {
 }
 
 for (const featureLevel of [1, 2, 3]) {
-  onCluster(
-    `deleteRecords keeps the output of a running compaction job (feature level ${featureLevel})`,
-    { featureLevel, policy: { segmentEntries: 1 } },
-    async (cluster) => {
+  test(`deleteRecords keeps the output of a running compaction job (feature level ${featureLevel})`, () =>
+    withCluster({ featureLevel, policy: { segmentEntries: 1 } }, async (cluster) => {
       await fiveSegments(cluster)
       const commit = holdNext('CommitCompaction')
       await cluster.admin.alterTopic(TOPIC, { cleanupPolicy: 'compact' })
@@ -34,31 +32,28 @@ for (const featureLevel of [1, 2, 3]) {
       drop.release()
       await cluster.sleep(5000)
       assert.equal(await contentsOf(cluster), 'b=2 c=3 d=4 e=5')
-    },
-  )
+    }))
 }
 
-onCluster(
-  'a delayed segment drop keeps the output of a compaction job that started later',
-  { policy: { segmentEntries: 1, cleanupPolicy: 'compact', minCompactionLagMs: 60_000 } },
-  async (cluster) => {
-    await fiveSegments(cluster)
-    const drop = holdNext('DropSegments')
-    await cluster.admin.deleteRecords(TOPIC, 1)
-    await cluster.until('the drop', () => drop.isHeld)
-    await cluster.admin.alterTopic(TOPIC, { minCompactionLagMs: 0 })
-    await cluster.admin.compactTopic(TOPIC)
-    drop.release()
-    await cluster.sleep(3000)
-    assert.equal(await contentsOf(cluster), 'b=2 c=3 d=4 e=5')
-  },
-)
+test('a delayed segment drop keeps the output of a compaction job that started later', () =>
+  withCluster(
+    { policy: { segmentEntries: 1, cleanupPolicy: 'compact', minCompactionLagMs: 60_000 } },
+    async (cluster) => {
+      await fiveSegments(cluster)
+      const drop = holdNext('DropSegments')
+      await cluster.admin.deleteRecords(TOPIC, 1)
+      await cluster.until('the drop', () => drop.isHeld)
+      await cluster.admin.alterTopic(TOPIC, { minCompactionLagMs: 0 })
+      await cluster.admin.compactTopic(TOPIC)
+      drop.release()
+      await cluster.sleep(3000)
+      assert.equal(await contentsOf(cluster), 'b=2 c=3 d=4 e=5')
+    },
+  ))
 
 for (const changes of [{ retentionMs: -1 }, { cleanupPolicy: 'compact' }] as const) {
-  onCluster(
-    `a delayed retention drop deletes nothing after the policy change ${JSON.stringify(changes)}`,
-    { policy: { retentionMs: 1000 } },
-    async (cluster) => {
+  test(`a delayed retention drop deletes nothing after the policy change ${JSON.stringify(changes)}`, () =>
+    withCluster({ policy: { retentionMs: 1000 } }, async (cluster) => {
       const drop = holdNext('DropSegments')
       await putPairs(cluster, 'a=1')
       await cluster.until('the drop', () => drop.isHeld)
@@ -66,26 +61,30 @@ for (const changes of [{ retentionMs: -1 }, { cleanupPolicy: 'compact' }] as con
       drop.release()
       await cluster.sleep(3000)
       assert.equal(await contentsOf(cluster), 'a=1')
-    },
-  )
+    }))
 }
 
-onCluster(
-  "a delayed drop for a range's share deletes nothing once the limit is for the whole topic",
-  {
-    policy: { partitions: 8, retentionScope: 'range', retentionBytes: 2 ** 20, segmentEntries: 1 },
-  },
-  async (cluster) => {
-    const drop = holdNext('DropSegments')
-    await putPairs(cluster, 'a=1')
-    await putPairs(cluster, `b=${'x'.repeat(200_000)}`)
-    await cluster.until('the drop', () => drop.isHeld)
-    await cluster.admin.alterTopic(TOPIC, { retentionScope: 'topic' })
-    drop.release()
-    await cluster.sleep(3000)
-    assert.equal((await readAll(cluster.client, TOPIC)).length, 2)
-  },
-)
+test("a delayed drop for a range's share deletes nothing once the limit is for the whole topic", () =>
+  withCluster(
+    {
+      policy: {
+        partitions: 8,
+        retentionScope: 'range',
+        retentionBytes: 2 ** 20,
+        segmentEntries: 1,
+      },
+    },
+    async (cluster) => {
+      const drop = holdNext('DropSegments')
+      await putPairs(cluster, 'a=1')
+      await putPairs(cluster, `b=${'x'.repeat(200_000)}`)
+      await cluster.until('the drop', () => drop.isHeld)
+      await cluster.admin.alterTopic(TOPIC, { retentionScope: 'topic' })
+      drop.release()
+      await cluster.sleep(3000)
+      assert.equal((await readAll(cluster.client, TOPIC)).length, 2)
+    },
+  ))
 
 /** Drains a follower of the open segment while `hold` keeps a job from committing. */
 async function drainDuringJob(cluster: Cluster, isHeld: () => boolean, release: () => void) {
@@ -96,9 +95,7 @@ async function drainDuringJob(cluster: Cluster, isHeld: () => boolean, release: 
     (await segmentsIn(cluster)).every(({ replicas }) => !replicas.includes(drained))
   await cluster.admin.setBrokerRole(drained, 'removed')
   await cluster.until('the drain', holdsNothing, 60_000)
-  cluster.machines
-    .find(({ nodeId }) => nodeId === drained)
-    ?.kill({ keepUnsynced: true }, 1e9, 'is retired')
+  cluster.machine(cluster.indexOf(drained)).kill({ keepUnsynced: true }, 1e9, 'is retired')
   release()
   await cluster.until('a new job', async () => {
     assert.ok(await holdsNothing(), 'the removed broker holds a segment again')
@@ -109,23 +106,18 @@ async function drainDuringJob(cluster: Cluster, isHeld: () => boolean, release: 
 
 const DRAIN = { brokers: 4, policy: { cleanupPolicy: 'compact', segmentEntries: 1 } } as const
 
-onCluster(
-  'a compaction commit is refused after a replica of its output was removed',
-  DRAIN,
-  (cluster) => {
+test('a compaction commit is refused after a replica of its output was removed', () =>
+  withCluster(DRAIN, (cluster) => {
     const commit = holdNext('CommitCompaction')
     return drainDuringJob(
       cluster,
       () => commit.isHeld,
       () => commit.release(),
     )
-  },
-)
+  }))
 
-onCluster(
-  'compaction aborts if a replica of its output is removed before the commit (feature level 1)',
-  { ...DRAIN, featureLevel: 1 },
-  (cluster) => {
+test('compaction aborts if a replica of its output is removed before the commit (feature level 1)', () =>
+  withCluster({ ...DRAIN, featureLevel: 1 }, (cluster) => {
     let release: (() => void) | undefined
     const finish: OutputWriter['finish'] = Reflect.get(OutputWriter.prototype, 'finish')
     mock.method(OutputWriter.prototype, 'finish', async function (this: OutputWriter) {
@@ -141,5 +133,4 @@ onCluster(
       () => release !== undefined,
       () => release?.(),
     )
-  },
-)
+  }))

@@ -15,7 +15,7 @@ import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
-import { onCluster, putPairs, segmentsIn, TOPIC } from './support.ts'
+import { putPairs, segmentsIn, TOPIC, withCluster } from './support.ts'
 
 const HOUR_MS = 3_600_000
 const ADAPTIVE = { segmentMs: 1000, segmentMsMode: 'adaptive', retentionMs: 160_000 } as const
@@ -25,10 +25,8 @@ async function segmentCountAfter(cluster: Cluster, ms: number): Promise<number> 
   return (await segmentsIn(cluster)).length
 }
 
-onCluster(
-  'a small segment rolls after a sixteenth of the retention, and a larger one at segment_ms',
-  { policy: ADAPTIVE },
-  async (cluster) => {
+test('a small segment rolls after a sixteenth of the retention, and a larger one at segment_ms', () =>
+  withCluster({ policy: ADAPTIVE }, async (cluster) => {
     await putPairs(cluster, 'a=1')
     await cluster.sleep(3000)
     await putPairs(cluster, 'a=2')
@@ -36,18 +34,14 @@ onCluster(
     assert.equal(await segmentCountAfter(cluster, 5000), 2)
     for (const key of 'abc') await putPairs(cluster, `${key}=${'x'.repeat(400_000)}`)
     assert.equal(await segmentCountAfter(cluster, 3000), 3)
-  },
-)
+  }))
 
-onCluster(
-  'setting segment_ms applies to the open segment',
-  { policy: ADAPTIVE },
-  async (cluster) => {
+test('setting segment_ms applies to the open segment', () =>
+  withCluster({ policy: ADAPTIVE }, async (cluster) => {
     await putPairs(cluster, 'a=1')
     await cluster.admin.alterTopic(TOPIC, { segmentMs: 1000 })
     assert.equal(await segmentCountAfter(cluster, 3000), 2)
-  },
-)
+  }))
 
 test('the longer age of a small segment is bounded, and never delays compaction', () => {
   const hoursOf = (changes: Partial<TopicPolicy>): number => {
@@ -99,22 +93,17 @@ test("Kafka's segment.ms is exact", () =>
     )
   }))
 
-onCluster(
-  'a topic is created without the mode while a broker could not read it',
-  { featureLevel: 1, settings: ADAPTIVE_BY_DEFAULT },
-  async ({ admin }) => {
+test('a topic is created without the mode while a broker could not read it', () =>
+  withCluster({ featureLevel: 1, settings: ADAPTIVE_BY_DEFAULT }, async ({ admin }) => {
     assert.equal((await admin.describeTopic(TOPIC)).policy.segmentMsMode, undefined)
-  },
-)
+  }))
 
 for (const [cause, policy, isStriped] of [
   ['age', { segmentMs: 1000 }, false],
   ['size', { segmentEntries: 2 }, true],
 ] as const) {
-  onCluster(
-    `rolls by ${cause} ${isStriped ? 'spread over the brokers' : 'keep their replicas'} [long]`,
-    { brokers: 5, policy },
-    async (cluster) => {
+  test(`rolls by ${cause} ${isStriped ? 'spread over the brokers' : 'keep their replicas'} [long]`, () =>
+    withCluster({ brokers: 5, policy }, async (cluster) => {
       // With pauses of both lengths, both an append and the periodic check find the segment old.
       for (let i = 0; i < 12; i++) {
         await putPairs(cluster, 'a=1')
@@ -123,28 +112,27 @@ for (const [cause, policy, isStriped] of [
       const segments = await segmentsIn(cluster)
       assert.ok(segments.length > 5)
       assert.equal(new Set(segments.flatMap(({ replicas }) => replicas)).size > 3, isStriped)
-    },
-  )
+    }))
 }
 
-onCluster(
-  'a roll and its settling read none of the older segments',
-  { policy: { segmentEntries: 1 }, settings: { retentionCheckMs: HOUR_MS } },
-  async (cluster) => {
-    const propose = mock.method(ShardedLog.prototype, 'propose')
-    for (let i = 0; i < 40; i++) await putPairs(cluster, 'a=1')
-    await cluster.sleep(3000)
-    const metadata = propose.mock.calls[0]?.this as ShardedLog
-    const segments = () => ifPresent(metadata.topicNamed(TOPIC))?.active[0]?.segments ?? []
-    const read = new Set<string>()
-    // A binary search for the newest segments stays in the second half.
-    for (const segment of segments().slice(1, 15)) {
-      for (const [name, value] of Object.entries(segment)) {
-        Object.defineProperty(segment, name, { get: () => read.add(name) && (value as unknown) })
+test('a roll and its settling read none of the older segments', () =>
+  withCluster(
+    { policy: { segmentEntries: 1 }, settings: { retentionCheckMs: HOUR_MS } },
+    async (cluster) => {
+      const propose = mock.method(ShardedLog.prototype, 'propose')
+      for (let i = 0; i < 40; i++) await putPairs(cluster, 'a=1')
+      await cluster.sleep(3000)
+      const metadata = propose.mock.calls[0]?.this as ShardedLog
+      const segments = () => ifPresent(metadata.topicNamed(TOPIC))?.active[0]?.segments ?? []
+      const read = new Set<string>()
+      // A binary search for the newest segments stays in the second half.
+      for (const segment of segments().slice(1, 15)) {
+        for (const [name, value] of Object.entries(segment)) {
+          Object.defineProperty(segment, name, { get: () => read.add(name) && (value as unknown) })
+        }
       }
-    }
-    await putPairs(cluster, 'a=2')
-    await cluster.until('the settling', () => (segments()[40]?.digest ?? '') !== '')
-    assert.deepEqual([...read], [])
-  },
-)
+      await putPairs(cluster, 'a=2')
+      await cluster.until('the settling', () => (segments()[40]?.digest ?? '') !== '')
+      assert.deepEqual([...read], [])
+    },
+  ))

@@ -1,4 +1,4 @@
-import { mock, test } from 'node:test'
+import { mock } from 'node:test'
 import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
 import { ShardedLog } from '../../../../src/broker/metadata/sharded-log.ts'
 import type { CommandKind } from '../../../../src/core/metadata/commands.ts'
@@ -14,18 +14,16 @@ export const TOPIC = 't'
 export const YEAR_MS: number = 365 * 86_400_000
 
 interface Setup {
-  readonly seed?: number
   readonly brokers?: number
   readonly featureLevel?: number
   readonly settings?: Settings
   readonly policy?: Partial<TopicPolicy>
 }
 
-export function onCluster(
-  name: string,
-  { seed = 1, brokers = 1, featureLevel = CAPABILITIES.featureLevel, ...setup }: Setup,
+export function withCluster(
+  { brokers = 1, featureLevel = CAPABILITIES.featureLevel, ...setup }: Setup,
   body: (cluster: Cluster) => Promise<void>,
-): void {
+): Promise<void> {
   const settings = {
     packSegmentsMin: 1,
     metadataShards: 1,
@@ -36,16 +34,10 @@ export function onCluster(
     ...setup.settings,
   }
   const times = { startMsMax: 60_000, warmUpMs: 4000, deadlineMs: 600_000 }
-  test(name, (t) => {
-    t.after(() => mock.restoreAll())
-    return simulate(
-      { seed, brokers, settings, client: SHORT_TIMEOUTS, ...times },
-      async (cluster) => {
-        await cluster.admin.createTopic(TOPIC, { policy: { partitions: 1, ...setup.policy } })
-        await body(cluster)
-      },
-    )
-  })
+  return simulate({ brokers, settings, client: SHORT_TIMEOUTS, ...times }, async (cluster) => {
+    await cluster.admin.createTopic(TOPIC, { policy: { partitions: 1, ...setup.policy } })
+    await body(cluster)
+  }).finally(() => mock.restoreAll())
 }
 
 /** Kills every broker for `downMs`. */

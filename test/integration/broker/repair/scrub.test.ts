@@ -82,23 +82,20 @@ test('the background scrub repairs damage that is never read [long]', () =>
   }))
 
 test('concurrent scrubs share the rate limit and report progress', () =>
-  withSegments(
-    { scrub: { intervalMs: 0, bytesPerSecond: 50_000 } },
-    async ({ admin, machines, world }) => {
-      const member = machines[0] ?? assert.fail()
-      const bytes = segmentFiles(member).reduce((sum, p) => sum + member.disk.bytesOf(p).length, 0)
-      const seen = new Set<number>()
-      const startMs = world.clock.monotonic()
-      await Promise.all([
-        admin.scrub('t', { onProgress: (r) => seen.add(r.bytesRead) }),
-        admin.scrub(),
-      ])
-      const seconds = (world.clock.monotonic() - startMs) / 1000
-      assert.ok(Math.abs(seconds - (2 * bytes) / 50_000) < 0.5, `took ${seconds} s`)
-      assert.equal(await metric(member, 'bytes_total'), 2 * bytes)
-      assert.ok(seen.size > 5)
-    },
-  ))
+  withSegments({ scrub: { intervalMs: 0, bytesPerSecond: 50_000 } }, async (cluster) => {
+    const member = cluster.machine()
+    const bytes = segmentFiles(member).reduce((sum, p) => sum + member.disk.bytesOf(p).length, 0)
+    const seen = new Set<number>()
+    const startMs = cluster.now
+    await Promise.all([
+      cluster.admin.scrub('t', { onProgress: (r) => seen.add(r.bytesRead) }),
+      cluster.admin.scrub(),
+    ])
+    const seconds = (cluster.now - startMs) / 1000
+    assert.ok(Math.abs(seconds - (2 * bytes) / 50_000) < 0.5, `took ${seconds} s`)
+    assert.equal(await metric(member, 'bytes_total'), 2 * bytes)
+    assert.ok(seen.size > 5)
+  }))
 
 test('an aborted scrub stops on the brokers [long]', () =>
   withSegments({ scrub: { intervalMs: 0, bytesPerSecond: 3000 } }, async (cluster) => {

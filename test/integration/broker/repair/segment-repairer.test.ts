@@ -21,11 +21,9 @@ import { manualClock } from '../../../support/storage/ports.ts'
 import { LISTENER, Model, plain } from '../../../support/storage/segments.ts'
 import { eventually } from '../../../support/virtual-time.ts'
 
-const [OWN, OTHER, THIRD] = ['a', 'b', 'c'].map((digit) => nodeId(digit.repeat(32))) as [
-  NodeId,
-  NodeId,
-  NodeId,
-]
+const OWN = nodeId('a'.repeat(32))
+const OTHER = nodeId('b'.repeat(32))
+const THIRD = nodeId('c'.repeat(32))
 const KEY: SegmentKey = { topicId: topicId('77'.repeat(16)), range: 0, segment: 1 }
 const END = 12
 const TOKEN = 'd'.repeat(32)

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { ACKS_LEADER } from '../../../../src/broker/common/sinks.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
+import { numbers } from '../../../support/groups/records.ts'
 import { A, B, C, Rig } from './rig.ts'
 
 test('a batch is acknowledged only once all replicas have synced it, and becomes readable from each', async () => {
@@ -44,7 +45,7 @@ test('a full segment rolls while producers wait, and offsets stay contiguous', a
   const answers = await Promise.all(Array.from({ length: 10 }, (_, i) => rig.produce(A, `${i}`)))
   assert.deepEqual(
     answers.map(({ offset }) => offset),
-    Array.from({ length: 10 }, (_, i) => i),
+    numbers(10),
   )
   assert.equal(rig.segments().length, 4)
   for (const id of [A, B, C]) {

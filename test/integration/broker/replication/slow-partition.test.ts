@@ -1,15 +1,14 @@
 // A producer sends the batches for one leader in one request.
 
 import assert from 'node:assert/strict'
+import { test } from 'node:test'
 import { brokerHost } from '../../../../src/sim/settings.ts'
-import { onCluster, TOPIC } from '../maintenance/support.ts'
+import { TOPIC, withCluster } from '../maintenance/support.ts'
 
 const LATENCY_MS = 330
 
-onCluster(
-  'a partition that waits for its followers does not delay the others in its request',
-  { brokers: 3 },
-  async (cluster) => {
+test('a partition that waits for its followers does not delay the others in its request', () =>
+  withCluster({ brokers: 3 }, async (cluster) => {
     const { admin, world } = cluster
     const leaderOf = async (topic: string): Promise<string | undefined> =>
       (await admin.describeTopic(topic)).ranges[0]?.segments[0]?.replicas[0]
@@ -38,5 +37,4 @@ onCluster(
     assert.deepEqual([slow?.offset, fast?.offset], [1, 1])
     assert.ok((slow?.ms ?? 0) >= 2 * LATENCY_MS, `the replicated batch took ${slow?.ms} ms`)
     assert.ok((fast?.ms ?? Infinity) < LATENCY_MS, `the local batch took ${fast?.ms} ms`)
-  },
-)
+  }))

@@ -1,4 +1,4 @@
-// The routes that change topics, brokers and users.
+// The routes that change topics, brokers, users and transactions.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -12,22 +12,18 @@ import type {
   ApiPermissions,
   ApiResized,
   ApiTopic,
+  ApiTransactionDetails,
   ApiTrimmed,
   ApiUser,
 } from '../../../../src/model/http-api.ts'
 import type { CompactionStatus } from '../../../../src/model/topic/compaction.ts'
-import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { clientOf, outcomeOf, PASSWORD, topicGrant } from '../../../support/access.ts'
+import { addUser, clientOf, login, outcomeOf, topicGrant } from '../../../support/access.ts'
 import { secured, unsecured, WITH_HTTP } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
-import { HttpClient } from './client.ts'
+import { idGrant } from '../../auth/transaction-support.ts'
+import { HttpClient, httpAs, httpWithToken } from './client.ts'
 
 const TOPIC = '/v1/topics/t'
-
-function as(cluster: Cluster, user: string, password: string = PASSWORD): HttpClient {
-  const authorization = `Basic ${btoa(`${user}:${password}`)}`
-  return new HttpClient(cluster, { tls: {}, headers: { authorization } })
-}
 
 async function offsetsOf(http: HttpClient): Promise<string[]> {
   const { items } = await http.ok<ApiList<ApiPartition>>(`GET ${TOPIC}/partitions`)
@@ -37,7 +33,7 @@ async function offsetsOf(http: HttpClient): Promise<string[]> {
 test('any broker splits and merges ranges, and a repeated request gets the same ranges [long]', () =>
   simulate(unsecured(3, WITH_HTTP), async (cluster) => {
     await cluster.sleep(10_000)
-    await new HttpClient(cluster).ok('POST /v1/topics', { name: 't', policy: { partitions: 8 } })
+    await new HttpClient(cluster).createTopic('t', { partitions: 8 })
     let range = 0
     for (const broker of [0, 1, 2]) {
       const http = new HttpClient(cluster, {}, broker)
@@ -63,7 +59,7 @@ test('any broker splits and merges ranges, and a repeated request gets the same 
 test('a dry run changes nothing, and trimming to its offsets keeps the records written since', () =>
   simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
-    await http.ok('POST /v1/topics', { name: 't', policy: { partitions: 1 } })
+    await http.createTopic('t', { partitions: 1 })
     await http.ok(`POST ${TOPIC}/partitions`, { total: 2 })
     const records = [0, 0, 0, 1].map((partition, i) => ({ partition, value: 'v', timestamp: i }))
     await http.ok(`POST ${TOPIC}/records`, { records })
@@ -97,10 +93,7 @@ test('a dry run changes nothing, and trimming to its offsets keeps the records w
 test('a compaction is started and polled', () =>
   simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
-    await http.ok('POST /v1/topics', {
-      name: 't',
-      policy: { partitions: 1, cleanup_policy: 'compact' },
-    })
+    await http.createTopic('t', { partitions: 1, cleanup_policy: 'compact' })
     await http.ok(`POST ${TOPIC}/records`, {
       records: [1, 2].map((value) => ({ key: 'k', value })),
     })
@@ -117,7 +110,7 @@ test('a drained broker gives up its ranges, and the drain can be undone', () =>
   simulate(unsecured(3, WITH_HTTP), async (cluster) => {
     await cluster.sleep(10_000)
     const http = new HttpClient(cluster)
-    await http.ok('POST /v1/topics', { name: 't', policy: { replication_factor: 2 } })
+    await http.createTopic('t', { replication_factor: 2 })
     const { items } = await http.ok<ApiList<ApiPartition>>(`GET ${TOPIC}/partitions?limit=1`)
     const [leader, follower] = items[0]?.replicas ?? []
     const rolesOn = async (broker: unknown): Promise<string[]> => {
@@ -140,12 +133,12 @@ test('a drained broker gives up its ranges, and the drain can be undone', () =>
 
 test('a user made over HTTP logs in with its password and token, and no secret is logged or shown again', () =>
   simulate(secured(1, WITH_HTTP), async (cluster) => {
-    const admin = as(cluster, 'admin')
+    const admin = httpAs(cluster, 'admin')
     const [name, first, second] = ['team/a b', 'first secret', 'second secret']
     const path = `/v1/users/${encodeURIComponent(name)}`
     await admin.ok('POST /v1/users', { name, password: first })
     assert.equal((await admin.send('POST /v1/users', { name })).status, 409)
-    await as(cluster, name, first).ok(`POST ${path}/password`, { password: second })
+    await httpAs(cluster, name, first).ok(`POST ${path}/password`, { password: second })
     const logIn = (password: string) =>
       outcomeOf(clientOf(cluster, { user: name, password }).access().whoami())
     assert.deepEqual([await logIn(second), await logIn(first)], ['ok', 'AUTHENTICATION_FAILED'])
@@ -153,10 +146,7 @@ test('a user made over HTTP logs in with its password and token, and no secret i
     await admin.ok(`POST ${path}/grant`, { grants })
     await admin.ok(`POST ${path}/quota`, { produceBytesPerSecond: '1MiB/s' })
     const { token, ...info } = await admin.ok<ApiNewToken>(`POST ${path}/tokens`, { ttlMs: '2h' })
-    const bearer = new HttpClient(cluster, {
-      tls: {},
-      headers: { authorization: `Bearer ${token}` },
-    })
+    const bearer = httpWithToken(cluster, token)
     const user = await bearer.ok<ApiUser>(`GET ${path}`)
     assert.deepEqual(
       [user.grants, user.tokens, user.quota.produceBytesPerSecond],
@@ -185,8 +175,8 @@ test('a user made over HTTP logs in with its password and token, and no secret i
 
 test('permissions explain that a wildcard does not cover a critical topic', () =>
   simulate(secured(1, WITH_HTTP), async (cluster) => {
-    const admin = as(cluster, 'admin')
-    await admin.ok('POST /v1/topics', { name: 't', policy: { tier: 'critical' } })
+    const admin = httpAs(cluster, 'admin')
+    await admin.createTopic('t', { tier: 'critical' })
     const { denied } = await admin.ok<ApiPermissions>(
       'GET /v1/whoami/permissions?resource=topic&name=t',
     )
@@ -197,7 +187,7 @@ test('permissions explain that a wildcard does not cover a critical topic', () =
 
 test('every route that changes something refuses other origins and form posts', () =>
   simulate(unsecured(1, WITH_HTTP), async (cluster) => {
-    await new HttpClient(cluster).ok('POST /v1/topics', { name: 't' })
+    await new HttpClient(cluster).createTopic('t')
     const foreign = new HttpClient(cluster, { headers: { 'sec-fetch-site': 'cross-site' } })
     const form = new HttpClient(cluster, { headers: { 'content-type': 'text/plain' } })
     for (const { method, path, example } of ROUTES.filter((route) => route.method !== 'GET')) {
@@ -216,11 +206,7 @@ test('every route that changes something refuses other origins and form posts', 
 test('a change with the id of a topic that was recreated is refused and changes nothing', () =>
   simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
-    const create = () =>
-      http.ok<ApiTopic>('POST /v1/topics', {
-        name: 't',
-        policy: { partitions: 2, cleanup_policy: 'compact,delete' },
-      })
+    const create = () => http.createTopic('t', { partitions: 2, cleanup_policy: 'compact,delete' })
     const old = await create()
     await http.ok(`DELETE ${TOPIC}?topicId=${old.topicId}`)
     const created = await create()
@@ -250,10 +236,7 @@ test('a change with the id of a topic that was recreated is refused and changes 
 test('a dry run is refused where the request itself would be, as is a poll for other partitions', () =>
   simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
-    await http.ok('POST /v1/topics', {
-      name: 't',
-      policy: { partitions: 1, cleanup_policy: 'compact' },
-    })
+    await http.createTopic('t', { partitions: 1, cleanup_policy: 'compact' })
     await http.ok('POST /v1/groups/g/reset', { topic: 't', to: 'latest' })
     for (const dryRun of [true, false]) {
       const fixed = await http.send(`PATCH ${TOPIC}`, {
@@ -274,8 +257,7 @@ test('on a full disk, topics can still be listed, altered, trimmed and deleted',
   simulate(unsecured(1, { ...WITH_HTTP, reserveBytes: 64 * 1024 * 1024 }), async (cluster) => {
     const http = new HttpClient(cluster)
     const records = [{ value: 'v' }]
-    for (const name of ['t', 'other'])
-      await http.ok('POST /v1/topics', { name, policy: { partitions: 1 } })
+    for (const name of ['t', 'other']) await http.createTopic(name, { partitions: 1 })
     await http.ok(`POST ${TOPIC}/records`, { records })
     const disk = cluster.machine(0).disk
     disk.capacityBytes = disk.usedBytes() + 32 * 1024 * 1024
@@ -288,4 +270,39 @@ test('on a full disk, topics can still be listed, altered, trimmed and deleted',
     await http.ok(`POST ${TOPIC}/trim`, { before: 'latest' })
     assert.deepEqual(await offsetsOf(http), ['1-1'])
     await http.ok('DELETE /v1/topics/other')
+  }))
+
+test('HTTP describes a transaction, and aborts only the one that the caller has seen', () =>
+  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
+    const client = cluster.connect()
+    const http = new HttpClient(cluster)
+    const path = '/v1/transactions/a%2Fb'
+    await client.admin().createTopic('t', { policy: { partitions: 4 } })
+    assert.equal((await http.send(`GET ${path}`)).status, 404)
+    const aborted = client.producer({ transactionalId: 'a/b' }).transaction(async (tx) => {
+      for (const partition of [3, 1]) await tx.send({ topic: 't', partition, value: 'v' })
+      const { topics, startedAtMs } = await http.ok<ApiTransactionDetails>(`GET ${path}`)
+      assert.deepEqual(topics, [{ topic: 't', tier: 'standard', partitions: [1, 3] }])
+      assert.equal((await http.send(`POST ${path}/abort`, { startedAtMs: 1 })).status, 409)
+      await http.ok(`POST ${path}/abort`, { startedAtMs })
+    })
+    await assert.rejects(aborted, { code: 'TRANSACTION_ABORTED' })
+  }))
+
+test('a description leaves out the topics that the caller may not describe', () =>
+  simulate(secured(1, WITH_HTTP), async (cluster) => {
+    for (const name of ['open', 'secret'])
+      await cluster.admin.createTopic(name, { policy: { partitions: 1 } })
+    const writes = ['open', 'secret'].map((name) => topicGrant('produce', name))
+    await addUser(cluster, 'app', idGrant('produce', 'a'), ...writes)
+    await addUser(cluster, 'viewer', idGrant('describe', 'a'), topicGrant('describe', 'open'))
+    const http = httpWithToken(cluster, (await cluster.access.createToken('viewer')).token)
+    await clientOf(cluster, login('app'))
+      .producer({ transactionalId: 'a' })
+      .transaction(async (tx) => {
+        for (const topic of ['open', 'secret']) await tx.send({ topic, value: 'v' })
+        const { topics } = await http.ok<ApiTransactionDetails>('GET /v1/transactions/a')
+        assert.deepEqual(topics, [{ topic: 'open', tier: 'standard', partitions: [0] }])
+        assert.equal((await http.send('POST /v1/transactions/a/abort', {})).status, 403)
+      })
   }))

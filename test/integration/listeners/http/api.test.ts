@@ -9,13 +9,14 @@ import type {
   ApiProduced,
   ApiRecord,
   ApiRecordPage,
-  ApiTopic,
   ApiTopicSummary,
 } from '../../../../src/model/http-api.ts'
 import { partitionOf } from '../../../../src/model/topic/partitioner.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { unsecured, WITH_HTTP } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
+import { cutOff } from '../../links.ts'
 import { HttpClient, nextEvent } from './client.ts'
 
 const WRITE = 'POST /v1/topics/t/records'
@@ -28,10 +29,7 @@ const valuesOf = ({ records }: ApiRecordPage): unknown[] => records.map(({ value
 function withRecords(run: (http: HttpClient, cluster: Cluster) => Promise<void>): Promise<void> {
   return simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
-    await http.ok('POST /v1/topics', {
-      name: 't',
-      policy: { partitions: 2, max_message_bytes: 2048 },
-    })
+    await http.createTopic('t', { partitions: 2, max_message_bytes: 2048 })
     await http.ok(WRITE, {
       records: [0, 1, 2, 3, 4].map((i) => ({ value: `v${i}`, partition: 0, timestamp: i * 1000 })),
     })
@@ -50,7 +48,7 @@ test('any broker serves HTTP writes and paged reads of remote partitions, and re
       replication_factor: 1,
       max_message_bytes: 2048,
     }
-    await via(0).ok('POST /v1/topics', { name: 't', policy })
+    await via(0).createTopic('t', policy)
     const records = Array.from({ length: 60 }, (_, i) => ({ key: `k${i}`, value: 'x'.repeat(500) }))
     const { results } = await via(1).ok<ApiProduced>(WRITE, { records })
     await cluster.sleep(500)
@@ -67,10 +65,7 @@ test('any broker serves HTTP writes and paged reads of remote partitions, and re
       const offset = read.find((record) => record.key === key)?.offset
       assert.deepEqual(results[i], { partition: partitionOf(utf8(key), 6), offset, error: null })
     }
-    for (const host of [0, 1].map((i) => cluster.broker(i).client.host)) {
-      cluster.world.network.cut(host, cluster.broker(2).client.host)
-      cluster.world.network.cut(cluster.broker(2).client.host, host)
-    }
+    cutOff(cluster, brokerHost(2))
     const partial = await via(0).send<ApiProduced>(WRITE, { records })
     assert.equal(partial.status, 207)
     assert.ok(
@@ -160,23 +155,14 @@ test('an EventSource is told to reconnect while a partition has no leader', () =
   simulate(unsecured(3, WITH_HTTP), async (cluster) => {
     await cluster.sleep(10_000)
     const policy = { partitions: 1, replication_factor: 1 }
-    const { ranges } = await new HttpClient(cluster).ok<ApiTopic>('POST /v1/topics', {
-      name: 't',
-      policy,
-    })
-    const leader = cluster.brokers.findIndex(
-      ({ nodeId }) => nodeId === ranges[0]?.segments[0]?.replicas[0],
-    )
+    const { ranges } = await new HttpClient(cluster).createTopic('t', policy)
+    const leader = cluster.indexOf(ranges[0]?.segments[0]?.replicas[0])
     // Otherwise the stopping broker may hand the range over.
     for (const { client } of cluster.brokers.toSpliced(leader, 1))
       cluster.world.network.cut(cluster.broker(leader).client.host, client.host)
     await cluster.stop(leader)
-    const source = new HttpClient(
-      cluster,
-      { headers: { accept: 'text/event-stream' } },
-      (leader + 1) % 3,
-    )
-    const { status, body } = await source.open(TAIL)
+    const headers = { accept: 'text/event-stream' }
+    const { status, body } = await new HttpClient(cluster, { headers }, (leader + 1) % 3).open(TAIL)
     assert.equal(status, 200)
     assert.match(body as string, /^event: failure\n.*"retriable":true/s)
   }))
@@ -218,7 +204,7 @@ test("an offset reset over HTTP changes the group's lag, and a dry run does not"
 
 test('topics are searched and paged', () =>
   withRecords(async (http) => {
-    for (const name of ['Pay-1', 'pay-2', 'pay-3']) await http.ok('POST /v1/topics', { name })
+    for (const name of ['Pay-1', 'pay-2', 'pay-3']) await http.createTopic(name)
     const { total, items } = await http.ok<ApiList<ApiTopicSummary>>(
       'GET /v1/topics?search=PAY&skip=1&limit=1',
     )

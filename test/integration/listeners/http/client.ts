@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict'
 import { EMPTY, fromUtf8, utf8 } from '../../../../src/base/bytes.ts'
 import { ROUTES } from '../../../../src/listeners/http/routes.ts'
-import type { ApiError } from '../../../../src/model/http-api.ts'
+import type { ApiError, ApiTopic } from '../../../../src/model/http-api.ts'
 import type { HttpRequest, HttpResponse } from '../../../../src/ports/http.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { PASSWORD } from '../../../support/access.ts'
 
 interface Reply<T> {
   readonly status: number
@@ -72,6 +73,26 @@ export class HttpClient {
     assert.equal(status, 200, JSON.stringify(body))
     return body
   }
+
+  createTopic(name: string, policy?: object): Promise<ApiTopic> {
+    return this.ok('POST /v1/topics', { name, policy })
+  }
+}
+
+/** Logs in with a password, over TLS. */
+export function httpAs(
+  cluster: Cluster,
+  user: string,
+  password: string = PASSWORD,
+  broker: number = 0,
+): HttpClient {
+  const authorization = `Basic ${btoa(`${user}:${password}`)}`
+  return new HttpClient(cluster, { tls: {}, headers: { authorization } }, broker)
+}
+
+/** Sends a bearer token, over TLS. */
+export function httpWithToken(cluster: Cluster, token: string): HttpClient {
+  return new HttpClient(cluster, { tls: {}, headers: { authorization: `Bearer ${token}` } })
 }
 
 /** The data of the next server-sent event. */

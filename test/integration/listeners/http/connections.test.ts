@@ -9,6 +9,7 @@ import { prng } from '../../../../src/base/prng.ts'
 import { startBroker } from '../../../../src/testing.ts'
 import { issue, writeCertificate } from '../../../support/certificates.ts'
 import { damaged, pick } from '../../../support/damage.ts'
+import { numbers } from '../../../support/groups/records.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { inTempDir } from '../../../support/virtual-time.ts'
 
@@ -49,7 +50,7 @@ for (const scheme of ['HTTP', 'HTTPS']) {
       }
 
       await t.test('pipelined requests take effect and are answered in order', async () => {
-        const indexes = Array.from({ length: 20 }, (_, i) => i)
+        const indexes = numbers(20)
         const pairs = indexes.map(
           (i) =>
             post('/v1/topics/t/records', { records: [{ value: `v${i}` }] }) +

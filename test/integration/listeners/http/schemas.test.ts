@@ -9,6 +9,7 @@ import { RECORD_PAGE } from '../../../../src/listeners/http/schemas.ts'
 import type { ApiRecord, ApiRecordPage } from '../../../../src/model/http-api.ts'
 import { startBroker, startCluster } from '../../../../src/testing.ts'
 import { PASSWORD, topicGrant } from '../../../support/access.ts'
+import { numbers } from '../../../support/groups/records.ts'
 import { framed, orderJson, orderWriter } from '../../../support/schema-records.ts'
 import { startSchemaRegistry } from '../../../support/schema-registry.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -18,7 +19,6 @@ const registry = await startSchemaRegistry({ login: 'ann:hunter2' })
 after(() => registry.stop())
 const order = orderWriter(registry)
 const config = { http_api: true, schema_registry_url: registry.url.replace('//', '//ann:hunter2@') }
-const range = (length: number): number[] => Array.from({ length }, (_, i) => i)
 
 async function readAll(
   port: number,
@@ -127,7 +127,7 @@ test('a broker with a schema registry [long]', async (t) => {
     const state = (id: number): string => (id % 7 === 0 ? 'SHIPPED' : 'OPEN')
     const valueOf = (id: number) => (id % 5 === 0 ? orderJson(id, state(id)) : order(id, state(id)))
     await Promise.all(
-      range(3000).map((id) =>
+      numbers(3000).map((id) =>
         producer.send({ topic: 'many', partition: id % 3, value: valueOf(id) }),
       ),
     )
@@ -139,7 +139,7 @@ test('a broker with a schema registry [long]', async (t) => {
     )
     assert.deepEqual(
       pages.flatMap(({ records }) => records.map((each) => String(shown(each)))).sort(),
-      range(3000)
+      numbers(3000)
         .filter((id) => id % 7 === 0)
         .map((id) => orderJson(id, 'SHIPPED'))
         .sort(),
@@ -150,12 +150,12 @@ test('a broker with a schema registry [long]', async (t) => {
     await create('wide')
     const schema = JSON.stringify({ type: 'enum', name: 'E', symbols: ['A'.repeat(500_000)] })
     const value = framed(registry.add('wide', { schema }), [0])
-    await Promise.all(range(20).map(() => producer.send({ topic: 'wide', value })))
+    await Promise.all(numbers(20).map(() => producer.send({ topic: 'wide', value })))
     const pages = await readAll(port, 'wide', 'decode=true')
     assert.ok(pages.every(({ records }) => records.length <= 9))
     assert.deepEqual(
       pages.flatMap(({ records }) => records.map(({ offset }) => offset)),
-      range(20),
+      numbers(20),
     )
   })
 
@@ -234,13 +234,13 @@ test('every broker decodes records from before and after a split, wherever they 
   await using client = new EastGuard({ seeds: cluster.seeds })
   await using producer = client.producer()
   await client.admin().createTopic('t', { policy: { partitions: 2, replicationFactor: 1 } })
-  for (const id of range(4)) {
+  for (const id of numbers(4)) {
     if (id === 2) await client.admin().splitRange('t', 0)
     await producer.send({ topic: 't', partition: id % 2, value: order(id) })
   }
-  for (const broker of range(3).map((i) => cluster.broker(i))) {
+  for (const broker of numbers(3).map((i) => cluster.broker(i))) {
     const found = await values(broker.httpPort, 't', 'decode=true&contains=OPEN')
-    assert.deepEqual(new Set(found), new Set(range(4).map((id) => orderJson(id))))
+    assert.deepEqual(new Set(found), new Set(numbers(4).map((id) => orderJson(id))))
     assert.doesNotMatch(broker.log(), /hunter2/)
   }
   assert.doesNotMatch(JSON.stringify(await client.admin().describeConfig()), /hunter2/)

@@ -10,14 +10,15 @@ import type {
   ApiListedGroup,
   ApiPartition,
   ApiRecordPage,
-  ApiTopic,
   ApiTopicSummary,
   WithUsage,
 } from '../../../../src/model/http-api.ts'
 import type { TopicUsage } from '../../../../src/model/topic/usage.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { atLevel, unsecured, WITH_HTTP } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
+import { cutOff } from '../../links.ts'
 import { HttpClient } from './client.ts'
 
 type Topics = ApiList<WithUsage<ApiTopicSummary>>
@@ -46,7 +47,7 @@ async function readable(http: HttpClient): Promise<number> {
 
 async function leaderOf(cluster: Cluster, http: HttpClient, topic: string): Promise<number> {
   const { items } = await http.ok<ApiList<ApiPartition>>(`GET /v1/topics/${topic}/partitions`)
-  return cluster.brokers.findIndex(({ nodeId }) => nodeId === items[0]?.replicas[0])
+  return cluster.indexOf(items[0]?.replicas[0])
 }
 
 test('every broker reports what a reader finds after a split, merge, trim, restart, compaction and retention [long]', () =>
@@ -69,7 +70,7 @@ test('every broker reports what a reader finds after a split, merge, trim, resta
       }
     }
     await cluster.sleep(10_000)
-    await http.ok('POST /v1/topics', { name: 't', policy: { partitions: 4 } })
+    await http.createTopic('t', { partitions: 4 })
     await expect(0, 0)
     await write(http, 't', 100)
     await expect(100, 100)
@@ -96,7 +97,7 @@ test('every broker reports what a reader finds after a split, merge, trim, resta
 test('the figures of idle topics return after a single broker restarts', () =>
   simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
-    for (const name of ['empty', 'used']) await http.ok('POST /v1/topics', { name })
+    for (const name of ['empty', 'used']) await http.createTopic(name)
     await write(http, 'used', 10)
     await cluster.sleep(10)
     const before = await usageOf(http, 'used')
@@ -109,7 +110,7 @@ test('the figures of idle topics return after a single broker restarts', () =>
 test('the rate is the growth between two listings, and is absent without a recent one', () =>
   simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
-    await http.ok('POST /v1/topics', { name: 't', policy: { partitions: 2 } })
+    await http.createTopic('t', { partitions: 2 })
     await write(http, 't', 50)
     assert.equal((await usageOf(http)).recordsPerSecond, null)
     const ms = await timed(cluster, async () => {
@@ -130,21 +131,17 @@ test('figures that depend on an unreachable broker are absent and sort last; a f
   simulate(unsecured(3, WITH_HTTP), async (cluster) => {
     await cluster.sleep(10_000)
     const first = new HttpClient(cluster)
-    await first.ok('POST /v1/topics', { name: 'alone', policy: { replication_factor: 1 } })
+    await first.createTopic('alone', { replication_factor: 1 })
     const leader = await leaderOf(cluster, first, 'alone')
     const http = new HttpClient(cluster, {}, (leader + 1) % 3)
     const names = ['r1', 'r2', 'r3', 'r4', 'r5', 'r6']
     for (const [i, name] of names.entries()) {
-      await http.ok('POST /v1/topics', { name })
+      await http.createTopic(name)
       await write(http, name, i + 1)
     }
     await write(http, 'alone', 30)
     await http.ok('POST /v1/groups/g/reset', { topic: 'alone', to: 'earliest' })
-    const { host } = cluster.broker(leader).client
-    for (const { client } of cluster.brokers.toSpliced(leader, 1)) {
-      cluster.world.network.cut(host, client.host)
-      cluster.world.network.cut(client.host, host)
-    }
+    cutOff(cluster, brokerHost(leader))
     const listed = async (order: string): Promise<unknown[]> => {
       const { items } = await http.ok<Topics>(`GET /v1/topics?sort=records&order=${order}`)
       assert.deepEqual(items.find(({ name }) => name === 'alone')?.usage.bytes, null)
@@ -176,7 +173,7 @@ test('a broker of release 0.1.0 gets no new call, and its figures are absent', (
     // The children of the splits count as load too, so a broker may lead no new topic for a while.
     for (let i = 0; i < 12 || (leaders.size < 3 && i < 48); i++) {
       const name = `t${i.toString(16)}`
-      await http.ok('POST /v1/topics', { name })
+      await http.createTopic(name)
       await write(http, name, 3)
       const leader = await leaderOf(cluster, http, name)
       leaders.add(leader)
@@ -221,7 +218,7 @@ test('a sorted listing covers more segments than one call to a broker holds', ()
   simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
     const policy = { partitions: 501, range_mode: 'fixed', ranges: 501 }
-    await http.ok('POST /v1/topics', { name: 't', policy })
+    await http.createTopic('t', policy)
     const records = [0, 499, 500].map((partition) => ({ partition, value: 'v' }))
     await http.ok('POST /v1/topics/t/records', { records })
     const { items } = await http.ok<Topics>('GET /v1/topics?sort=records')
@@ -231,10 +228,7 @@ test('a sorted listing covers more segments than one call to a broker holds', ()
 test('a compacted topic reports that its retention is not in effect', () =>
   simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const policy = { cleanup_policy: 'compact', retention_ms: '1d' }
-    const topic = await new HttpClient(cluster).ok<ApiTopic>('POST /v1/topics', {
-      name: 't',
-      policy,
-    })
+    const topic = await new HttpClient(cluster).createTopic('t', policy)
     assert.deepEqual([topic.retentionMs, topic.retention], [86_400_000, { ms: -1, bytes: -1 }])
   }))
 
@@ -243,7 +237,7 @@ test('groups are listed with state and lag, which names what it leaves out, and 
     await cluster.sleep(10_000)
     const http = new HttpClient(cluster, {}, 1)
     for (const name of ['t', 'u']) {
-      await http.ok('POST /v1/topics', { name, policy: { partitions: 3 } })
+      await http.createTopic(name, { partitions: 3 })
       const records = [0, 0, 1, 1, 1].map((partition) => ({ partition, value: 'v' }))
       await http.ok(`POST /v1/topics/${name}/records`, { records })
     }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/alter-configs.ts'
 import { CREATE_PARTITIONS } from '../../../../src/wire/kafka/messages/create-partitions.ts'
@@ -13,8 +13,9 @@ import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { ConfigClient, documentedBrokerConfigs } from '../../../support/kafka/config-client.ts'
 import { batchOfSize, first, poll, send, withTopic } from '../../../support/kafka/partition.ts'
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
-import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { atLevel, KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
+import { assertError } from './support.ts'
 
 test('CreateTopics explains each invalid setting, and validateOnly creates nothing', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
@@ -76,14 +77,12 @@ test('retention.bytes is per partition, and only AlterConfigs resets other keys'
   }))
 
 for (const featureLevel of [1, 2, 3]) {
-  const settings = { capabilities: { ...CAPABILITIES, featureLevel } }
+  const settings = atLevel(featureLevel)
 
   test(`a failed CreatePartitions leaves retention.bytes as it was (level ${featureLevel})`, () =>
     simulate(KAFKA_CLUSTER, { settings }, async (cluster) => {
-      const { brokers } = cluster
       const client = await connectKafka(cluster)
-      const admin = cluster.admin
-      await admin.createTopic('t', {
+      await cluster.admin.createTopic('t', {
         policy: {
           partitions: 2,
           replicationFactor: 3,
@@ -95,14 +94,14 @@ for (const featureLevel of [1, 2, 3]) {
         const { results } = await client.call(CREATE_PARTITIONS, {
           topics: [{ name: 't', count: 5 }],
         })
-        const { policy } = await admin.describeTopic('t')
+        const { policy } = await cluster.admin.describeTopic('t')
         return [first(results).errorCode, policy.partitions, policy.retentionBytes]
       }
-      await brokers[2]?.stop()
+      await cluster.broker(2).stop()
       await cluster.sleep(5000)
       for (let attempt = 0; attempt < 2; attempt++)
         assert.deepEqual(await grow(), [KAFKA_ERROR.NOT_ENOUGH_REPLICAS, 2, 4_000_000])
-      await admin.alterTopic('t', { minInsyncReplicas: 2 })
+      await cluster.admin.alterTopic('t', { minInsyncReplicas: 2 })
       assert.deepEqual(await grow(), [KAFKA_ERROR.NONE, 5, 10_000_000])
       assert.deepEqual(await grow(), [KAFKA_ERROR.INVALID_PARTITIONS, 5, 10_000_000])
     }))
@@ -127,33 +126,27 @@ test('Metadata auto-creates a topic only if allowed, and reports a deleted topic
     )
   }))
 
+const transactions = { timeoutMsMax: 5000, idExpiryMs: 2 ** 34 }
+
 test('a listed broker describes every config that the manual maps', () =>
-  simulate(
-    KAFKA_CLUSTER,
-    { settings: { transactions: { timeoutMsMax: 5000, idExpiryMs: 2 ** 34 } } },
-    async (cluster) => {
-      const { brokers } = cluster
-      const client = await connectKafka(cluster)
-      const { configResources } = await client.call(LIST_CONFIG_RESOURCES, { resourceTypes: [4] })
-      assert.equal(configResources.length, 3)
-      const { results } = await client.call(DESCRIBE_CONFIGS, { resources: configResources })
-      const values = new Map(
-        results.flatMap(({ configs }) => configs.map(({ name, value }) => [name, value])),
-      )
-      const documented = documentedBrokerConfigs()
-      assert.ok(documented.length > 15)
-      assert.deepEqual(
-        documented.filter((name) => !values.has(name)),
-        [],
-      )
-      assert.equal(
-        values.get('advertised.listeners'),
-        `PLAINTEXT://${first(brokers).client.host}:9092`,
-      )
-      assert.equal(values.get('transaction.max.timeout.ms'), '5000')
-      assert.equal(values.get('transactional.id.expiration.ms'), '2147483647')
-    },
-  ))
+  simulate(KAFKA_CLUSTER, { settings: { transactions } }, async (cluster) => {
+    const client = await connectKafka(cluster)
+    const { configResources } = await client.call(LIST_CONFIG_RESOURCES, { resourceTypes: [4] })
+    assert.equal(configResources.length, 3)
+    const { results } = await client.call(DESCRIBE_CONFIGS, { resources: configResources })
+    const values = new Map(
+      results.flatMap(({ configs }) => configs.map(({ name, value }) => [name, value])),
+    )
+    const documented = documentedBrokerConfigs()
+    assert.ok(documented.length > 15)
+    assert.deepEqual(
+      documented.filter((name) => !values.has(name)),
+      [],
+    )
+    assert.equal(values.get('advertised.listeners'), `PLAINTEXT://${brokerHost(0)}:9092`)
+    assert.equal(values.get('transaction.max.timeout.ms'), '5000')
+    assert.equal(values.get('transactional.id.expiration.ms'), '2147483647')
+  }))
 
 test("a topic stored with a limit of 1 MiB takes Kafka's largest default batch, unless Kafka set it [long]", () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
@@ -162,10 +155,7 @@ test("a topic stored with a limit of 1 MiB takes Kafka's largest default batch, 
       const { errorCode, baseOffset } = await send(leader, batchOfSize(bytes))
       assert.equal(errorCode, KAFKA_ERROR.NONE)
       assert.equal((await poll(leader, baseOffset)).records?.length, bytes)
-      assert.equal(
-        (await send(leader, batchOfSize(bytes + 1))).errorCode,
-        KAFKA_ERROR.MESSAGE_TOO_LARGE,
-      )
+      assertError(await send(leader, batchOfSize(bytes + 1)), 'MESSAGE_TOO_LARGE')
     }
     await assertLargest(1_048_588)
     await new ConfigClient(leader).replace({ 'max.message.bytes': '1048576' })

@@ -21,6 +21,7 @@ import {
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import { KAFKA_CLUSTER, setDiskFull, WITH_RESERVE } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
+import { cutOff } from '../../links.ts'
 
 type Lists = readonly (readonly number[] | null)[]
 
@@ -117,22 +118,15 @@ test('an invalid assignment changes nothing', () =>
       await create(client, 'other', [[1]], { numPartitions: 1 }),
       KAFKA_ERROR.INVALID_REQUEST,
     )
-    assert.equal(
-      await create(
-        client,
-        'other',
-        Array.from({ length: 1001 }, (_, at) => [1 + (at % 3)]),
-      ),
-      invalid,
-    )
+    const tooMany = Array.from({ length: 1001 }, (_, at) => [1 + (at % 3)])
+    assert.equal(await create(client, 'other', tooMany), invalid)
     assert.deepEqual([await placement(client), await placement(client, 'other')], [[[1, 2]], []])
   }))
 
 test('an assigned broker that is down is left out, if enough others remain', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
-    const { brokers } = cluster
     const client = await connectKafka(cluster)
-    await brokers[2]?.stop()
+    await cluster.broker(2).stop()
     await cluster.sleep(5000)
     const up = (await client.call(METADATA, { topics: [] })).brokers.map(({ nodeId }) => nodeId)
     const down = first([1, 2, 3].filter((id) => !up.includes(id)))
@@ -216,7 +210,6 @@ test('a reassignment cannot choose the broker for a missing replica', () =>
 
 test('ElectLeaders reports the partitions that have no leader', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
-    const { world } = cluster
     const client = await connectKafka(cluster)
     assert.equal(await create(client, 't', [[1], [2], [3]]), 0)
     const elect = async (request: object): Promise<string[]> => {
@@ -230,10 +223,7 @@ test('ElectLeaders reports the partitions that have no leader', () =>
       '3 3',
     ])
     assert.deepEqual(await elect({}), [])
-    for (const other of [0, 1]) {
-      world.network.cut(brokerHost(2), brokerHost(other))
-      world.network.cut(brokerHost(other), brokerHost(2))
-    }
+    cutOff(cluster, brokerHost(2))
     await cluster.sleep(15_000)
     const { topics } = await client.call(METADATA, { topics: [{ name: 't' }] })
     const lost = first(topics).partitions.findIndex(({ leaderId }) => leaderId === -1)

@@ -4,29 +4,20 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MIB } from '../../../../src/model/topic/policy.ts'
-import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { brokerHost } from '../../../../src/sim/settings.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { batchAt, first, withTopic } from '../../../support/kafka/partition.ts'
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
+import { delayBrokerLinks } from '../../links.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
 
-const HOSTS = [0, 1, 2].map(brokerHost)
 /** This setting also limits the produce queue. */
 const SMALL_QUEUE = { unflushedBytesMax: MIB }
 const VALUE_BYTES = 64 * 1024
 const BATCHES = 128
 /** Batches are queued during each roll. */
 const ROLLING = { segmentEntries: 40, retentionMs: -1 }
-
-function delayBrokerLinks({ world }: Cluster): void {
-  for (const from of HOSTS) {
-    for (const to of HOSTS.filter((host) => host !== from))
-      world.network.change(from, to, { latencyMs: [40, 40] })
-  }
-}
 
 for (const [title, acks, policy] of [
   ['with acks=all', -1, {}],
@@ -37,7 +28,7 @@ for (const [title, acks, policy] of [
   test(`a burst ${title} that exceeds the produce queue is stored in order [long]`, () =>
     simulate(KAFKA_CLUSTER, { settings: SMALL_QUEUE }, async (cluster) => {
       const { node } = await withTopic(cluster, { ...ROLLING, ...policy })
-      delayBrokerLinks(cluster)
+      delayBrokerLinks(cluster, () => [40, 40])
       const producer = new PipeliningProducer(cluster, { acks, valueBytes: VALUE_BYTES })
       await producer.refresh(node)
       for (let i = 0; i < BATCHES; i++) producer.send(0, i % 16 === 15)
@@ -49,7 +40,7 @@ for (const [title, acks, policy] of [
 test('such a burst leaves room in the produce queue for other producers', () =>
   simulate(KAFKA_CLUSTER, { settings: SMALL_QUEUE }, async (cluster) => {
     const { node } = await withTopic(cluster, ROLLING)
-    delayBrokerLinks(cluster)
+    delayBrokerLinks(cluster, () => [40, 40])
     const producer = new PipeliningProducer(cluster, { acks: -1, valueBytes: VALUE_BYTES })
     await producer.refresh(node)
     const other = await connectKafka(cluster, node)

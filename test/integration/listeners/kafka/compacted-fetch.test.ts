@@ -16,12 +16,11 @@ import {
 } from '../../../../src/model/batch/header.ts'
 import { emptyBatch } from '../../../../src/model/batch/sparse.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
-import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import { first, locate, poll, withTopic } from '../../../support/kafka/partition.ts'
 import { createTopic } from '../../../support/metadata.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
+import { endOfEpoch, listOffset } from './support.ts'
 
 const SEGMENT_BYTES = 64 * 1024
 
@@ -61,19 +60,13 @@ class History {
   async check(): Promise<void> {
     await this.cluster.sleep(1000)
     const { leader, epoch: current } = await locate(this.cluster)
-    const listed = async (timestamp: number): Promise<number> => {
-      const topics = [{ name: 't', partitions: [{ timestamp }] }]
-      return first(first((await leader.call(LIST_OFFSETS, { topics })).topics).partitions)
-        .leaderEpoch
-    }
+    const listed = async (timestamp: number) => (await listOffset(leader, timestamp)).leaderEpoch
     let floor = 0
     let listedFloor = await listed(-2)
     for (let offset = 0; offset < this.end; offset++) {
       const before = this.seen.get(offset)
       if (before !== undefined) {
-        const topics = [{ topic: 't', partitions: [{ leaderEpoch: before }] }]
-        const response = await leader.call(OFFSET_FOR_LEADER_EPOCH, { topics })
-        const answer = first(first(response.topics).partitions)
+        const answer = await endOfEpoch(leader, before)
         assert.ok(answer.endOffset > offset, `offset ${offset} looks truncated`)
         assert.equal(answer.leaderEpoch, before)
         floor = Math.max(floor, before)

@@ -18,10 +18,7 @@ test('Kafka clients configure a compacted topic and read across gaps to its end 
   })
   await using native = new EastGuard({ seeds: [broker.address] })
   const brokers = broker.kafkaBrokers
-  const kafka = new kafkajs.Kafka({
-    brokers,
-    logLevel: kafkajs.logLevel.NOTHING,
-  })
+  const kafka = new kafkajs.Kafka({ brokers, logLevel: kafkajs.logLevel.NOTHING })
   const admin = kafka.admin()
   const producer = kafka.producer({ createPartitioner: kafkajs.Partitioners.DefaultPartitioner })
   const oldConsumer = kafka.consumer({ groupId: 'old', maxWaitTimeInMs: 100 })

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
 import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../../src/sim/settings.ts'
@@ -20,12 +19,24 @@ import {
 } from '../../../support/kafka/config-client.ts'
 import { batchAt, first, locate, poll, send } from '../../../support/kafka/partition.ts'
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
-import { KAFKA_CLUSTER } from '../../../support/setups.ts'
-import { simulate } from '../../../support/simulate.ts'
+import { atLevel, KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate, type TestSetup } from '../../../support/simulate.ts'
 import { connectAnew, scram, securedKafka } from '../../auth/kafka-support.ts'
+import { connectTo } from './support.ts'
 
 const { NONE, INVALID_CONFIG, INVALID_REQUEST } = KAFKA_ERROR
 const DAY = 86_400_000
+
+/** The product's default policy with these changes. */
+function withDefaults(changes: Partial<TopicPolicy>): TestSetup {
+  const defaultPolicy = (replicationFactor: number): TopicPolicy => ({
+    ...POLICY_DEFAULTS,
+    replicationFactor,
+    minInsyncReplicas: Math.max(1, replicationFactor - 1),
+    ...changes,
+  })
+  return { settings: { defaultPolicy } }
+}
 
 async function policyOf(cluster: Cluster): Promise<TopicPolicy> {
   return (await cluster.admin.describeTopic('t')).policy
@@ -41,7 +52,7 @@ async function newTopic(
 }
 
 test("a new topic has Kafka's configs, types and synonyms, and four defaults of its own", () =>
-  simulate(KAFKA_CLUSTER, { settings: { defaultPolicy: builtIn } }, async (cluster) => {
+  simulate(KAFKA_CLUSTER, withDefaults({}), async (cluster) => {
     const { segmentMs } = POLICY_DEFAULTS
     const own: Record<string, string> = {
       'message.timestamp.after.max.ms': LONG_MAX,
@@ -68,37 +79,23 @@ test("a new topic has Kafka's configs, types and synonyms, and four defaults of 
     assert.ok(documented.configs.every((each) => each.documentation && each.synonyms.length === 0))
   }))
 
-function builtIn(replicationFactor: number): TopicPolicy {
-  return {
-    ...POLICY_DEFAULTS,
-    replicationFactor,
-    minInsyncReplicas: Math.max(1, replicationFactor - 1),
-  }
-}
-
 test("a broker's default is described as its static config, below the topic's value", () =>
-  simulate(
-    KAFKA_CLUSTER,
-    { settings: { defaultPolicy: (factor) => ({ ...builtIn(factor), segmentBytes: 3_000_000 }) } },
-    async (cluster) => {
-      const topic = await newTopic(cluster, { 'segment.bytes': '2000000' })
-      const synonymsOf = async (resourceType: number, resourceName: string, key: string) => {
-        const resources = [{ resourceType, resourceName, configurationKeys: [key] }]
-        const { configs } = await topic.describe({ resources, includeSynonyms: true })
-        return first(configs).synonyms.map(
-          ({ name, value, source }) => `${name}=${value} ${source}`,
-        )
-      }
-      const ofBroker = ['log.segment.bytes=3000000 4', 'log.segment.bytes=1073741824 5']
-      assert.deepEqual(await synonymsOf(2, 't', 'segment.bytes'), [
-        'segment.bytes=2000000 1',
-        ...ofBroker,
-      ])
-      assert.deepEqual(await synonymsOf(4, '1', 'log.segment.bytes'), ofBroker)
-      await topic.edit([[DELETE, 'segment.bytes']])
-      assert.deepEqual(await synonymsOf(2, 't', 'segment.bytes'), ofBroker)
-    },
-  ))
+  simulate(KAFKA_CLUSTER, withDefaults({ segmentBytes: 3_000_000 }), async (cluster) => {
+    const topic = await newTopic(cluster, { 'segment.bytes': '2000000' })
+    const synonymsOf = async (resourceType: number, resourceName: string, key: string) => {
+      const resources = [{ resourceType, resourceName, configurationKeys: [key] }]
+      const { configs } = await topic.describe({ resources, includeSynonyms: true })
+      return first(configs).synonyms.map(({ name, value, source }) => `${name}=${value} ${source}`)
+    }
+    const ofBroker = ['log.segment.bytes=3000000 4', 'log.segment.bytes=1073741824 5']
+    assert.deepEqual(await synonymsOf(2, 't', 'segment.bytes'), [
+      'segment.bytes=2000000 1',
+      ...ofBroker,
+    ])
+    assert.deepEqual(await synonymsOf(4, '1', 'log.segment.bytes'), ofBroker)
+    await topic.edit([[DELETE, 'segment.bytes']])
+    assert.deepEqual(await synonymsOf(2, 't', 'segment.bytes'), ofBroker)
+  }))
 
 test('values are accepted, refused and printed as in Kafka [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
@@ -178,7 +175,7 @@ test('a value that equals the default stays set, on every broker, until it is de
     const written = { ...values, 'retention.ms': ' +604800000' }
     const created = await new ConfigClient(await connectKafka(cluster)).create(written)
     assert.deepEqual(explicitIn(created.configs), written)
-    const topic = new ConfigClient(await connectKafka(cluster, { host: brokerHost(2), port: 9092 }))
+    const topic = new ConfigClient(await connectTo(cluster, brokerHost(2)))
     assert.deepEqual(await topic.explicit(), values)
     assert.equal(await topic.edit(DEFAULTS.map(([name]): Edit => [DELETE, name])), NONE)
     assert.deepEqual(await topic.explicit(), {})
@@ -258,23 +255,17 @@ test('min.insync.replicas above the replication factor takes effect when the fac
   }))
 
 test('deleting segment.ms lets small segments stay open again', () =>
-  simulate(
-    KAFKA_CLUSTER,
-    {
-      settings: { defaultPolicy: (factor) => ({ ...builtIn(factor), segmentMsMode: 'adaptive' }) },
-    },
-    async (cluster) => {
-      const topic = await newTopic(cluster)
-      for (const [operation, mode] of [
-        [DELETE, 'adaptive'],
-        [SET, 'exact'],
-        [DELETE, 'adaptive'],
-      ] as const) {
-        await topic.edit([[operation, 'segment.ms', '3600000']])
-        assert.equal((await policyOf(cluster)).segmentMsMode, mode)
-      }
-    },
-  ))
+  simulate(KAFKA_CLUSTER, withDefaults({ segmentMsMode: 'adaptive' }), async (cluster) => {
+    const topic = await newTopic(cluster)
+    for (const [operation, mode] of [
+      [DELETE, 'adaptive'],
+      [SET, 'exact'],
+      [DELETE, 'adaptive'],
+    ] as const) {
+      await topic.edit([[operation, 'segment.ms', '3600000']])
+      assert.equal((await policyOf(cluster)).segmentMsMode, mode)
+    }
+  }))
 
 test('concurrent edits of one list through different brokers are all kept', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
@@ -282,7 +273,7 @@ test('concurrent edits of one list through different brokers are all kept', () =
     const name = 'leader.replication.throttled.replicas'
     const items = Array.from({ length: 9 }, (_, i) => `${i}:1`)
     const edits = items.map(async (item, i) => {
-      const client = await connectKafka(cluster, { host: brokerHost(i % 3), port: 9092 })
+      const client = await connectTo(cluster, brokerHost(i % 3))
       assert.equal(await new ConfigClient(client).edit([[APPEND, name, item]]), NONE)
     })
     await Promise.all(edits)
@@ -330,30 +321,26 @@ test('the size of each value and of all values is limited', () =>
   }))
 
 test('at feature level 1, values take effect without being stored, and new limits are refused', () =>
-  simulate(
-    KAFKA_CLUSTER,
-    { settings: { capabilities: { ...CAPABILITIES, featureLevel: 1 } } },
-    async (cluster) => {
-      const topic = await newTopic(cluster, { 'compression.type': 'lz4', 'retention.ms': '5' })
-      assert.deepEqual(await topic.explicit(), { 'retention.ms': '1000' })
-      for (const [name, limit, none] of [
-        ['max.compaction.lag.ms', '2000', LONG_MAX],
-        ['message.timestamp.before.max.ms', '2000', LONG_MAX],
-        ['message.timestamp.after.max.ms', '2000', LONG_MAX],
-        ['max.decompressed.message.bytes', '2000', '2147483639'],
-        ['cleanup.policy', '', 'delete'],
-      ] as const) {
-        for (const validateOnly of [true, false]) {
-          assert.equal(await topic.edit([[SET, name, limit]], validateOnly), INVALID_CONFIG, name)
-          assert.equal(await topic.edit([[SET, name, none]], validateOnly), NONE, name)
-        }
-        const other = new ConfigClient(await connectKafka(cluster), 'other')
-        assert.equal((await other.create({ [name]: limit })).errorCode, INVALID_CONFIG, name)
+  simulate(KAFKA_CLUSTER, { settings: atLevel(1) }, async (cluster) => {
+    const topic = await newTopic(cluster, { 'compression.type': 'lz4', 'retention.ms': '5' })
+    assert.deepEqual(await topic.explicit(), { 'retention.ms': '1000' })
+    for (const [name, limit, none] of [
+      ['max.compaction.lag.ms', '2000', LONG_MAX],
+      ['message.timestamp.before.max.ms', '2000', LONG_MAX],
+      ['message.timestamp.after.max.ms', '2000', LONG_MAX],
+      ['max.decompressed.message.bytes', '2000', '2147483639'],
+      ['cleanup.policy', '', 'delete'],
+    ] as const) {
+      for (const validateOnly of [true, false]) {
+        assert.equal(await topic.edit([[SET, name, limit]], validateOnly), INVALID_CONFIG, name)
+        assert.equal(await topic.edit([[SET, name, none]], validateOnly), NONE, name)
       }
-      assert.equal(await topic.edit(DEFAULTS.map(([name]): Edit => [DELETE, name])), NONE)
-      assert.deepEqual(await topic.explicit(), {})
-    },
-  ))
+      const other = new ConfigClient(await connectKafka(cluster), 'other')
+      assert.equal((await other.create({ [name]: limit })).errorCode, INVALID_CONFIG, name)
+    }
+    assert.equal(await topic.edit(DEFAULTS.map(([name]): Edit => [DELETE, name])), NONE)
+    assert.deepEqual(await topic.explicit(), {})
+  }))
 
 test('an empty cleanup.policy keeps records beyond retention.ms, until it is deleted', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {

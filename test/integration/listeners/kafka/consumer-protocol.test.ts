@@ -21,6 +21,7 @@ import {
 import { errorName } from '../../../support/kafka/raw-transaction.ts'
 import { KAFKA_CLUSTER, setDiskFull, WITH_RESERVE } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
+import { assertError } from './support.ts'
 
 test('a partition is granted only after its owner has released it', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
@@ -136,9 +137,8 @@ test('stale epochs are refused in heartbeats, commits and fetches, but a lost re
 test('a static member gets its partitions back after a restart, and its id cannot be shared', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
-    const [first, second] = ['a1', 'a2'].map(
-      (id) => new RawConsumer(client, id, { instanceId: 'a' }),
-    ) as [RawConsumer, RawConsumer]
+    const first = new RawConsumer(client, 'a1', { instanceId: 'a' })
+    const second = new RawConsumer(client, 'a2', { instanceId: 'a' })
     const other = new RawConsumer(client, 'b')
     await settle(first, other)
     const { partitions, memberEpoch } = first
@@ -166,7 +166,7 @@ test('a new coordinator keeps every epoch and partition, and an unfinished revoc
     for (const member of members.slice(1)) await member.beat()
     const before = state()
     const old = await client.call(FIND_COORDINATOR, { key: groupId }, 0)
-    await cluster.brokers.find((broker) => broker.client.host === old.host)?.stop()
+    await cluster.machineAt(old.host).broker.stop()
     await cluster.sleep(5000)
     const survivor =
       cluster.brokers.find((broker) => broker.client.host !== old.host) ?? assert.fail()
@@ -188,9 +188,7 @@ test('a drained coordinator passes heartbeats on for longer than a session [long
     await settle(a)
     const find = async () => (await client.call(FIND_COORDINATOR, { key: groupId }, 0)).host
     const former = await find()
-    const { nodeId } =
-      cluster.brokers.find((broker) => broker.client.host === former) ?? assert.fail()
-    await cluster.admin.setBrokerRole(nodeId, 'draining')
+    await cluster.admin.setBrokerRole(cluster.machineAt(former).broker.nodeId, 'draining')
     for (let i = 0; i < 12; i++, await cluster.sleep(5000)) assert.equal(await a.beat(), 'NONE')
     assert.notEqual(await find(), former)
     await settle(a, b)
@@ -205,9 +203,7 @@ for (const change of ['loses', 'gains'] as const) {
       const client = await coordinatorFor(cluster, { t: 2 })
       const find = () => client.call(FIND_COORDINATOR, { key: groupId }, 0)
       const former = (await find()).host
-      const { nodeId } =
-        cluster.brokers.find((broker) => broker.client.host === former) ?? assert.fail()
-      await cluster.admin.setBrokerRole(nodeId, 'draining')
+      await cluster.admin.setBrokerRole(cluster.machineAt(former).broker.nodeId, 'draining')
       await cluster.sleep(10_000)
       const current = await find()
       const a = new RawConsumer(client, 'a')
@@ -253,13 +249,12 @@ test('a group keeps running while all disks are full, and through a split of the
     await settle(a)
     assert.deepEqual(a.partitions, [0, 1, 2, 3])
     await setFull(false)
-    const admin = cluster.admin
     const partition = groupPartition(groupId)
-    const { ranges } = await admin.describeTopic(OFFSETS_TOPIC)
+    const { ranges } = await cluster.admin.describeTopic(OFFSETS_TOPIC)
     const range = ranges.find(
       (each) => each.firstPartition <= partition && partition < each.endPartition,
     )
-    await admin.splitRange(OFFSETS_TOPIC, range?.range ?? -1)
+    await cluster.admin.splitRange(OFFSETS_TOPIC, range?.range ?? -1)
     const { memberEpoch } = a
     a.client = await coordinatorFor(cluster, {})
     await settle(a)
@@ -269,12 +264,11 @@ test('a group keeps running while all disks are full, and through a split of the
 test('a roll of the offsets topic does not delay the removal of a dead member [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
-    const admin = cluster.admin
     const openSegments = async (): Promise<unknown[]> =>
-      (await admin.describeTopic(OFFSETS_TOPIC)).ranges.map(
+      (await cluster.admin.describeTopic(OFFSETS_TOPIC)).ranges.map(
         ({ segments }) => segments.at(-1)?.segment,
       )
-    await admin.alterTopic(OFFSETS_TOPIC, { segmentEntries: 1000 })
+    await cluster.admin.alterTopic(OFFSETS_TOPIC, { segmentEntries: 1000 })
     const [live, dead] = [new RawConsumer(client, 'live'), new RawConsumer(client, 'dead')]
     await settle(live, dead)
     const sessionEnded = cluster.sleep(46_000)
@@ -346,7 +340,7 @@ test("invalid requests get Kafka's errors and leave the group as it is", () =>
     const client = await coordinatorFor(cluster, { t: 4, wide: 20_000 })
     const member = new RawConsumer(client, 'a')
     assert.equal(await member.beat({ memberEpoch: 5 }), 'GROUP_ID_NOT_FOUND')
-    assert.equal(errorName((await describeGroup(client)).errorCode), 'GROUP_ID_NOT_FOUND')
+    assertError(await describeGroup(client), 'GROUP_ID_NOT_FOUND')
     await member.beat()
     const before = await describeGroup(client)
     const patterns = [
@@ -439,3 +433,64 @@ test('the admin calls show and protect a consumer group like any other', () =>
     await native.close()
     assert.equal(await new RawConsumer(client, 'b').beat(), 'NONE')
   }))
+
+test('added partitions, and created, deleted and recreated topics are picked up', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await coordinatorFor(cluster, { t: 1, 'log-a': 1, 'blog-a': 1 })
+    await client.identifyAs('apache-kafka-java')
+    const admin = cluster.admin
+    const member = new RawConsumer(client, 'a', {
+      subscribedTopicNames: ['t', 'later'],
+      subscribedTopicRegex: 'log-.|__.*',
+    })
+    const expectAssigned = async (expected: Record<string, number>): Promise<void> => {
+      await cluster.sleep(500)
+      await settle(member)
+      const topics = await admin.describeTopics(Object.keys(expected))
+      assert.deepEqual(
+        new Map(member.assigned.map(({ topicId, partitions }) => [topicId, partitions.length])),
+        new Map(topics.map(({ topicId, name }) => [topicId, expected[name]])),
+      )
+    }
+    await expectAssigned({ t: 1, 'log-a': 1 })
+    await admin.addPartitions('t', 3)
+    await admin.addPartitions('log-a', 2)
+    for (const name of ['later', 'log-b', 'log-long'])
+      await admin.createTopic(name, { policy: { partitions: 1 } })
+    await expectAssigned({ t: 3, later: 1, 'log-a': 2, 'log-b': 1 })
+    for (const name of ['t', 'later', 'log-a', 'log-b']) await admin.deleteTopic(name)
+    for (const name of ['t', 'log-a']) await admin.createTopic(name, { policy: { partitions: 2 } })
+    await expectAssigned({ t: 2, 'log-a': 2 })
+    await member.beat({ subscribedTopicRegex: '' })
+    await expectAssigned({ t: 2 })
+  }))
+
+for (const [software, isDelayed] of [
+  ['platformatic-kafka', true],
+  ['apache-kafka-java', false],
+] as const) {
+  test(`${software} is assigned a recreated topic ${isDelayed ? 'once its cached metadata has expired' : 'at once'}`, () =>
+    simulate(KAFKA_CLUSTER, async (cluster) => {
+      const client = await (await coordinatorFor(cluster, { t: 1 })).identifyAs(software)
+      const member = new RawConsumer(client, 'a', { subscribedTopicNames: ['t', 'later'] })
+      const msUntilAssigned = async (name: string): Promise<number> => {
+        const { topicId } = await cluster.admin.createTopic(name, { policy: { partitions: 1 } })
+        const sinceMs = cluster.now
+        while (!member.assigned.some((each) => each.topicId === topicId)) {
+          await cluster.sleep(100)
+          const { memberEpoch } = member
+          const beforeMs = cluster.now
+          assert.equal(await member.beat(), 'NONE')
+          // A commit of a fetch that was in flight neither waits nor has a stale epoch.
+          assert.ok(cluster.now - beforeMs < 1000)
+          if (member.assigned.length === 0) assert.equal(member.memberEpoch, memberEpoch)
+        }
+        return cluster.now - sinceMs
+      }
+      await settle(member)
+      await cluster.admin.deleteTopic('t')
+      const recreatedMs = await msUntilAssigned('t')
+      assert.ok(isDelayed ? recreatedMs > 5000 && recreatedMs < 7000 : recreatedMs < 1000)
+      assert.ok((await msUntilAssigned('later')) < 1000)
+    }))
+}

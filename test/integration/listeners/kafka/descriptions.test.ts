@@ -4,7 +4,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { utf8 } from '../../../../src/base/bytes.ts'
-import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../../../src/model/batch/encode.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
@@ -12,15 +11,15 @@ import { API_VERSIONS } from '../../../../src/wire/kafka/messages/api-versions.t
 import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
 import { DESCRIBE_PRODUCERS } from '../../../../src/wire/kafka/messages/describe-producers.ts'
 import { DESCRIBE_QUORUM } from '../../../../src/wire/kafka/messages/describe-quorum.ts'
-import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { OFFSET_COMMIT } from '../../../../src/wire/kafka/messages/offset-commit.ts'
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
-import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import { batchAt, first, locate, send, withTopic } from '../../../support/kafka/partition.ts'
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
-import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { coordinatorFor } from '../../../support/kafka/raw-consumer.ts'
+import { atLevel, KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
+import { endOfEpoch } from './support.ts'
 
 const groupId = 'g'
 
@@ -34,17 +33,9 @@ async function commit(
   committedOffset: number,
   committedLeaderEpoch: number,
 ): Promise<void> {
-  const coordinator = await (await connectKafka(cluster)).call(
-    FIND_COORDINATOR,
-    { key: groupId },
-    0,
-  )
-  await cluster.sleep(1000)
+  const coordinator = await coordinatorFor(cluster, {})
   const topics = [{ name: 't', partitions: [{ committedOffset, committedLeaderEpoch }] }]
-  const response = await (await connectKafka(cluster, coordinator)).call(OFFSET_COMMIT, {
-    groupId,
-    topics,
-  })
+  const response = await coordinator.call(OFFSET_COMMIT, { groupId, topics })
   assert.equal(first(first(response.topics).partitions).errorCode, 0)
 }
 
@@ -55,11 +46,10 @@ async function committed(client: RawClient): Promise<number[]> {
 }
 
 for (const featureLevel of [1, 2, 3]) {
-  const atLevel = (body: (cluster: Cluster) => Promise<void>): Promise<void> =>
-    simulate(KAFKA_CLUSTER, { settings: { capabilities: { ...CAPABILITIES, featureLevel } } }, body)
+  const settings = atLevel(featureLevel)
 
   test(`ApiVersions and DescribeQuorum describe the cluster from every broker (level ${featureLevel})`, () =>
-    atLevel(async (cluster) => {
+    simulate(KAFKA_CLUSTER, { settings }, async (cluster) => {
       const topics = [{ topicName: '__cluster_metadata', partitions: [{}] }]
       const leaders = new Set<number>()
       let complete = 0
@@ -95,7 +85,7 @@ for (const featureLevel of [1, 2, 3]) {
     }))
 
   test(`a commit's leader epoch is returned by every broker from level 2 on (level ${featureLevel})`, () =>
-    atLevel(async (cluster) => {
+    simulate(KAFKA_CLUSTER, { settings }, async (cluster) => {
       await withTopic(cluster)
       await commit(cluster, 5, 3)
       for (const client of await connectAll(cluster))
@@ -119,11 +109,7 @@ test("a commit's leader epoch survives the loss of each broker, and still valida
       assert.deepEqual(survivor.found, [2, epoch])
       const { brokers } = await survivor.client.call(METADATA, { topics: [] })
       const now = await locate(cluster, first(brokers))
-      const partitions = [{ leaderEpoch: epoch, currentLeaderEpoch: now.epoch }]
-      const { topics } = await now.leader.call(OFFSET_FOR_LEADER_EPOCH, {
-        topics: [{ topic: 't', partitions }],
-      })
-      assert.equal(first(first(topics).partitions).endOffset, 2)
+      assert.equal((await endOfEpoch(now.leader, epoch, now.epoch)).endOffset, 2)
     })
   }
 })

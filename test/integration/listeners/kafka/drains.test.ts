@@ -12,7 +12,8 @@ import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { batchAt, first, locate, withTopic } from '../../../support/kafka/partition.ts'
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
-import { simulate } from '../../../support/simulate.ts'
+import { simulate, timed } from '../../../support/simulate.ts'
+import { connectTo } from './support.ts'
 
 const TOPIC = { topics: [{ name: 't' }] }
 
@@ -60,10 +61,10 @@ async function afterRotation(
 }
 
 /** The virtual time until all sends have succeeded. */
-async function timeOf({ world }: Cluster, sends: readonly Promise<number>[]): Promise<number> {
-  const startMs = world.clock.monotonic()
-  assert.deepEqual(new Set(await Promise.all(sends)), new Set([0]))
-  return world.clock.monotonic() - startMs
+function timeOf(cluster: Cluster, sends: readonly Promise<number>[]): Promise<number> {
+  return timed(cluster, async () =>
+    assert.deepEqual(new Set(await Promise.all(sends)), new Set([0])),
+  )
 }
 
 /** Leaves a batch unread behind a long poll. */
@@ -133,14 +134,17 @@ async function nextOffset(client: RawClient): Promise<number> {
   return first(first(responses).partitionResponses).baseOffset
 }
 
+async function librdkafka(cluster: Cluster, to: Address): Promise<RawClient> {
+  return (await connectKafka(cluster, to)).identifyAs('librdkafka')
+}
+
 const REFUSED = Array.from({ length: 3 }, () => KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER)
 
 for (const how of ['stops', 'is killed'] as const) {
   test(`librdkafka must resend its later batches if a broker ${how} with earlier ones unread`, () =>
     simulate(KAFKA_CLUSTER, { settings: { drainTimeoutMs: 10_000 } }, async (cluster) => {
       const [leader, former] = await afterRotation(cluster)
-      const connect = async (to: Address) =>
-        (await connectKafka(cluster, to)).identifyAs('librdkafka')
+      const connect = (to: Address) => librdkafka(cluster, to)
       const before = await nextOffset(await connect(leader))
       const behind = await connect(former)
       holdBatch(behind, 'test')
@@ -149,7 +153,7 @@ for (const how of ['stops', 'is killed'] as const) {
       const answers = pipelined(client)
       await cluster.sleep(1000)
       if (how === 'is killed') cluster.machineAt(former.host).kill()
-      else void cluster.brokers.find((each) => each.client.host === former.host)?.stop()
+      else void cluster.machineAt(former.host).broker.stop()
       assert.deepEqual(await answers, REFUSED)
       assert.ok(how === 'is killed' || behind.isEnded, 'the client knows what it must resend')
       await client.closed
@@ -165,15 +169,13 @@ test("a former leader takes none of librdkafka's later batches after one that a 
       segmentEntries: 1,
       retentionMs: -1,
     })
-    const connect = async (to: Address) =>
-      (await connectKafka(cluster, to)).identifyAs('librdkafka')
-    const client = await connect(former)
+    const client = await librdkafka(cluster, former)
     await put(client, 0)
     await cluster.sleep(1000)
     const { node: leader } = await locate(cluster)
-    const { client: follower } =
-      cluster.brokers.find(({ client: { host } }) => ![former.host, leader.host].includes(host)) ??
-      assert.fail()
+    const follower = first(
+      cluster.machines.filter(({ host }) => ![former.host, leader.host].includes(host)),
+    )
     cluster.world.network.cut(leader.host, follower.host)
     const failed = put(client, 0)
     await cluster.sleep(50)
@@ -187,7 +189,7 @@ test("a former leader takes none of librdkafka's later batches after one that a 
     assert.deepEqual(await later, [undefined, undefined, undefined])
     await client.closed
     await cluster.sleep(6000)
-    assert.equal(await nextOffset(await connect(former)), 2)
+    assert.equal(await nextOffset(await librdkafka(cluster, former)), 2)
   }))
 
 /** Stops the leader of partition 0 while it has a producer, and resolves when the leader has moved. */
@@ -196,7 +198,7 @@ async function whileStopping(cluster: Cluster, software: string) {
   const { node, other } = await withTopic(cluster, { retentionMs: -1 })
   const former = await connect(node)
   await put(former, 0)
-  void cluster.brokers.find((each) => each.client.host === node.host)?.stop()
+  void cluster.machineAt(node.host).broker.stop()
   await cluster.sleep(500)
   const { node: leader } = await locate(cluster, other)
   assert.notEqual(leader.host, node.host)
@@ -234,8 +236,7 @@ for (const [which, software, delayMs] of [
 test('librdkafka must resend its later batches while a broker is behind, but not for ever [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const [leader, former] = await afterRotation(cluster)
-    const connect = async (to: Address) =>
-      (await connectKafka(cluster, to)).identifyAs('librdkafka')
+    const connect = (to: Address) => librdkafka(cluster, to)
     holdBatch(await connect(former), 'test', 200_000)
     await cluster.sleep(100)
     const startMs = cluster.now
@@ -252,7 +253,7 @@ test('a connection that has used acks=0 is not closed when a broker is behind', 
     const [leader, former] = await afterRotation(cluster)
     holdBatch(await connectKafka(cluster, former), 'test')
     await cluster.sleep(100)
-    const client = await (await connectKafka(cluster, leader)).identifyAs('librdkafka')
+    const client = await librdkafka(cluster, leader)
     client.socket.write([requestFrame(PRODUCE, 9, { ...request(0), acks: 0 }, 9, 'test')])
     assert.deepEqual(await pipelined(client), [0, 0, 0])
   }))
@@ -262,7 +263,7 @@ test('drains that cover moves of different ages do not wait for each other', () 
     const leaders = await afterRotation(cluster, [0, 0, 0, 1, 1, 1])
     const hosts = cluster.brokers.map(({ client }) => client.host)
     const host = first(hosts.filter((each) => leaders.every((leader) => leader.host !== each)))
-    const former = await connectKafka(cluster, { host, port: 9092 })
+    const former = await connectTo(cluster, host)
     const leader = await connectKafka(cluster, leaders[0])
     const partitionData = [0, 1].map((index) => ({ index, records: [batchAt([1])] }))
     void former.call(PRODUCE, { ...request(0), topicData: [{ name: 't', partitionData }] })

@@ -7,31 +7,31 @@ import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
-import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
+import { numbers } from '../../../support/groups/records.ts'
 import {
   batchAt,
   first,
   locate,
   poll,
-  produceRequest,
   send,
   splitOrMerge,
   timestampsIn,
   withTopic,
 } from '../../../support/kafka/partition.ts'
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
-import { errorName, RawTransaction } from '../../../support/kafka/raw-transaction.ts'
+import { allVia, errorName, RawTransaction } from '../../../support/kafka/raw-transaction.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
+import { cutOff, delayBrokerLinks, reconnect } from '../../links.ts'
 import { NaiveConsumer, NaiveProducer, PRODUCER_MODES, Routes } from './naive-clients.ts'
+import { assertError, connectTo, sendWithin } from './support.ts'
 
 const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
 const PARTITIONS = 4
 const hostsOf = ({ brokers }: Cluster): string[] => brokers.map(({ client }) => client.host)
 
 async function runThroughMoves(cluster: Cluster, seed: number): Promise<void> {
-  const { world } = cluster
   const chance = prng(seed)
   const mode = PRODUCER_MODES[seed % 3]
   const cleanupPolicy = seed % 5 === 0 ? 'compact' : 'delete'
@@ -47,13 +47,10 @@ async function runThroughMoves(cluster: Cluster, seed: number): Promise<void> {
   ]
   const producer = new NaiveProducer(writing, await connectKafka(cluster), mode === 'transactional')
   if (mode !== 'plain') await producer.init()
-  for (const from of hostsOf(cluster)) {
-    for (const to of hostsOf(cluster).filter((host) => host !== from))
-      world.network.change(from, to, { latencyMs: [1, 2 + chance.below(20)] })
-  }
-  const untilMs = world.clock.monotonic() + 10_000
+  delayBrokerLinks(cluster, () => [1, 2 + chance.below(20)])
+  const untilMs = cluster.now + 10_000
   const repeat = async (pauseMs: number, step: () => unknown): Promise<void> => {
-    while (world.clock.monotonic() < untilMs || Math.min(writing.switches, reading.switches) < 2) {
+    while (cluster.now < untilMs || Math.min(writing.switches, reading.switches) < 2) {
       await cluster.sleep(1 + chance.below(pauseMs))
       await step()
     }
@@ -76,7 +73,7 @@ async function runThroughMoves(cluster: Cluster, seed: number): Promise<void> {
     consumer.isStopped = true
   }
   await Promise.all([work(), consumer.run(cluster, reading, chance.below(5))])
-  const expected = Array.from({ length: producer.sent }, (_, i) => i)
+  const expected = numbers(producer.sent)
   assert.deepEqual(consumer.delivered, Array(PARTITIONS).fill(expected))
 }
 
@@ -94,13 +91,6 @@ async function afterMove(cluster: Cluster, policy: Partial<TopicPolicy> = {}) {
   const { leader, node } = await locate(cluster)
   assert.notEqual(node.host, before.node.host)
   return { former: before.leader, formerHost: before.node.host, leader, leaderHost: node.host }
-}
-
-function setLinks(cluster: Cluster, host: string, change: 'cut' | 'heal'): void {
-  for (const other of hostsOf(cluster).filter((each) => each !== host)) {
-    cluster.world.network[change](host, other)
-    cluster.world.network[change](other, host)
-  }
 }
 
 test("a producer's second batch waits for its first one, which a former leader forwards", () =>
@@ -121,10 +111,7 @@ test("a producer's second batch waits for its first one, which a former leader f
     )
     assert.equal((await send(former, batchAt([1], 5))).baseOffset, 1, 'a retry is a duplicate')
     for (const neverStored of [4, 8])
-      assert.equal(
-        errorName((await send(former, batchAt([3], neverStored))).errorCode),
-        'OUT_OF_ORDER_SEQUENCE_NUMBER',
-      )
+      assertError(await send(former, batchAt([3], neverStored)), 'OUT_OF_ORDER_SEQUENCE_NUMBER')
     assert.deepEqual(timestampsIn(await poll(leader, 1)), [1, 2])
   }))
 
@@ -150,13 +137,7 @@ for (const start of [0, 5]) {
 test('a forwarded transactional batch is verified with its coordinator', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, leader } = await afterMove(cluster)
-    const via = {
-      coordinator: leader,
-      groupCoordinator: leader,
-      leader: former,
-      topic: 't',
-      sleep: cluster.sleep,
-    }
+    const via = { ...allVia(leader, 't', cluster.sleep), leader: former }
     const producer = await RawTransaction.start(via, 'tx')
     assert.equal(await producer.produce(7), 'INVALID_TXN_STATE')
     assert.deepEqual([await producer.addPartition(), await producer.produce(7)], ['NONE', 'NONE'])
@@ -171,8 +152,7 @@ test('a topic without transactions refuses a forwarded transactional batch', () 
     const { former, leader } = await afterMove(cluster)
     await cluster.admin.alterTopic('t', { transactions: false })
     await cluster.sleep(500)
-    const { sleep } = cluster
-    const via = { coordinator: leader, groupCoordinator: leader, leader: former, topic: 't', sleep }
+    const via = { ...allVia(leader, 't', cluster.sleep), leader: former }
     const producer = await RawTransaction.start(via, 'tx')
     assert.equal(await producer.produce(12), 'POLICY_VIOLATION')
     assert.equal((await poll(former, 1)).highWatermark, 1)
@@ -183,7 +163,7 @@ test('forwarded idempotent batches are stored once through a fail-over of the le
     const { former, leaderHost } = await afterMove(cluster)
     const sends = []
     for (let sequence = 0; sequence < 40; sequence++) {
-      if (sequence === 20) setLinks(cluster, leaderHost, 'cut')
+      if (sequence === 20) cutOff(cluster, leaderHost)
       sends.push(send(former, batchAt([sequence], sequence)))
       await cluster.sleep(1)
     }
@@ -199,7 +179,7 @@ test('every broker serves a topic that was created again', () =>
     await cluster.admin.deleteTopic('t')
     await withTopic(cluster, { replicationFactor: 1 })
     for (const [i, host] of hostsOf(cluster).entries()) {
-      const client = await connectKafka(cluster, { host, port: 9092 })
+      const client = await connectTo(cluster, host)
       assert.equal((await send(client, batchAt([i], 100 + i))).baseOffset, i)
       assert.deepEqual(timestampsIn(await poll(client, i)), [i])
       client.socket.end()
@@ -240,7 +220,7 @@ test('a new leader serves an offset that the consumer has fetched elsewhere and 
 test('a former leader that reaches no replica fails a fetch of many partitions after one time-out', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, formerHost } = await afterMove(cluster, { partitions: 8, replicationFactor: 1 })
-    setLinks(cluster, formerHost, 'cut')
+    cutOff(cluster, formerHost)
     const startMs = cluster.now
     const partitions = Array.from({ length: 7 }, (_, i) => ({
       partition: i + 1,
@@ -255,27 +235,20 @@ test('a former leader that reaches no replica fails a fetch of many partitions a
 test('a Produce request is answered within its time-out while its batch waits for replicas', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader, node } = await withTopic(cluster)
-    setLinks(cluster, node.host, 'cut')
+    cutOff(cluster, node.host)
     const startMs = cluster.now
-    const { responses } = await leader.call(PRODUCE, {
-      ...produceRequest(batchAt([1])),
-      timeoutMs: 1200,
-    })
-    assert.equal(
-      errorName(first(first(responses).partitionResponses).errorCode),
-      'REQUEST_TIMED_OUT',
-    )
+    assertError(await sendWithin(leader, batchAt([1]), 1200), 'REQUEST_TIMED_OUT')
     assert.ok(cluster.now - startMs < 1250)
   }))
 
 test('batches without a sequence wait in order for a leader whose lease has lapsed', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader, node } = await withTopic(cluster)
-    setLinks(cluster, node.host, 'cut')
+    cutOff(cluster, node.host)
     await cluster.sleep(4000)
     const sends = [1, 2, 3].map((time) => send(leader, batchAt([time])))
     await cluster.sleep(2500)
-    setLinks(cluster, node.host, 'heal')
+    reconnect(cluster, node.host)
     assert.deepEqual(
       (await Promise.all(sends)).map(({ baseOffset }) => baseOffset),
       [0, 1, 2],
@@ -336,15 +309,7 @@ test("a former leader's long poll ends when its consumer fetches from the new le
 test('a former leader that is cut off sends the producer elsewhere before its request times out', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, formerHost } = await afterMove(cluster)
-    setLinks(cluster, formerHost, 'cut')
-    for (const timeoutMs of [5000, 5000, 10_000]) {
-      const { responses } = await former.call(PRODUCE, {
-        ...produceRequest(batchAt([1], 0)),
-        timeoutMs,
-      })
-      assert.equal(
-        errorName(first(first(responses).partitionResponses).errorCode),
-        'NOT_LEADER_OR_FOLLOWER',
-      )
-    }
+    cutOff(cluster, formerHost)
+    for (const timeoutMs of [5000, 5000, 10_000])
+      assertError(await sendWithin(former, batchAt([1], 0), timeoutMs), 'NOT_LEADER_OR_FOLLOWER')
   }))

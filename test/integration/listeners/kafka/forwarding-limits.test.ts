@@ -17,6 +17,7 @@ import { seedCount } from '../../../support/seed-count.ts'
 import { KAFKA_CLUSTER, setDiskFull, WITH_RESERVE } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
+import { assertError } from './support.ts'
 
 const HOSTS = [0, 1, 2].map(brokerHost)
 
@@ -30,7 +31,7 @@ test('a former leader whose disk is full goes on forwarding', () =>
     setDiskFull(cluster, node.host, true)
     await cluster.sleep(2000)
     // A broker reports its full disk once it has refused a write.
-    assert.equal((await send(leader, batchAt([1]))).errorCode, KAFKA_ERROR.KAFKA_STORAGE_ERROR)
+    assertError(await send(leader, batchAt([1])), 'KAFKA_STORAGE_ERROR')
     await cluster.sleep(2000)
     assert.notEqual((await locate(cluster, other)).node.host, node.host)
     for (let i = 0; i < 50; i++) producer.send(0)
@@ -97,8 +98,7 @@ test('a producer to many partitions keeps its order through a split and a stoppi
       }
     }
     await producer.refresh(node)
-    const admin = cluster.admin
-    await Promise.all([sendRounds(5), admin.splitRange('t', 0)])
+    await Promise.all([sendRounds(5), cluster.admin.splitRange('t', 0)])
     const stopped = cluster.brokers[HOSTS.indexOf(node.host)]?.stop()
     await sendRounds(10)
     await Promise.all([sendRounds(5), producer.refresh(other)])

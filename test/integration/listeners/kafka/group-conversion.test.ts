@@ -9,7 +9,7 @@ import { HEARTBEAT } from '../../../../src/wire/kafka/messages/heartbeat.ts'
 import { JOIN_GROUP } from '../../../../src/wire/kafka/messages/join-group.ts'
 import { SYNC_GROUP } from '../../../../src/wire/kafka/messages/sync-group.ts'
 import { KafkaWriter } from '../../../../src/wire/kafka/primitives.ts'
-import { type RawClient } from '../../../support/kafka/raw-client.ts'
+import type { RawClient } from '../../../support/kafka/raw-client.ts'
 import {
   commitAs,
   coordinatorFor,
@@ -21,6 +21,7 @@ import {
 import { errorName } from '../../../support/kafka/raw-transaction.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
+import { assertError } from './support.ts'
 
 const ALL = [0, 1, 2, 3]
 const SUBSCRIPTION = {
@@ -76,7 +77,7 @@ class ClassicConsumer {
     assert.equal(await this.join(protocolType), 'NONE')
     const assignments = this.isLeader ? [{ memberId: this.memberId, assignment }] : []
     const synced = await this.client.call(SYNC_GROUP, { ...this.identity, assignments }, 4)
-    assert.equal(errorName(synced.errorCode), 'NONE')
+    assertError(synced, 'NONE')
     this.partitions = assignedTopics(synced.assignment).flatMap(({ partitions }) => partitions)
   }
 

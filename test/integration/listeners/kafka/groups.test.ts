@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { brokerHost } from '../../../../src/sim/settings.ts'
 import { encodeAssignment } from '../../../../src/wire/kafka/consumer-protocol.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { DELETE_GROUPS } from '../../../../src/wire/kafka/messages/delete-groups.ts'
@@ -16,11 +15,13 @@ import { OFFSET_DELETE } from '../../../../src/wire/kafka/messages/offset-delete
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
 import { SYNC_GROUP } from '../../../../src/wire/kafka/messages/sync-group.ts'
 import type { ApiSchema } from '../../../../src/wire/kafka/schema.ts'
-import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
+import type { RawClient } from '../../../support/kafka/raw-client.ts'
 import { coordinatorFor } from '../../../support/kafka/raw-consumer.ts'
 import { allVia, RawTransaction } from '../../../support/kafka/raw-transaction.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
+import { delayBrokerLinks } from '../../links.ts'
+import { assertError, connectTo } from './support.ts'
 
 const groupId = 'g'
 const JOIN = {
@@ -44,7 +45,7 @@ function setUp(cluster: Cluster): Promise<RawClient> {
 async function join(client: RawClient, version: number = 9): Promise<Member> {
   let joined = await client.call(JOIN_GROUP, JOIN, version)
   if (version >= 4) {
-    assert.equal(joined.errorCode, KAFKA_ERROR.MEMBER_ID_REQUIRED)
+    assertError(joined, 'MEMBER_ID_REQUIRED')
     joined = await client.call(JOIN_GROUP, { ...JOIN, memberId: joined.memberId }, version)
   }
   const { memberId, generationId } = joined
@@ -98,14 +99,10 @@ test('a member joins, commits and leaves at every API version', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await setUp(cluster)
     for (let version = 0; version <= 9; version++) {
+      const describeVersion = atMost(version, DESCRIBE_GROUPS)
       const state = async (): Promise<unknown> =>
-        (
-          await client.call(
-            DESCRIBE_GROUPS,
-            { groups: [groupId] },
-            atMost(version, DESCRIBE_GROUPS),
-          )
-        ).groups[0]?.groupState
+        (await client.call(DESCRIBE_GROUPS, { groups: [groupId] }, describeVersion)).groups[0]
+          ?.groupState
       assert.equal(await state(), version === 0 ? 'Dead' : 'Empty')
       const member = await join(client, version)
       assert.equal(await state(), 'Stable')
@@ -128,14 +125,8 @@ test('group administration and invalid group requests get the same error codes a
       topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode))
     const remove = async (): Promise<unknown> =>
       (await client.call(DELETE_GROUPS, { groupsNames: [groupId] })).results[0]?.errorCode
-    assert.equal(
-      (await client.call(FIND_COORDINATOR, { key: 'x', keyType: 2 }, 2)).errorCode,
-      KAFKA_ERROR.INVALID_REQUEST,
-    )
-    assert.equal(
-      (await client.call(JOIN_GROUP, { ...JOIN, groupId: '' })).errorCode,
-      KAFKA_ERROR.INVALID_GROUP_ID,
-    )
+    assertError(await client.call(FIND_COORDINATOR, { key: 'x', keyType: 2 }, 2), 'INVALID_REQUEST')
+    assertError(await client.call(JOIN_GROUP, { ...JOIN, groupId: '' }), 'INVALID_GROUP_ID')
     assert.equal(await remove(), KAFKA_ERROR.GROUP_ID_NOT_FOUND)
     const partitions = [
       { committedOffset: 5 },
@@ -159,11 +150,9 @@ test('group administration and invalid group requests get the same error codes a
     assert.deepEqual(await committed(client, 'other'), [5, -1])
 
     const member = await join(client)
-    for (const {
-      client: { host },
-    } of cluster.brokers) {
+    for (const { host } of cluster.machines) {
       const isCoordinator = host === client.socket.remote.host
-      const other = await connectKafka(cluster, { host, port: 9092 })
+      const other = await connectTo(cluster, host)
       assert.equal(
         (await other.call(HEARTBEAT, member)).errorCode,
         isCoordinator ? 0 : KAFKA_ERROR.NOT_COORDINATOR,
@@ -188,27 +177,23 @@ test('group administration and invalid group requests get the same error codes a
 test('the SDK describes and resets a Kafka group, and an empty group can switch protocols', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await setUp(cluster)
-    const admin = cluster.admin
     await cluster.client
       .producer()
       .sendBatch(['a', 'b', 'c'].map((value) => ({ topic: 't', partition: 0, value })))
     const member = await join(client)
     await commit(client, member, 1)
-    const { kind, lag, partitions } = await admin.describeGroup(groupId)
+    const { kind, lag, partitions } = await cluster.admin.describeGroup(groupId)
     assert.deepEqual([kind, lag, partitions[1]?.memberId], ['kafka', 2, member.memberId])
-    await assert.rejects(admin.resetOffsets(groupId, 'earliest'), { code: 'GROUP_ACTIVE' })
+    await assert.rejects(cluster.admin.resetOffsets(groupId, 'earliest'), { code: 'GROUP_ACTIVE' })
     await client.call(LEAVE_GROUP, member, 0)
-    await admin.resetOffsets(groupId, { offset: 2 }, { topic: 't', partitions: [0] })
+    await cluster.admin.resetOffsets(groupId, { offset: 2 }, { topic: 't', partitions: [0] })
     assert.deepEqual(await committed(client), [2, -1])
 
     const consumer = cluster.client.consumer({ group: groupId, topic: 't' })
     for await (const { offset } of consumer) {
       assert.equal(offset, 2)
       await consumer.commit([{ topic: 't', partition: 0, offset: 3 }])
-      assert.equal(
-        (await client.call(JOIN_GROUP, JOIN, 3)).errorCode,
-        KAFKA_ERROR.INCONSISTENT_GROUP_PROTOCOL,
-      )
+      assertError(await client.call(JOIN_GROUP, JOIN, 3), 'INCONSISTENT_GROUP_PROTOCOL')
       assert.equal(
         (await client.call(DESCRIBE_GROUPS, { groups: [groupId] })).groups[0]?.members.length,
         1,
@@ -224,12 +209,11 @@ test('the SDK describes and resets a Kafka group, and an empty group can switch 
 test('negative committed offsets are returned unchanged, and the SDK reads -2 as the log start', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await setUp(cluster)
-    const admin = cluster.admin
     for (const partition of [0, 1])
       await cluster.client
         .producer()
         .sendBatch(['a', 'b', 'c'].map((value) => ({ topic: 't', partition, value })))
-    await admin.deleteRecords('t', 1, { partitions: [0] })
+    await cluster.admin.deleteRecords('t', 1, { partitions: [0] })
     const member = await join(client)
     for (const offset of [-1001, -2, -1]) {
       assert.equal(await commit(client, member, offset), 0)
@@ -250,7 +234,7 @@ test('negative committed offsets are returned unchanged, and the SDK reads -2 as
         [-1, 'reset'],
       ],
     )
-    const described = await admin.describeGroup(groupId)
+    const described = await cluster.admin.describeGroup(groupId)
     assert.deepEqual([described.partitions.map((each) => each.committed), described.lag], [[1], 2])
     const seen: string[] = []
     const options = { group: groupId, topic: 't', from: 'latest', stopAtEnd: true } as const
@@ -275,11 +259,7 @@ for (const [action, attempt] of Object.entries({
       const client = await setUp(cluster)
       await commit(client, await join(client), 0)
       await cluster.sleep(JOIN.sessionTimeoutMs - 1000)
-      const hosts = [0, 1, 2].map(brokerHost)
-      for (const from of hosts) {
-        for (const to of hosts.filter((host) => host !== from))
-          cluster.world.network.change(from, to, { latencyMs: [50, 50] })
-      }
+      delayBrokerLinks(cluster, () => [50, 50])
       const state = async (): Promise<string | undefined> =>
         (await client.call(DESCRIBE_GROUPS, { groups: [groupId] })).groups[0]?.groupState
       while ((await state()) !== 'Empty') await cluster.sleep(5)
@@ -304,9 +284,7 @@ test('a drained coordinator serves its members on, unless they can look for the 
         (await client.call(OFFSET_FETCH, { groups })).groups[0]?.topics[0]?.partitions ?? []
       return [found?.committedOffset, found?.committedLeaderEpoch]
     }
-    const drained =
-      cluster.brokers.find((broker) => broker.client.host === former.host) ?? assert.fail()
-    await cluster.admin.setBrokerRole(drained.nodeId, 'draining')
+    await cluster.admin.setBrokerRole(cluster.machineAt(former.host).broker.nodeId, 'draining')
     for (let offset = 0, left = 5; left > 0; offset++) {
       assert.deepEqual(
         [await commitAt(offset), (await client.call(HEARTBEAT, member)).errorCode],
@@ -327,5 +305,5 @@ test('a drained coordinator serves its members on, unless they can look for the 
     assert.equal(await commitAt(1), KAFKA_ERROR.UNKNOWN_MEMBER_ID)
     const next = await join(client)
     await client.identifyAs('apache-kafka-java')
-    assert.equal((await client.call(HEARTBEAT, next)).errorCode, KAFKA_ERROR.NOT_COORDINATOR)
+    assertError(await client.call(HEARTBEAT, next), 'NOT_COORDINATOR')
   }))

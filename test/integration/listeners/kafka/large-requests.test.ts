@@ -2,11 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ShardedLog } from '../../../../src/broker/metadata/sharded-log.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
+import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { gzipBatch } from '../../../support/batches.ts'
 import { batchOf } from '../../../support/broker/raw-client.ts'
+import { numbers } from '../../../support/groups/records.ts'
 import { first } from '../../../support/kafka/partition.ts'
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
@@ -28,7 +31,7 @@ test('the batches of a large Produce are stored in order, before those of the ne
     const results = await Promise.all([produce(client, 5000, batch), produce(client, 1, batch)])
     assert.deepEqual(
       results.flat().map(({ baseOffset }) => baseOffset),
-      Array.from({ length: 5001 }, (_, offset) => offset),
+      numbers(5001),
     )
   }))
 
@@ -60,4 +63,18 @@ test('a Metadata request creates at most 1,000 topics, and a retry creates the r
     }
     assert.deepEqual(await failures(), Array(3).fill(KAFKA_ERROR.LEADER_NOT_AVAILABLE))
     assert.deepEqual(await failures(), [])
+  }))
+
+test('Metadata for many topics waits at most a second for shards without a leader', (t) =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await connectKafka(cluster)
+    const topics = Array.from({ length: 450 }, (_, i) => ({ name: `t${i}` }))
+    await client.call(CREATE_TOPICS, {
+      topics: topics.map(({ name }) => ({ name, numPartitions: 1, replicationFactor: 1 })),
+    })
+    t.mock.method(ShardedLog.prototype, 'readBarrier', () => cluster.sleep(2000))
+    const beganMs = cluster.now
+    const response = await client.call(METADATA, { topics })
+    assert.ok(cluster.now - beganMs < 1200)
+    assert.equal(response.topics.filter(({ partitions }) => partitions.length === 1).length, 450)
   }))

@@ -10,6 +10,7 @@ import { DESCRIBE_TOPIC_PARTITIONS } from '../../../../src/wire/kafka/messages/d
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import type { RequestOf } from '../../../../src/wire/kafka/schema.ts'
+import { numbers } from '../../../support/groups/records.ts'
 import { first } from '../../../support/kafka/partition.ts'
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
@@ -19,13 +20,12 @@ const { NONE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST }
 
 test('DeleteRecords changes a topic once, and its partitions fail one by one', () =>
   simulate(KAFKA_CLUSTER, { settings: { autoBalance: false } }, async (cluster) => {
-    const admin = cluster.admin
-    await admin.createTopic('t', { policy: { partitions: 600, ranges: 3 } })
-    const all = Array.from({ length: 600 }, (_, partition) => partition)
+    await cluster.admin.createTopic('t', { policy: { partitions: 600, ranges: 3 } })
+    const all = numbers(600)
     await cluster.client
       .producer()
       .sendBatch(all.map((partition) => ({ topic: 't', partition, value: 'v' })))
-    const before = await admin.describeTopic('t')
+    const before = await cluster.admin.describeTopic('t')
     const topics = [...all, 600].map((partitionIndex) => ({
       name: 't',
       partitions: [{ partitionIndex, offset: [2, 1, -1][partitionIndex % 3] }],
@@ -41,7 +41,7 @@ test('DeleteRecords changes a topic once, and its partitions fail one by one', (
         [UNKNOWN_TOPIC_OR_PARTITION, -1],
       ],
     )
-    const after = await admin.describeTopic('t')
+    const after = await cluster.admin.describeTopic('t')
     assert.deepEqual(
       after.logStartOffsets,
       all.map((i) => Math.sign(i % 3)),

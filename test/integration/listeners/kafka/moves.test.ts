@@ -10,14 +10,11 @@ import type { Address } from '../../../../src/ports/streams.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../../src/sim/settings.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
-import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
-import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import {
   batchAt,
   first,
   locate,
   poll,
-  produceRequest,
   send,
   splitOrMerge,
   timestampsIn,
@@ -27,7 +24,9 @@ import { connectKafka } from '../../../support/kafka/raw-client.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
+import { cutOff, delayBrokerLinks } from '../../links.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
+import { assertError, listOffset, sendWithin } from './support.ts'
 
 const HOSTS = [0, 1, 2].map(brokerHost)
 const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
@@ -36,19 +35,15 @@ const at = (host: string | undefined): Address => ({ host: host ?? '', port: 909
 
 /** Each roll moves the leader, and the links between brokers are slower than those of the client. */
 async function writeThroughMoves(cluster: Cluster, seed: number): Promise<void> {
-  const { world } = cluster
   const chance = prng(seed)
   const cleanupPolicy = seed % 2 === 0 ? 'compact' : 'delete'
   await withTopic(cluster, { ...ROTATING, segmentEntries: 150, cleanupPolicy })
-  for (const from of HOSTS) {
-    for (const to of HOSTS.filter((host) => host !== from))
-      world.network.change(from, to, { latencyMs: [1, 2 + chance.below(40)] })
-  }
+  delayBrokerLinks(cluster, () => [1, 2 + chance.below(40)])
   const producer = new PipeliningProducer(cluster, { acks: [-1, 0, 1][seed % 3] ?? -1 })
   await producer.refresh(at(HOSTS[0]))
-  const untilMs = world.clock.monotonic() + 12_000
+  const untilMs = cluster.now + 12_000
   const repeat = async (pauseMs: number, step: () => unknown): Promise<void> => {
-    while (world.clock.monotonic() < untilMs) {
+    while (cluster.now < untilMs) {
       await cluster.sleep(1 + chance.below(pauseMs))
       await step()
     }
@@ -113,12 +108,8 @@ test('a new leader that has not applied its move yet accepts the batch that a pr
 test('a busy producer that stays with one broker gets no error when the leader returns and leaves again [long]', async () => {
   for (const seed of [1, 2]) {
     await simulate(KAFKA_CLUSTER, { seed }, async (cluster) => {
-      const { world } = cluster
       const { node } = await withTopic(cluster, { ...ROTATING, segmentEntries: 600 })
-      for (const from of HOSTS) {
-        for (const to of HOSTS.filter((host) => host !== from))
-          world.network.change(from, to, { latencyMs: [8, 25] })
-      }
+      delayBrokerLinks(cluster, () => [8, 25])
 
       const producer = new PipeliningProducer(cluster, {
         acks: -1,
@@ -226,10 +217,7 @@ test('a former leader that cannot reach the new one tells the producer to look f
     const { leader: former, node } = await withTopic(cluster, { ...ROTATING, segmentEntries: 1 })
     await send(former, batchAt([1]))
     await cluster.sleep(1000)
-    for (const host of HOSTS.filter((other) => other !== node.host)) {
-      cluster.world.network.cut(node.host, host)
-      cluster.world.network.cut(host, node.host)
-    }
+    cutOff(cluster, node.host)
     const startMs = cluster.now
     const answers = await Promise.all([2, 3].map((time) => send(former, batchAt([time]))))
     assert.deepEqual(
@@ -259,14 +247,10 @@ for (const [which, delayMs] of [
       await send(leader, batchAt([1]))
       const heal = dropMessagesTo(cluster, node)
       await cluster.sleep(delayMs)
-      const answers = [2, 3].map((time) =>
-        leader.call(PRODUCE, { ...produceRequest(batchAt([time]), -1), timeoutMs: 30_000 }),
-      )
+      const answers = [2, 3].map((time) => sendWithin(leader, batchAt([time]), 30_000))
       await cluster.sleep(12_000 - delayMs)
       heal()
-      const results = (await Promise.all(answers)).map(({ responses }) =>
-        first(first(responses).partitionResponses),
-      )
+      const results = await Promise.all(answers)
       assert.deepEqual(
         results.map(({ errorCode, baseOffset }) => [errorCode, baseOffset]),
         [
@@ -285,10 +269,10 @@ test('a former leader waits as long for the lease of the new one', (t) =>
     await cluster.sleep(1000)
     // A network fault would also keep the forwarded batches from the leader.
     const leased = t.mock.method(ControlPlane.prototype, 'leased', () => false)
-    const answer = former.call(PRODUCE, { ...produceRequest(batchAt([2]), -1), timeoutMs: 30_000 })
+    const answer = sendWithin(former, batchAt([2]), 30_000)
     await cluster.sleep(12_000)
     leased.mock.restore()
-    const { errorCode, baseOffset } = first(first((await answer).responses).partitionResponses)
+    const { errorCode, baseOffset } = await answer
     assert.deepEqual([errorCode, baseOffset], [0, 1])
   }))
 
@@ -297,14 +281,7 @@ test('a leader that stays without a lease sends the producer away before its tim
     const { leader, node } = await withTopic(cluster, {})
     await send(leader, batchAt([1]))
     dropMessagesTo(cluster, node)
-    const { responses } = await leader.call(PRODUCE, {
-      ...produceRequest(batchAt([2]), -1),
-      timeoutMs: 30_000,
-    })
-    assert.equal(
-      first(first(responses).partitionResponses).errorCode,
-      KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER,
-    )
+    assertError(await sendWithin(leader, batchAt([2]), 30_000), 'NOT_LEADER_OR_FOLLOWER')
   }))
 
 test('a roll that keeps its leader fences no reader, and a move does', () =>
@@ -321,15 +298,12 @@ test('a roll that keeps its leader fences no reader, and a move does', () =>
     const old = { currentLeaderEpoch: epoch }
     for (const client of [leader, follower])
       assert.deepEqual(timestampsIn(await poll(client, 1, old)), [2])
-    const { topics } = await leader.call(LIST_OFFSETS, {
-      topics: [{ name: 't', partitions: [{ timestamp: -1, ...old }] }],
-    })
-    assert.equal(first(first(topics).partitions).offset, 2)
+    assert.equal((await listOffset(leader, -1, epoch)).offset, 2)
 
     await cluster.admin.alterTopic('t', { leaderRotation: 'round-robin' })
     await send(leader, batchAt([3]))
     await cluster.sleep(1000)
-    assert.equal((await poll(leader, 1, old)).errorCode, KAFKA_ERROR.FENCED_LEADER_EPOCH)
+    assertError(await poll(leader, 1, old), 'FENCED_LEADER_EPOCH')
   }))
 
 test('a reader that knows of a roll before the leader has applied it gets no error', () =>

@@ -15,9 +15,9 @@ import { INIT_PRODUCER_ID } from '../../../../src/wire/kafka/messages/init-produ
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { first } from '../../../support/kafka/partition.ts'
-import type { RawClient } from '../../../support/kafka/raw-client.ts'
-import { connectKafka } from '../../../support/kafka/raw-client.ts'
+import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import { errorName } from '../../../support/kafka/raw-transaction.ts'
+import { assertError } from './support.ts'
 
 export class Routes {
   /** By broker id. */
@@ -99,7 +99,7 @@ export class NaiveProducer {
       { transactionalId, ...identity, committed: true },
       1,
     )
-    assert.equal(errorName(ended.errorCode), 'NONE')
+    assertError(ended, 'NONE')
   }
 
   async send(): Promise<void> {

@@ -23,7 +23,7 @@ import { batchAt, first, send, withTopic } from '../../../support/kafka/partitio
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
-import { errorIn } from '../../auth/kafka-support.ts'
+import { assertError, assertErrorIn, errorIn } from './support.ts'
 
 const { INVALID_REQUEST } = KAFKA_ERROR
 
@@ -62,17 +62,14 @@ test('requests about records that Kafka refuses are refused with its codes', () 
     const placed = batchAt([1])
     putI64(placed, 0, 5)
     for (const batch of [placed, batchAt([1], -1)])
-      assert.equal((await send(leader, batch)).errorCode, KAFKA_ERROR.INVALID_RECORD)
+      assertError(await send(leader, batch), 'INVALID_RECORD')
     const greatest = { topics: [{ name: 't', partitions: [{ timestamp: -3 }] }] }
-    assert.equal(
-      errorIn(await leader.call(LIST_OFFSETS, greatest, 6)),
-      KAFKA_ERROR.UNSUPPORTED_VERSION,
-    )
+    assertErrorIn(await leader.call(LIST_OFFSETS, greatest, 6), 'UNSUPPORTED_VERSION')
     for (const request of [{ transactionalId: '' }, { producerId: 5 }])
       assert.equal(errorIn(await leader.call(INIT_PRODUCER_ID, request)), INVALID_REQUEST)
-    assert.equal(
-      errorIn(await leader.call(DESCRIBE_CLUSTER, { endpointType: 3 })),
-      KAFKA_ERROR.UNSUPPORTED_ENDPOINT_TYPE,
+    assertErrorIn(
+      await leader.call(DESCRIBE_CLUSTER, { endpointType: 3 }),
+      'UNSUPPORTED_ENDPOINT_TYPE',
     )
     for (const [cleanupPolicy, code] of [
       ['compact', KAFKA_ERROR.POLICY_VIOLATION],
@@ -100,16 +97,10 @@ test('a subscription protects offsets, and a member is checked before its commit
       3,
     )
     const member = { groupId, memberId, generationId }
-    assert.equal(
-      errorIn(await client.call(SYNC_GROUP, member, 5)),
-      KAFKA_ERROR.INCONSISTENT_GROUP_PROTOCOL,
-    )
-    assert.equal(errorIn(await client.call(SYNC_GROUP, member, 4)), 0)
+    assertErrorIn(await client.call(SYNC_GROUP, member, 5), 'INCONSISTENT_GROUP_PROTOCOL')
+    assertErrorIn(await client.call(SYNC_GROUP, member, 4), 'NONE')
     const deletion = { groupId, topics: [{ name: 't', partitions: [{}] }] }
-    assert.equal(
-      errorIn(await client.call(OFFSET_DELETE, deletion)),
-      KAFKA_ERROR.GROUP_SUBSCRIBED_TO_TOPIC,
-    )
+    assertErrorIn(await client.call(OFFSET_DELETE, deletion), 'GROUP_SUBSCRIBED_TO_TOPIC')
     const topics = [{ name: 't', partitions: [{ committedMetadata: 'x'.repeat(5000) }] }]
     for (const [generationIdOrMemberEpoch, code] of [
       [-1, KAFKA_ERROR.ILLEGAL_GENERATION],

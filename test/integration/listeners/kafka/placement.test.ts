@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { OFFSETS_TOPIC } from '../../../../src/model/topic/system-topics.ts'
-import { brokerHost } from '../../../../src/sim/settings.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
@@ -21,9 +20,8 @@ async function replicasOf(client: RawClient, name: string): Promise<number[][]> 
 test('while a broker is stopped, Metadata lists every replica and shrinks only the in-sync set [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader, other } = await withTopic(cluster)
-    const admin = cluster.admin
-    await cluster.brokers.find((_, i) => brokerHost(i) === other.host)?.stop()
-    await admin.createTopic('later', { policy: { partitions: 1, replicationFactor: 3 } })
+    await cluster.machineAt(other.host).broker.stop()
+    await cluster.admin.createTopic('later', { policy: { partitions: 1, replicationFactor: 3 } })
     await cluster.sleep(5000)
     const alive = [1, 2, 3].filter((id) => id !== other.nodeId)
     for (const name of ['t', 'later'])
@@ -36,10 +34,9 @@ test('Metadata shows a changed replication factor at once', () =>
       replicationFactor: 2,
       minInsyncReplicas: 1,
     })
-    const admin = cluster.admin
-    await admin.alterTopic('t', { replicationFactor: 3 })
+    await cluster.admin.alterTopic('t', { replicationFactor: 3 })
     assert.deepEqual(first(await replicasOf(leader, 't')), [1, 2, 3])
-    await admin.alterTopic('t', { replicationFactor: 1 })
+    await cluster.admin.alterTopic('t', { replicationFactor: 1 })
     assert.deepEqual(await replicasOf(leader, 't'), [[node.nodeId], [node.nodeId], []])
   }))
 

@@ -8,8 +8,6 @@ import { batchCrcMatches } from '../../../../src/model/batch/header.ts'
 import { requestFrame } from '../../../../src/sim/workloads/kafka-client.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
-import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
-import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { gzipBatch } from '../../../support/batches.ts'
 import {
@@ -26,6 +24,7 @@ import { connectKafka } from '../../../support/kafka/raw-client.ts'
 import { transactionalBatch } from '../../../support/kafka/raw-transaction.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
+import { assertError, endOfEpoch, listOffset } from './support.ts'
 
 test('pipelined batches keep their order across acks levels and compression', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
@@ -56,19 +55,16 @@ test('invalid writes get their Kafka error and store nothing', () =>
       [batchAt(Array<number>(200).fill(1)), KAFKA_ERROR.MESSAGE_TOO_LARGE],
     ] as const)
       assert.equal((await send(leader, batch)).errorCode, code)
-    assert.equal((await send(leader, batchAt([1]), 2)).errorCode, KAFKA_ERROR.INVALID_REQUIRED_ACKS)
+    assertError(await send(leader, batchAt([1]), 2), 'INVALID_REQUIRED_ACKS')
     const transactional = transactionalBatch(
       { transactionalId: '', producerId: 7, producerEpoch: 0 },
       0,
     )
-    assert.equal(
-      (await send(leader, transactional)).errorCode,
-      KAFKA_ERROR.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-    )
+    assertError(await send(leader, transactional), 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
 
     const follower = await (await connectKafka(cluster, other)).identifyAs('apache-kafka-java')
     const moved = await send(follower, batchAt([1], 0))
-    assert.equal(moved.errorCode, KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER)
+    assertError(moved, 'NOT_LEADER_OR_FOLLOWER')
     assert.deepEqual(moved.currentLeader, { leaderId: node.nodeId, leaderEpoch: epoch })
     assert.equal(
       await follower.exchange(requestFrame(PRODUCE, 7, produceRequest(batchAt([1]), 0))),
@@ -95,17 +91,11 @@ test('a batch cannot overtake a first batch that failed with a retriable error',
       cluster.brokers.map(({ kafka }) => connectKafka(cluster, kafka)),
     )
     for (const client of clients) {
-      assert.equal(
-        (await send(client, batchAt([5], 5))).errorCode,
-        KAFKA_ERROR.UNKNOWN_TOPIC_OR_PARTITION,
-      )
+      assertError(await send(client, batchAt([5], 5)), 'UNKNOWN_TOPIC_OR_PARTITION')
     }
     const { node } = await withTopic(cluster)
     const leader = first(clients.filter(({ socket }) => socket.remote.host === node.host))
-    assert.equal(
-      (await send(leader, batchAt([6], 6))).errorCode,
-      KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER,
-    )
+    assertError(await send(leader, batchAt([6], 6)), 'NOT_LEADER_OR_FOLLOWER')
     await Promise.all([send(leader, batchAt([5], 5)), send(leader, batchAt([6], 6))])
     assert.deepEqual(timestampsIn(await poll(leader, 0)), [5, 6])
   }))
@@ -138,11 +128,8 @@ test('a fetch waits for records, and a rack-aware client is sent to the follower
     await send(leader, batchAt([1, 2]))
     assert.deepEqual(timestampsIn(await waiting), [1, 2])
     assert.ok(clock.monotonic() - began < 10_000)
-    assert.equal((await poll(leader, 3)).errorCode, KAFKA_ERROR.OFFSET_OUT_OF_RANGE)
-    assert.equal(
-      (await poll(leader, 0, { currentLeaderEpoch: epoch + 1 })).errorCode,
-      KAFKA_ERROR.UNKNOWN_LEADER_EPOCH,
-    )
+    assertError(await poll(leader, 3), 'OFFSET_OUT_OF_RANGE')
+    assertError(await poll(leader, 0, { currentLeaderEpoch: epoch + 1 }), 'UNKNOWN_LEADER_EPOCH')
   }))
 
 test('a fetch with a tiny limit returns one whole batch, from each partition in turn', () =>
@@ -192,10 +179,7 @@ test('history, timestamps and epochs survive a split, a merge and a change of br
 
     const { leader, epoch: current } = await locate(cluster)
     const endOf = async (epoch: number): Promise<number[]> => {
-      const { topics } = await leader.call(OFFSET_FOR_LEADER_EPOCH, {
-        topics: [{ topic: 't', partitions: [{ leaderEpoch: epoch }] }],
-      })
-      const end = first(first(topics).partitions)
+      const end = await endOfEpoch(leader, epoch)
       return [end.leaderEpoch, end.endOffset]
     }
     for (const [index, { epoch, timestamps }] of written.entries()) {
@@ -211,10 +195,7 @@ test('history, timestamps and epochs survive a split, a merge and a change of br
       [150, 1, 200, written[0]?.epoch],
       [901, -1, -1, -1],
     ]) {
-      const { topics } = await leader.call(LIST_OFFSETS, {
-        topics: [{ name: 't', partitions: [{ timestamp }] }],
-      })
-      const found = first(first(topics).partitions)
+      const found = await listOffset(leader, timestamp ?? assert.fail())
       assert.deepEqual([found.offset, found.timestamp, found.leaderEpoch], expected)
     }
   }))

@@ -2,13 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { CREATE_PARTITIONS } from '../../../../src/wire/kafka/messages/create-partitions.ts'
 import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
+import { readAll } from '../../../support/client/read.ts'
 import { ConfigClient, DELETE, SET } from '../../../support/kafka/config-client.ts'
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
-import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { atLevel, KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate, warningsIn } from '../../../support/simulate.ts'
 
 const topic = 't'
@@ -29,11 +29,7 @@ async function crowd(cluster: Cluster, quiet: number, busy: number) {
     await producer.send({ topic, partition: busy, key: `${i}`, value: 'x'.repeat(RECORD_BYTES) })
   await cluster.sleep(5000)
   const kept = { quiet: 0, busy: 0 }
-  for await (const record of cluster.client.consumer({
-    topic,
-    partitions: [quiet, busy],
-    stopAtEnd: true,
-  }))
+  for (const record of await readAll(cluster.client, topic, { partitions: [quiet, busy] }))
     kept[record.partition === quiet ? 'quiet' : 'busy']++
   return kept
 }
@@ -127,13 +123,9 @@ test('the native limit is for the whole topic, even with a range per partition',
   }))
 
 test('at feature level 2 the topic gets its ranges, but they share the limit [long]', () =>
-  simulate(
-    KAFKA_CLUSTER,
-    { settings: { capabilities: { ...CAPABILITIES, featureLevel: 2 } } },
-    async (cluster) => {
-      await new ConfigClient(await connectKafka(cluster)).create({ ...LIMIT, 'segment.ms': '1000' })
-      assert.equal((await cluster.admin.describeTopic(topic)).ranges.length, 3)
-      assert.equal((await crowd(cluster, 0, 1)).quiet, 0)
-      assert.notEqual(warningsOf(cluster), 0)
-    },
-  ))
+  simulate(KAFKA_CLUSTER, { settings: atLevel(2) }, async (cluster) => {
+    await new ConfigClient(await connectKafka(cluster)).create({ ...LIMIT, 'segment.ms': '1000' })
+    assert.equal((await cluster.admin.describeTopic(topic)).ranges.length, 3)
+    assert.equal((await crowd(cluster, 0, 1)).quiet, 0)
+    assert.notEqual(warningsOf(cluster), 0)
+  }))

@@ -1,25 +1,21 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
-import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import {
   batchAt,
-  first,
   locate,
   poll,
   send,
   timestampsIn,
   withTopic,
 } from '../../../support/kafka/partition.ts'
-import { type RawClient } from '../../../support/kafka/raw-client.ts'
+import type { RawClient } from '../../../support/kafka/raw-client.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
+import { endOfEpoch } from './support.ts'
 
-async function endOfEpoch(client: RawClient, leaderEpoch: number): Promise<number> {
-  const { topics } = await client.call(OFFSET_FOR_LEADER_EPOCH, {
-    topics: [{ topic: 't', partitions: [{ leaderEpoch }] }],
-  })
-  return first(first(topics).partitions).endOffset
+async function endOf(client: RawClient, leaderEpoch: number): Promise<number> {
+  return (await endOfEpoch(client, leaderEpoch)).endOffset
 }
 
 test('an old epoch includes the later records that a fetch just ahead of the question has returned', () =>
@@ -31,17 +27,17 @@ test('an old epoch includes the later records that a fetch just ahead of the que
     await cluster.sleep(1000)
     await send(producer, batchAt([200, 300]))
     const waiting = poll(consumer, 1, { currentLeaderEpoch: epoch, maxWaitMs: 5000 })
-    const end = endOfEpoch(consumer, epoch)
+    const end = endOf(consumer, epoch)
     assert.deepEqual(timestampsIn(await waiting), [200, 300])
-    assert.deepEqual([await end, await endOfEpoch(producer, epoch)], [3, 1])
+    assert.deepEqual([await end, await endOf(producer, epoch)], [3, 1])
     for (let i = 0; i < 2; i++) await poll(consumer, 3, { maxWaitMs: 0 })
-    assert.equal(await endOfEpoch(consumer, epoch), 1)
+    assert.equal(await endOf(consumer, epoch), 1)
     // As after a forced end: the consumer was beyond the end of its epoch before it fetched.
     assert.deepEqual(
       timestampsIn(await poll(consumer, 2, { currentLeaderEpoch: epoch })),
       [200, 300],
     )
-    assert.equal(await endOfEpoch(consumer, epoch), 1)
+    assert.equal(await endOf(consumer, epoch), 1)
   }))
 
 test("a fetch that waits through a change of leader does not return the new leader's records", () =>
@@ -73,7 +69,7 @@ test("a consumer's validation of its position does not wait for its long poll", 
       const startMs = cluster.now
       const waiting = poll(leader, 0, { maxWaitMs: 5000 })
       if (delayMs > 0) await cluster.sleep(delayMs)
-      assert.equal(await endOfEpoch(leader, epoch), 0)
+      assert.equal(await endOf(leader, epoch), 0)
       assert.ok(cluster.now - startMs < delayMs + 50)
       assert.equal((await waiting).errorCode, 0)
     }

@@ -14,6 +14,7 @@ import kafkajs from 'kafkajs'
 import { EMPTY, fromUtf8 } from '../../../../src/base/bytes.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import { startBroker, startCluster, type TestCluster } from '../../../../src/testing.ts'
+import { readAll } from '../../../support/client/read.ts'
 import { first } from '../../../support/kafka/partition.ts'
 import { retry } from '../../../system/clients/matrix/recipes/kafkajs.ts'
 
@@ -34,28 +35,18 @@ after(async () => {
 })
 
 function kafka(brokers: string[] = cluster.kafkaBrokers, options = {}): kafkajs.Kafka {
-  return new Kafka({
-    brokers,
-    logLevel: logLevel.NOTHING,
-    ...options,
-  })
+  return new Kafka({ brokers, logLevel: logLevel.NOTHING, ...options })
 }
 
 /** Offset, timestamp, key, value and first header value of each record. */
 async function readNative(topic: string): Promise<unknown[][]> {
-  const rows = []
-  for await (const { offset, timestamp, key, value, headers } of native.consumer({
-    topic,
-    from: 'earliest',
-    stopAtEnd: true,
-  })) {
-    rows.push([
+  return (await readAll(native, topic, { from: 'earliest' })).map(
+    ({ offset, timestamp, key, value, headers }) => [
       offset,
       timestamp,
       ...[key, value, headers[0]?.value].map((bytes) => fromUtf8(bytes ?? EMPTY)),
-    ])
-  }
-  return rows
+    ],
+  )
 }
 
 test('kafkajs administers topics, partitions, configs and records', async (t) => {

@@ -16,10 +16,7 @@ const clients: { disconnect(): Promise<void> }[] = []
 before(async () => {
   const config = { kafka_initial_rebalance_delay_ms: 0, default_partitions: 1 }
   broker = await startBroker({ kafka: true, config })
-  kafka = new kafkajs.Kafka({
-    brokers: broker.kafkaBrokers,
-    logLevel: kafkajs.logLevel.NOTHING,
-  })
+  kafka = new kafkajs.Kafka({ brokers: broker.kafkaBrokers, logLevel: kafkajs.logLevel.NOTHING })
 })
 
 after(async () => {

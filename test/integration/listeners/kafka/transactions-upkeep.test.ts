@@ -38,16 +38,11 @@ function withBroker(
   body: (via: Connections, cluster: Cluster) => Promise<void>,
   idExpiryMs: number = SETTINGS.idExpiryMs,
 ): Promise<void> {
-  return simulate(
-    securedKafka('off', { transactions: { ...SETTINGS, idExpiryMs } }),
-    async (cluster) => {
-      await cluster
-        .connect()
-        .admin()
-        .createTopic('t', { policy: { partitions: 1 } })
-      await body(singleBroker(cluster, await connectAnew(cluster), 't'), cluster)
-    },
-  )
+  const transactions = { ...SETTINGS, idExpiryMs }
+  return simulate(securedKafka('off', { transactions }), async (cluster) => {
+    await cluster.admin.createTopic('t', { policy: { partitions: 1 } })
+    await body(singleBroker(cluster, await connectAnew(cluster), 't'), cluster)
+  })
 }
 
 async function begin(via: Connections, transactionalId: string): Promise<RawTransaction> {

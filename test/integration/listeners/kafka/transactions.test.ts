@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import { batchesIn } from '../../../../src/model/batch/decode.ts'
 import { baseOffset } from '../../../../src/model/batch/header.ts'
-import type { Cluster, Settings } from '../../../../src/sim/cluster.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { brokerHost, membershipOf } from '../../../../src/sim/settings.ts'
 import { ADD_PARTITIONS_TO_TXN } from '../../../../src/wire/kafka/messages/add-partitions-to-txn.ts'
 import { DESCRIBE_PRODUCERS } from '../../../../src/wire/kafka/messages/describe-producers.ts'
@@ -25,7 +25,8 @@ import {
   RawTransaction,
 } from '../../../support/kafka/raw-transaction.ts'
 import { atLevel, KAFKA_CLUSTER } from '../../../support/setups.ts'
-import { simulate } from '../../../support/simulate.ts'
+import { simulate, type TestSetup } from '../../../support/simulate.ts'
+import { assertError, connectTo } from './support.ts'
 
 const ID = 'billing'
 const GROUP = 'readers'
@@ -37,7 +38,7 @@ async function coordinatorOf(cluster: Cluster, keyType: number, key: string): Pr
   const client = await connectKafka(cluster)
   const address = await cluster.until(async () => {
     const found = await client.call(FIND_COORDINATOR, { keyType, key }, 3)
-    if (found.errorCode !== 0) assert.equal(errorName(found.errorCode), 'COORDINATOR_NOT_AVAILABLE')
+    if (found.errorCode !== 0) assertError(found, 'COORDINATOR_NOT_AVAILABLE')
     return found.errorCode === 0 && found
   })
   return await connectKafka(cluster, address)
@@ -45,11 +46,9 @@ async function coordinatorOf(cluster: Cluster, keyType: number, key: string): Pr
 
 function withProducer(
   body: (producer: RawTransaction, via: Connections, cluster: Cluster) => Promise<void>,
-  seed = 1,
-  settings: Settings = {},
-  replicationFactor = 3,
+  { replicationFactor = 3, ...setup }: TestSetup & { replicationFactor?: number } = {},
 ): Promise<void> {
-  return simulate(KAFKA_CLUSTER, { seed, settings }, async (cluster) => {
+  return simulate(KAFKA_CLUSTER, setup, async (cluster) => {
     const via = {
       leader: (await withTopic(cluster, { replicationFactor })).leader,
       coordinator: await coordinatorOf(cluster, 1, ID),
@@ -226,23 +225,16 @@ for (const [openMs, answer] of [
   [17_000, 'PRODUCER_FENCED'],
 ] as const) {
   test(`a commit after ${openMs} ms gets ${answer} if a broker fails within its time-out of 5 s [long]`, async () => {
+    const setup = { settings: { defaultReplicationFactor: 3 } }
     for (const victim of [0, 1, 2]) {
-      await withProducer(
-        async (producer, via, cluster) => {
-          const survivor = await connectKafka(cluster, {
-            host: brokerHost((victim + 1) % 3),
-            port: 9092,
-          })
-          Object.assign(via, { coordinator: survivor })
-          assert.equal(await producer.init(5000), 'NONE')
-          await producer.produce(12)
-          cluster.kill(victim)
-          await cluster.sleep(openMs)
-          assert.equal(await producer.end('commit', 3), answer)
-        },
-        1,
-        { defaultReplicationFactor: 3 },
-      )
+      await withProducer(async (producer, via, cluster) => {
+        Object.assign(via, { coordinator: await connectTo(cluster, brokerHost((victim + 1) % 3)) })
+        assert.equal(await producer.init(5000), 'NONE')
+        await producer.produce(12)
+        cluster.kill(victim)
+        await cluster.sleep(openMs)
+        assert.equal(await producer.end('commit', 3), answer)
+      }, setup)
     }
   })
 }
@@ -270,25 +262,21 @@ test('offsets are unstable even if the group coordinator does not keep their top
   }
   let fetched = 0
   for (const seed of [1, 2, 3, 4]) {
-    await withProducer(
-      async (producer, via, { brokers }) => {
-        const copies = () =>
-          brokers.filter(({ shards }) =>
-            shards.copies.all.some(({ current }) =>
-              [...current.topics.values()].some(({ name }) => name === 't'),
-            ),
-          ).length
-        assert.equal(await producer.addGroup(GROUP), 'NONE')
-        assert.equal(await producer.commitOffset(GROUP, 5, 3), 'NONE')
-        await via.sleep(3000)
-        const before = copies()
-        assert.equal(await committedOffset(via, true), 'UNSTABLE_OFFSET_COMMIT')
-        fetched += copies() - before
-      },
-      seed,
-      settings,
-      1,
-    )
+    const setup = { seed, settings, replicationFactor: 1 }
+    await withProducer(async (producer, via, { brokers }) => {
+      const copies = () =>
+        brokers.filter(({ shards }) =>
+          shards.copies.all.some(({ current }) =>
+            [...current.topics.values()].some(({ name }) => name === 't'),
+          ),
+        ).length
+      assert.equal(await producer.addGroup(GROUP), 'NONE')
+      assert.equal(await producer.commitOffset(GROUP, 5, 3), 'NONE')
+      await via.sleep(3000)
+      const before = copies()
+      assert.equal(await committedOffset(via, true), 'UNSTABLE_OFFSET_COMMIT')
+      fetched += copies() - before
+    }, setup)
   }
   assert.ok(fetched > 0, 'some coordinator lacked the topic')
 })
@@ -334,7 +322,7 @@ test('DescribeTransactions, ListTransactions and DescribeProducers show an open 
       transactionTimeoutMs: 60_000,
       topics: [{ topic: 't', partitions: [0] }],
     })
-    assert.equal(errorName((await describe('unknown')).errorCode), 'TRANSACTIONAL_ID_NOT_FOUND')
+    assertError(await describe('unknown'), 'TRANSACTIONAL_ID_NOT_FOUND')
     assert.equal(await startOffset(), 2)
     const matching = {
       stateFilters: ['Ongoing'],

@@ -16,6 +16,8 @@ import { gzipBatch } from '../../../support/batches.ts'
 import { IDLE_CLIENT, poolsInUse } from '../../../support/broker/memory.ts'
 import { batchOf, slotOf } from '../../../support/broker/raw-client.ts'
 import { poll, produceRequest } from '../../../support/kafka/partition.ts'
+import { unsecured, WITH_HTTP } from '../../../support/setups.ts'
+import { simulate, timed } from '../../../support/simulate.ts'
 import { connectWalrus, numbered, pipeline } from '../../../support/walrus.ts'
 import { connectAnew } from '../../auth/kafka-support.ts'
 import { HttpClient } from '../http/client.ts'
@@ -59,17 +61,12 @@ test('Walrus GETs of several topics do not wait for the memory of their own resp
     const client = await connectWalrus(cluster)
     const topics = numbered('t', 16)
     const value = 'x'.repeat(60_000)
-    const each = (command: (topic: string) => string): string[] =>
-      Array.from({ length: 2 }, () => topics.map(command)).flat()
+    const twice = [...topics, ...topics]
     for (const topic of topics) await client.request(`REGISTER ${topic}`)
-    await pipeline(
-      client,
-      each((topic) => `PUT ${topic} ${value}`),
-    )
-    const responses = await pipeline(
-      client,
-      each((topic) => `GET ${topic}`),
-    )
+    const puts = twice.map((topic) => `PUT ${topic} ${value}`)
+    const gets = twice.map((topic) => `GET ${topic}`)
+    await pipeline(client, puts)
+    const responses = await pipeline(client, gets)
     assert.deepEqual(
       responses.filter((response) => response !== `OK ${value}`),
       [],
@@ -139,13 +136,11 @@ for (const pool of ['received', 'decoded', 'none'] as const) {
     withListeners(TINY, async (cluster) => {
       await createTopic(cluster)
       const { socket } = await connectAnew(cluster)
-      const rival = cluster.broker().memory.open(IDLE_CLIENT)
+      const { memory } = cluster.broker()
+      const rival = memory.open(IDLE_CLIENT)
       if (pool !== 'none') {
         rival.lastingCharge(pool).set(TINY[pool])
-        cluster
-          .broker()
-          .memory.sharedCharge(pool)
-          .set(TINY[pool] / 4)
+        memory.sharedCharge(pool).set(TINY[pool] / 4)
       }
       const frame = kafkaFrame(PRODUCE, 9, produceRequest(gzipBatch(), 0))
       socket.write(Array<Uint8Array>(20).fill(frame))
@@ -169,4 +164,24 @@ test('a native producer with acks=0 that closes while it waits for memory loses 
     await cluster.sleep(100)
     rival.release()
     assert.equal(await endOffset(cluster), 3)
+  }))
+
+test("the broker's status can be read while many queries wait for a quorum", () =>
+  simulate(unsecured(3, WITH_HTTP), async (cluster) => {
+    await cluster.sleep(8000)
+    const admin = cluster.connect().admin()
+    await admin.createTopic('t')
+    const others = Array.from({ length: 40 }, () => cluster.connect().admin())
+    await Promise.all(others.map((other) => other.listTopics()))
+    for (const from of cluster.brokers)
+      for (const to of cluster.brokers)
+        if (from !== to) cluster.world.network.cut(from.client.host, to.client.host)
+    await cluster.sleep(3000)
+    for (const other of others) void other.describeTopic('t').catch(() => {})
+    await cluster.sleep(100)
+    assert.ok((await timed(cluster, () => admin.listTopics())) < 100)
+    for (const path of ['topics', 'cluster', 'cluster/alerts', 'cluster/traffic']) {
+      const ms = await timed(cluster, () => new HttpClient(cluster).ok(`GET /v1/${path}`))
+      assert.ok(ms < 5000, `${path} took ${ms} ms`)
+    }
   }))

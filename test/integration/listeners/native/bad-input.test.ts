@@ -5,8 +5,7 @@ import assert from 'node:assert/strict'
 import { connect, type Socket } from 'node:net'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import type { ErrorCode } from '../../../../src/base/errors.ts'
-import { errorCodeOf } from '../../../../src/base/errors.ts'
+import { type ErrorCode, errorCodeOf } from '../../../../src/base/errors.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import { describeCluster } from '../../../../src/wire/native/cluster.ts'
 import { consume } from '../../../../src/wire/native/consume.ts'
@@ -17,6 +16,7 @@ import { produceFrame } from '../../../../src/wire/native/produce.ts'
 import { createTopic, listTopics } from '../../../../src/wire/native/topics.ts'
 import { type Running, runBroker } from '../../../support/broker/harness.ts'
 import { batchOf, RawClient, slotOf } from '../../../support/broker/raw-client.ts'
+import { numbers } from '../../../support/groups/records.ts'
 import { eventually } from '../../../support/virtual-time.ts'
 
 const HELLO = { versionMin: 1, versionMax: 1, clientName: 'test', clusterId: '' }
@@ -118,7 +118,6 @@ test('after the hello, an invalid request gets an error and the connection stays
     assert.equal(await client.refusal(raw(operation, version, id, bytes), id), code, what)
   }
   assert.equal(await client.send(topic, 0, 'still here'), 0)
-  client.close()
 })
 
 test('topic creation refuses invalid, reserved or existing names and impossible policies', async () => {
@@ -143,7 +142,6 @@ test('topic creation refuses invalid, reserved or existing names and impossible 
   assert.match(await create('none', { partitions: 0 }), /^INVALID_POLICY/)
   assert.equal(await create('twice'), 'ok')
   assert.match(await create('twice'), /^TOPIC_EXISTS/)
-  client.close()
 })
 
 test('an oversized frame gets an error and closes the connection after in-flight responses', async () => {
@@ -166,7 +164,6 @@ test('a client that sends no hello is disconnected; an idle client that sent one
   await passesUntilClosed(running, silent.socket)
   running.clock.advance(100)
   await idle.ask(describeCluster, {})
-  idle.close()
 })
 
 test('a client that sends a frame byte by byte is disconnected at the frame timeout', async () => {
@@ -212,7 +209,6 @@ test('the frame timeout excludes the time during which the broker paused reading
   running.clock.advance(99)
   client.socket.write(frameOf(second).subarray(20))
   assert.equal(statusOf(await answers[1]), 0)
-  client.close()
 })
 
 test('a client that disconnects in the middle of a produce frame leaves no record and no memory in use', async () => {
@@ -246,7 +242,6 @@ test('in-flight produces of a disconnected client are stored, and other clients 
   running.store.release()
   const good = await RawClient.ready(running.port)
   assert.equal((await good.fetch(topic, 0, 0)).highWatermark, 1)
-  good.close()
 })
 
 test('a client that never reads its responses is held back and disconnected, and others are served', async () => {
@@ -287,18 +282,13 @@ test('a connection at its in-flight request limit is not read until responses ar
   assert.equal(end(), 10)
   running.store.automatic = true
   running.store.release()
-  assert.deepEqual(
-    await Promise.all(sent),
-    Array.from({ length: 40 }, (_, i) => i),
-  )
-  client.close()
-  other.close()
+  assert.deepEqual(await Promise.all(sent), numbers(40))
 })
 
 test('connections above the limit are closed, and a disconnect frees a slot', async () => {
   await using running = await runBroker({ connectionsMax: 2 })
   const first = await RawClient.ready(running.port)
-  const second = await RawClient.ready(running.port)
+  await RawClient.ready(running.port)
   const third = await RawClient.connect(running.port)
   await third.closed
   first.close()
@@ -314,7 +304,6 @@ test('connections above the limit are closed, and a disconnect frees a slot', as
       break
     }
   }
-  second.close()
 })
 
 test('random bytes after the hello do not affect other clients', async () => {

@@ -74,25 +74,20 @@ const BAD: Readonly<Record<string, Bad>> = {
 /** How long each send took, in virtual ms, sorted. */
 async function sendTimes(bad: readonly Bad[]): Promise<readonly number[]> {
   const times: number[] = []
-  await simulate(
-    ONE_BROKER,
-    { diskLatencyMs: 1, settings: storagePlan(1).settings },
-    async (cluster) => {
-      const { world, client } = cluster
-      const topic = await client.admin().createTopic('t', { policy: { partitions: 1 } })
-      const producer = client.producer({ lingerMs: 0 })
-      for (const [i, behave] of bad.entries()) {
-        // A bad client's calls fail when the broker has had enough of it.
-        behave(world.process(`bad-${i}`), topic.topicId).catch(() => {})
-      }
-      for (let i = 0; i < SENDS; i++) {
-        times.push(
-          await timed(cluster, () => producer.send({ topic: 't', value: 'x'.repeat(500) })),
-        )
-        await cluster.sleep(EACH_MS)
-      }
-    },
-  )
+  const setup = { diskLatencyMs: 1, settings: storagePlan(1).settings }
+  await simulate(ONE_BROKER, setup, async (cluster) => {
+    const { world, client } = cluster
+    const topic = await client.admin().createTopic('t', { policy: { partitions: 1 } })
+    const producer = client.producer({ lingerMs: 0 })
+    for (const [i, behave] of bad.entries()) {
+      // A bad client's calls fail when the broker has had enough of it.
+      behave(world.process(`bad-${i}`), topic.topicId).catch(() => {})
+    }
+    for (let i = 0; i < SENDS; i++) {
+      times.push(await timed(cluster, () => producer.send({ topic: 't', value: 'x'.repeat(500) })))
+      await cluster.sleep(EACH_MS)
+    }
+  })
   return times.sort((a, b) => a - b)
 }
 

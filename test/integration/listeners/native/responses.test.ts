@@ -132,7 +132,6 @@ test('a brief topic description omits old segments and log start offsets; a full
   const [brief, starts, segments] = await views(false)
   assert.deepEqual([brief, starts], [false, 2])
   assert.ok(segments >= 4, `${segments} segments`)
-  client.close()
 })
 
 test('every request type has a handler', async () => {

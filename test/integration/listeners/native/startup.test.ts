@@ -16,12 +16,8 @@ test('before the broker is ready, the port is bound and connections are rejected
   const socket = connect(port, '127.0.0.1')
   socket.resume()
   await new Promise((resolve) => socket.once('close', resolve).once('error', () => undefined))
-  await assert.rejects(
-    nodeStreams.listen({ host: '127.0.0.1', port }, () => undefined),
-    {
-      message: /EADDRINUSE/,
-    },
-  )
+  const second = nodeStreams.listen({ host: '127.0.0.1', port }, () => undefined)
+  await assert.rejects(second, { message: /EADDRINUSE/ })
   await listener.stop(0)
   const again = await nodeStreams.listen({ host: '127.0.0.1', port }, () => undefined)
   await again.close()

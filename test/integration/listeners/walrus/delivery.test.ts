@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { REQUEST_TIMEOUT_MS } from '../../../../src/listeners/walrus/time-limits.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { simulate } from '../../../support/simulate.ts'
+import { secured } from '../../../support/setups.ts'
+import { simulate, timed } from '../../../support/simulate.ts'
 import { connectWalrus, numbered, pipeline } from '../../../support/walrus.ts'
+import { connectAs } from '../../auth/walrus-support.ts'
 import { ALL, sendTo, withWalrus } from './support.ts'
 
 async function totalOf(cluster: Cluster, name: string): Promise<number> {
@@ -151,12 +154,31 @@ test("a broker refuses to start with another broker's node number or a changed o
 
 test('a Walrus cursor skips deleted records at the end of the log, so that its lag reaches 0', () =>
   simulate(withWalrus(), async (cluster) => {
-    const admin = cluster.admin
     const client = await connectWalrus(cluster, 0)
     await pipeline(client, ['REGISTER t', ...numbered('PUT t ', 5), 'GET t'])
-    await admin.deleteRecords('t', 5)
+    await cluster.admin.deleteRecords('t', 5)
     await cluster.sleep(1000)
     assert.equal(await client.request('GET t'), 'EMPTY')
-    assert.equal((await admin.describeGroup('walrus.t')).lag, 0)
+    assert.equal((await cluster.admin.describeGroup('walrus.t')).lag, 0)
     assert.deepEqual(await pipeline(client, ['PUT t next', 'GET t']), ['OK', 'OK next'])
+  }))
+
+test('slow but successful GETs do not time out the rest of their pipeline', () =>
+  simulate(secured(1), async (cluster) => {
+    const client = await connectAs(cluster, 'admin')
+    const values = ['a', 'b', 'c', 'd', 'e']
+    await pipeline(client, [
+      'REGISTER t',
+      ...values.map((value) => `PUT t ${value.repeat(30_000)}`),
+    ])
+    // Each entry takes three seconds, which is more than half of the timeout.
+    await cluster.access.setQuota('admin', { consumeBytesPerSecond: 10_000 })
+    const ms = await timed(cluster, async () => {
+      const responses = await pipeline(client, Array(values.length).fill('GET t'))
+      assert.deepEqual(
+        responses.map((response) => response.slice(0, 4)),
+        values.map((value) => `OK ${value}`),
+      )
+    })
+    assert.ok(ms > 2 * REQUEST_TIMEOUT_MS)
   }))

@@ -36,14 +36,12 @@ test('a client certificate decides the user, without falling back to walrus_user
     } finally {
       await sdk.close()
     }
+    const { host, ports } = cluster.broker(0)
+    const address = { host, port: ports['walrus_port'] ?? assert.fail() }
     const send = async (command: string, name?: string): Promise<string> => {
       const own = name === undefined ? undefined : await issue({ name, issuer })
       const streams = clientStreams({ ...options.tls, cert: own?.cert, key: own?.key })
-      const { host, ports } = cluster.broker(0)
-      const client = await WalrusClient.connect(streams, {
-        host,
-        port: ports['walrus_port'] ?? assert.fail(),
-      })
+      const client = await WalrusClient.connect(streams, address)
       return await client.request(command).finally(() => client.close())
     }
     assert.equal(await send('REGISTER t'), 'OK')
@@ -51,8 +49,6 @@ test('a client certificate decides the user, without falling back to walrus_user
     assert.match(await send('PUT t x', 'app'), /^ERR .*'app'/)
     assert.match(await send('METRICS', 'other'), /^ERR .*'other', which does not exist/)
 
-    const { host, ports } = cluster.broker(0)
-    const address = { host, port: ports['walrus_port'] ?? assert.fail() }
     const { cert, key } = await issue({ name: 'app' })
     for (const [tls, command, cause] of [
       [undefined, 'METRICS', /requires TLS/],

@@ -125,12 +125,11 @@ test('STATE and METRICS have the documented fields and the configured node ids',
 
 test('Walrus GET reads SDK records, skips deleted ones and reports unsupported records and topics', () =>
   simulate(withWalrus(), async (cluster) => {
-    const admin = cluster.admin
     const client = await connectWalrus(cluster, 1)
     await pipeline(client, ['REGISTER t', ...numbered('PUT t ', 3)])
     const producer = cluster.client.producer()
     for (const value of [Uint8Array.of(0xff), 'native']) await producer.send({ topic: 't', value })
-    await admin.deleteRecords('t', 2)
+    await cluster.admin.deleteRecords('t', 2)
     await cluster.sleep(500)
     assert.deepEqual(await pipeline(client, Array(4).fill('GET t')), [
       'OK 2',
@@ -138,13 +137,13 @@ test('Walrus GET reads SDK records, skips deleted ones and reports unsupported r
       'OK native',
       'EMPTY',
     ])
-    await admin.deleteTopic('t')
+    await cluster.admin.deleteTopic('t')
     assert.deepEqual(await pipeline(client, ['REGISTER t', 'PUT t new', 'GET t']), [
       'OK',
       'OK',
       'OK new',
     ])
-    await admin.createTopic('wide', { policy: { partitions: 2 } })
+    await cluster.admin.createTopic('wide', { policy: { partitions: 2 } })
     for (const command of ['REGISTER', 'PUT', 'GET', 'STATE']) {
       assert.match(await client.request(`${command} wide x`), /^ERR topic wide has 2 partitions/)
     }

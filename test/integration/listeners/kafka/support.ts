@@ -1,0 +1,57 @@
+// Connections, requests about partition 0 of the topic `t`, and checks of Kafka's error codes.
+
+import assert from 'node:assert/strict'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
+import type { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
+import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
+import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
+import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
+import { first, produceRequest } from '../../../support/kafka/partition.ts'
+import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
+import { errorName } from '../../../support/kafka/raw-transaction.ts'
+import { KAFKA_PORT } from '../../../support/setups.ts'
+
+/** The first error code anywhere in a response, or 0. */
+export function errorIn(response: object): number {
+  return Number(/[eE]rrorCode":(-?[1-9]\d*)/.exec(JSON.stringify(response))?.[1] ?? 0)
+}
+
+export function assertError(
+  { errorCode }: { readonly errorCode: number },
+  expected: keyof typeof KAFKA_ERROR,
+): void {
+  assert.equal(errorName(errorCode), expected)
+}
+
+/** Checks the first error anywhere in the response. */
+export function assertErrorIn(response: object, expected: keyof typeof KAFKA_ERROR): void {
+  assertError({ errorCode: errorIn(response) }, expected)
+}
+
+export function connectTo(cluster: Cluster, host: string): Promise<RawClient> {
+  return connectKafka(cluster, { host, port: KAFKA_PORT })
+}
+
+/** As `send` with acks=all, but with the request's time-out. */
+export async function sendWithin(client: RawClient, batch: Uint8Array, timeoutMs: number) {
+  const { responses } = await client.call(PRODUCE, { ...produceRequest(batch), timeoutMs })
+  return first(first(responses).partitionResponses)
+}
+
+export async function listOffset(
+  client: RawClient,
+  timestamp: number,
+  currentLeaderEpoch?: number,
+) {
+  const topics = [{ name: 't', partitions: [{ timestamp, currentLeaderEpoch }] }]
+  return first(first((await client.call(LIST_OFFSETS, { topics })).topics).partitions)
+}
+
+export async function endOfEpoch(
+  client: RawClient,
+  leaderEpoch: number,
+  currentLeaderEpoch?: number,
+) {
+  const topics = [{ topic: 't', partitions: [{ leaderEpoch, currentLeaderEpoch }] }]
+  return first(first((await client.call(OFFSET_FOR_LEADER_EPOCH, { topics })).topics).partitions)
+}
