@@ -7,8 +7,6 @@ import type { BrokerConnection } from '../../../src/client/network/connection.ts
 import { ADMINISTER } from '../../../src/model/access/grants.ts'
 import { nodeId } from '../../../src/model/ids.ts'
 import { groupPartition } from '../../../src/model/topic/system-topics.ts'
-import { LIST_OFFSETS } from '../../../src/wire/kafka/messages/list-offsets.ts'
-import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
 import {
   alterAccess,
   checkAccess,
@@ -130,6 +128,21 @@ const first = ({ topicId }: Target) => [
     metadata: '',
   },
 ]
+const onFirst = (t: Target) => ({ partitions: first(t) })
+const streamOfFirst = (t: Target) => ({ creditBytes: 1000, keySpan: undefined, ...onFirst(t) })
+
+/** The broker has no object store. */
+function aboutBackups<Request, Response>(
+  message: Message<Request, Response>,
+  request: NoInfer<Request>,
+  allowed: ErrorCode = 'OBJECT_STORE_MISCONFIGURED',
+): Case {
+  return { ...needing(['admin cluster'], message, () => request), allowed }
+}
+
+/** No broker has this node id. */
+const UNKNOWN_JOB = { broker: nodeId('0'.repeat(32)), token: NAME }
+
 const name = NAME
 const group = NAME
 const MEMBER: Case['needs'] = ['consume group', 'consume topic']
@@ -193,36 +206,21 @@ const CASES: Partial<Record<OperationName, Case>> = {
     (t) => ({ maxWaitMs: 0, minBytes: 0, maxBytes: 1000, partitions: first(t) }),
     partitionError,
   ),
-  CONSUME: needing(
-    ['consume topic'],
-    consume,
-    (t) => ({ creditBytes: 1000, keySpan: undefined, partitions: first(t) }),
-    partitionError,
-  ),
-  LIST_OFFSETS: needing(
-    ['describe topic'],
-    listOffsets,
-    (t) => ({ partitions: first(t) }),
-    partitionError,
-  ),
+  CONSUME: needing(['consume topic'], consume, streamOfFirst, partitionError),
+  LIST_OFFSETS: needing(['describe topic'], listOffsets, onFirst, partitionError),
   CONSUME_UNCOMMITTED: needing(
     ['consume topic'],
     consumeUncommitted,
-    (t) => ({ creditBytes: 1000, keySpan: undefined, partitions: first(t) }),
+    streamOfFirst,
     partitionError,
   ),
   LIST_UNCOMMITTED_OFFSETS: needing(
     ['describe topic'],
     listUncommittedOffsets,
-    (t) => ({ partitions: first(t) }),
+    onFirst,
     partitionError,
   ),
-  LIST_RECORD_ENDS: needing(
-    ['describe topic'],
-    listRecordEnds,
-    (t) => ({ partitions: first(t) }),
-    partitionError,
-  ),
+  LIST_RECORD_ENDS: needing(['describe topic'], listRecordEnds, onFirst, partitionError),
   RESUME_SEARCH: needing(
     ['describe topic'],
     resumeSearch,
@@ -353,70 +351,35 @@ const CASES: Partial<Record<OperationName, Case>> = {
     })),
     inTransaction: true,
   },
-  START_BACKUP: {
-    ...needing(['admin cluster'], backups.startBackup, () => ({ token: NAME })),
-    allowed: 'OBJECT_STORE_MISCONFIGURED',
-  },
-  START_RESTORE: {
-    ...needing(['admin cluster'], backups.startRestore, () => ({
-      token: NAME,
-      from: NAME,
-      backupId: NAME,
-      topic: NAME,
-      newName: NAME,
-      replicationFactor: 0,
-    })),
-    allowed: 'OBJECT_STORE_MISCONFIGURED',
-  },
-  START_RESTORE_JOB: {
-    ...needing(['admin cluster'], backups.startRestoreJob, () => ({
-      token: NAME,
-      from: NAME,
-      backupId: NAME,
-      topics: [NAME],
-      newName: '',
-      replicationFactor: 0,
-      allowGaps: false,
-      verifyOnly: true,
-    })),
-    allowed: 'OBJECT_STORE_MISCONFIGURED',
-  },
-  DESCRIBE_BACKUP_OUTCOME: {
-    ...needing(['admin cluster'], backups.describeBackupOutcome, () => ({
-      broker: nodeId('0'.repeat(32)),
-      token: NAME,
-    })),
-    // No broker has this node id.
-    allowed: 'CONNECTION_FAILED',
-  },
-  DESCRIBE_BACKUPS: {
-    ...needing(['admin cluster'], backups.describeBackups, () => ({ from: NAME })),
-    allowed: 'OBJECT_STORE_MISCONFIGURED',
-  },
-  DESCRIBE_BACKUP_JOB: {
-    ...needing(['admin cluster'], backups.describeBackupJob, () => ({
-      broker: nodeId('0'.repeat(32)),
-      token: NAME,
-    })),
-    // No broker has this node id.
-    allowed: 'CONNECTION_FAILED',
-  },
-  CANCEL_BACKUP_JOB: {
-    ...needing(['admin cluster'], backups.cancelBackupJob, () => ({
-      broker: nodeId('0'.repeat(32)),
-      token: NAME,
-    })),
-    // No broker has this node id.
-    allowed: 'CONNECTION_FAILED',
-  },
-  LIST_BACKUPS: {
-    ...needing(['admin cluster'], backups.listBackups, () => ({ from: NAME })),
-    allowed: 'OBJECT_STORE_MISCONFIGURED',
-  },
-  DELETE_BACKUP: {
-    ...needing(['admin cluster'], backups.deleteBackup, () => ({ backupId: NAME })),
-    allowed: 'OBJECT_STORE_MISCONFIGURED',
-  },
+  START_BACKUP: aboutBackups(backups.startBackup, { token: NAME }),
+  START_RESTORE: aboutBackups(backups.startRestore, {
+    token: NAME,
+    from: NAME,
+    backupId: NAME,
+    topic: NAME,
+    newName: NAME,
+    replicationFactor: 0,
+  }),
+  START_RESTORE_JOB: aboutBackups(backups.startRestoreJob, {
+    token: NAME,
+    from: NAME,
+    backupId: NAME,
+    topics: [NAME],
+    newName: '',
+    replicationFactor: 0,
+    allowGaps: false,
+    verifyOnly: true,
+  }),
+  DESCRIBE_BACKUP_OUTCOME: aboutBackups(
+    backups.describeBackupOutcome,
+    UNKNOWN_JOB,
+    'CONNECTION_FAILED',
+  ),
+  DESCRIBE_BACKUPS: aboutBackups(backups.describeBackups, { from: NAME }),
+  DESCRIBE_BACKUP_JOB: aboutBackups(backups.describeBackupJob, UNKNOWN_JOB, 'CONNECTION_FAILED'),
+  CANCEL_BACKUP_JOB: aboutBackups(backups.cancelBackupJob, UNKNOWN_JOB, 'CONNECTION_FAILED'),
+  LIST_BACKUPS: aboutBackups(backups.listBackups, { from: NAME }),
+  DELETE_BACKUP: aboutBackups(backups.deleteBackup, { backupId: NAME }),
   DESCRIBE_REMOTE_STORAGE: needing(['describe topic'], backups.describeRemoteStorage, () => ({
     name,
   })),

@@ -15,6 +15,7 @@ import { valuesIn } from '../../support/batches.ts'
 import { runBroker } from '../../support/broker/harness.ts'
 import { batchOf, RawClient, slotOf } from '../../support/broker/raw-client.ts'
 import { eventually } from '../../support/virtual-time.ts'
+import { runWithTopic } from './support.ts'
 
 interface Place {
   readonly partition: number
@@ -53,9 +54,8 @@ async function settled(client: RawClient, topicId: TopicId): Promise<void> {
 }
 
 test('a stream pushes existing records and then each new one as it commits', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t', { partitions: 2, segmentEntries: 3 })
+  await using running = await runWithTopic({ partitions: 2, segmentEntries: 3 })
+  const { client, topic } = running
   for (let i = 0; i < 8; i++) await client.send(topic, 0, `${i}`)
   const places = [
     { partition: 0, offset: 2 },
@@ -75,9 +75,8 @@ test('a stream pushes existing records and then each new one as it commits', asy
 })
 
 test('a consume stream exceeds its byte credit by at most one batch', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t')
+  await using running = await runWithTopic()
+  const { client, topic } = running
   for (let i = 0; i < 10; i++) await client.send(topic, 0, `${i}`)
   const size = batchOf(['0']).length
   const { id } = await open(client, topic, [{ partition: 0, offset: 0 }], 2 * size + 1)
@@ -95,9 +94,8 @@ test('a consume stream exceeds its byte credit by at most one batch', async () =
 })
 
 test('a large partition does not starve a small one on the same consume stream', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t', { maxMessageBytes: 1 << 20 })
+  await using running = await runWithTopic({ maxMessageBytes: 1 << 20 })
+  const { client, topic } = running
   const large = 'x'.repeat(900_000)
   for (let i = 0; i < 6; i++) await client.send(topic, 0, large)
   await client.send(topic, 1, 'small')
@@ -112,9 +110,8 @@ test('a large partition does not starve a small one on the same consume stream',
 })
 
 test('a stream with a key span skips batches outside the span and still reports its next offset', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t')
+  await using running = await runWithTopic()
+  const { client, topic } = running
   const send = (least: number, greatest: number, text: string): Promise<unknown> =>
     client.produce([
       { ...slotOf(topic, 0, batchOf([text])), leastKeyHash: least, greatestKeyHash: greatest },
@@ -133,9 +130,8 @@ test('a stream with a key span skips batches outside the span and still reports 
 })
 
 test('a stream reports an error for each unreadable partition and delivers the others', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t', { partitions: 2 })
+  await using running = await runWithTopic({ partitions: 2 })
+  const { client, topic } = running
   await client.send(topic, 1, 'a')
   const places = [
     { partition: 0, offset: 9 },
@@ -151,9 +147,8 @@ test('a stream reports an error for each unreadable partition and delivers the o
 })
 
 test('tail reads touch no file, and a reader behind the cache gets all records in order', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t', { segmentEntries: 10 })
+  await using running = await runWithTopic({ segmentEntries: 10 })
+  const { client, topic } = running
   for (let i = 0; i < 35; i++) await client.send(topic, 0, `${i}`)
   let reads = 0
   for (const log of running.store.logs.values()) {
@@ -178,9 +173,8 @@ test('tail reads touch no file, and a reader behind the cache gets all records i
 })
 
 test('a closed stream pushes no records and ignores further credit, and its id can be used again', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t')
+  await using running = await runWithTopic()
+  const { client, topic } = running
   const { id } = await open(client, topic, [{ partition: 0, offset: 0 }], 1 << 20)
   client.socket.write(requestFrame(consumeClose, 1, id, {}))
   await client.send(topic, 0, 'a')
@@ -232,18 +226,16 @@ test('deleting a topic ends its streams, polls and producers with UNKNOWN_TOPIC'
 })
 
 test('an idle stream with credit is pushed UNKNOWN_TOPIC when its topic is deleted', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t')
+  await using running = await runWithTopic()
+  const { client, topic } = running
   await open(client, topic, [{ partition: 3, offset: 0 }], 100)
   await client.ask(deleteTopic, { name: 't' })
   await client.pushed((p) => p.some((push) => push.error === 'UNKNOWN_TOPIC'))
 })
 
 test('retention drops sealed segments, and a reader below the new start offset is notified', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t', { segmentEntries: 2, retentionMs: 1000 })
+  await using running = await runWithTopic({ segmentEntries: 2, retentionMs: 1000 })
+  const { client, topic } = running
   for (let i = 0; i < 5; i++) await client.send(topic, 0, `${i}`)
   const { id } = await open(client, topic, [{ partition: 0, offset: 0 }], 1)
   await client.pushed((p) => p.length === 1)

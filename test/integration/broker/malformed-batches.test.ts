@@ -3,13 +3,12 @@ import { test } from 'node:test'
 import { EastGuard } from '../../../src/index.ts'
 import { BATCH_HEADER_BYTES } from '../../../src/model/batch/header.ts'
 import { expandingBatch, gzipBatch, withByte, withMaxTimestamp } from '../../support/batches.ts'
-import { runBroker } from '../../support/broker/harness.ts'
-import { batchOf, RawClient, slotOf } from '../../support/broker/raw-client.ts'
+import { batchOf, slotOf } from '../../support/broker/raw-client.ts'
+import { runWithTopic } from './support.ts'
 
 test('a batch with a wrong record length or offset delta is refused and consumes no offset', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t')
+  await using running = await runWithTopic()
+  const { client, topic } = running
   for (const [at, message] of [
     [0, /record length is 10/],
     [3, /offset delta is 10/],
@@ -23,9 +22,8 @@ test('a batch with a wrong record length or offset delta is refused and consumes
 })
 
 test('a timestamp lookup skips neither a batch with max timestamp -1 nor an undecodable batch', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t')
+  await using running = await runWithTopic()
+  const { client, topic } = running
   await client.produce([slotOf(topic, 0, withMaxTimestamp(batchOf(['a', 'b']), -1))])
   const undecodable = gzipBatch((records) => records)
   await client.produce([slotOf(topic, 0, undecodable)])
@@ -40,9 +38,8 @@ test('a timestamp lookup skips neither a batch with max timestamp -1 nor an unde
 })
 
 test('a seek over 32 batches of 200 MiB stops at the decompression limit [long]', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t', { partitions: 32 })
+  await using running = await runWithTopic({ partitions: 32 })
+  const { client, topic } = running
   const batch = expandingBatch(200)
   for (let i = 0; i < 32; i++) await client.produce([slotOf(topic, i, batch)])
   await using sdk = new EastGuard({ seeds: [`127.0.0.1:${running.port}`] })

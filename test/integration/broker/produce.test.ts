@@ -14,6 +14,7 @@ import { runBroker } from '../../support/broker/harness.ts'
 import { batchOf, RawClient, slotOf } from '../../support/broker/raw-client.ts'
 import { numbers } from '../../support/groups/records.ts'
 import { eventually } from '../../support/virtual-time.ts'
+import { runWithTopic } from './support.ts'
 
 function valuesOf(fetched: FetchedPartition): string[] {
   return fetched.batches.flatMap(valuesIn)
@@ -25,9 +26,8 @@ async function arrived(client: RawClient, topic: TopicId): Promise<void> {
 }
 
 test('records are read back at the offsets that were acknowledged', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t', { partitions: 2 })
+  await using running = await runWithTopic({ partitions: 2 })
+  const { client, topic } = running
   assert.equal(await client.send(topic, 0, 'a', 'b'), 0)
   assert.equal(await client.send(topic, 0, 'c'), 2)
   assert.equal(await client.send(topic, 1, 'x'), 0)
@@ -41,9 +41,8 @@ test('records are read back at the offsets that were acknowledged', async () => 
 })
 
 test('a record is neither readable nor acknowledged before its disk sync completes', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t')
+  await using running = await runWithTopic()
+  const { client, topic } = running
   running.store.automatic = false
   let answered = false
   const sent = client.send(topic, 0, 'a').then(() => {
@@ -58,9 +57,8 @@ test('a record is neither readable nor acknowledged before its disk sync complet
 })
 
 test('concurrent produce requests share one group commit', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t')
+  await using running = await runWithTopic()
+  const { client, topic } = running
   running.store.automatic = false
   const sent = Array.from({ length: 500 }, (_, i) => client.send(topic, i % 64, `${i}`))
   await eventually(() => [...running.store.logs.values()][0]?.end === 500)
@@ -71,9 +69,8 @@ test('concurrent produce requests share one group commit', async () => {
 })
 
 test('a produce with acks=0 is stored without a response, and acks=1 gets a response', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t')
+  await using running = await runWithTopic()
+  const { client, topic } = running
   const id = client.id()
   client.socket.write(
     Buffer.concat(produceFrame(1, id, 0, 1000, [slotOf(topic, 0, batchOf(['silent']))])),
@@ -84,9 +81,8 @@ test('a produce with acks=0 is stored without a response, and acks=1 gets a resp
 })
 
 test('a produce request with valid and invalid batches gets a separate result for each', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t', { partitions: 3, maxMessageBytes: 1024 })
+  await using running = await runWithTopic({ partitions: 3, maxMessageBytes: 1024 })
+  const { client, topic } = running
   const corrupt = batchOf(['x'])
   corrupt[corrupt.length - 1] = (corrupt[corrupt.length - 1] as number) ^ 1
   const codec = batchOf(['x'])
@@ -136,9 +132,8 @@ test('a produce request with valid and invalid batches gets a separate result fo
 })
 
 test('segments roll under load with contiguous offsets, and fetches read across them', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t', { partitions: 4, segmentEntries: 10 })
+  await using running = await runWithTopic({ partitions: 4, segmentEntries: 10 })
+  const { client, topic } = running
   const sent = Array.from({ length: 200 }, (_, i) => client.send(topic, i % 4, `${i}`))
   const offsets = await Promise.all(sent)
   for (let p = 0; p < 4; p++) {
@@ -169,9 +164,8 @@ test('segments roll under load with contiguous offsets, and fetches read across 
 })
 
 test('a failed roll is retried while producers wait', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t', { segmentEntries: 2 })
+  await using running = await runWithTopic({ segmentEntries: 2 })
+  const { client, topic } = running
   const segments = (): number =>
     ifPresent(running.broker.parts.metadata.topicNamed('t'))?.ranges[0]?.segments.length ?? 0
   running.store.failStage = new Error('no room for a state')
@@ -266,9 +260,8 @@ test('added partitions accept records, and old and new partitions survive a rest
 })
 
 test('a full disk refuses writes but serves reads, and storage backpressure makes producers wait', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t')
+  await using running = await runWithTopic()
+  const { client, topic } = running
   await client.send(topic, 0, 'a')
   running.store.roomNow = 'full'
   await assert.rejects(client.send(topic, 0, 'b'), { code: 'STORAGE_FULL', retriable: true })
@@ -287,9 +280,8 @@ test('a full disk refuses writes but serves reads, and storage backpressure make
 })
 
 test('queued produces are bounded in bytes, and the excess is rejected at once', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t')
+  await using running = await runWithTopic()
+  const { client, topic } = running
   running.store.roomNow = 'wait'
   const value = 'x'.repeat(900_000)
   const produced = Array.from({ length: 6 }, () =>
@@ -322,9 +314,8 @@ test('a long poll returns with the first record, or empty after its maximum wait
 })
 
 test('offsets are found by time inside a batch, across segments, and at both ends', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topic = await client.createTopic('t', { segmentEntries: 2 })
+  await using running = await runWithTopic({ segmentEntries: 2 })
+  const { client, topic } = running
   for (let i = 0; i < 6; i++) {
     const batch = batchOf(['a', 'b', 'c'], undefined, 1000 + 10 * i)
     assert.equal((await client.produce([slotOf(topic, 0, batch)]))[0]?.baseOffset, 3 * i)

@@ -73,6 +73,16 @@ test('a failed cleanup of old range states during the next roll loses no acknowl
   await assertThere(sim, topic, offsets)
 })
 
+function withMethod<T extends object, K extends keyof T>(original: T, name: K, method: T[K]): T {
+  return new Proxy(original, {
+    get: (target, asked) => {
+      if (asked === name) return method
+      const value: unknown = Reflect.get(target, asked)
+      return typeof value === 'function' ? value.bind(target) : value
+    },
+  })
+}
+
 /** A disk on which the next journal write is stored but reports a failure. */
 function failingAfterwards(disk: Disk, armed: () => boolean): Disk {
   const open: Disk['open'] = async (path, options) => {
@@ -82,21 +92,9 @@ function failingAfterwards(disk: Disk, armed: () => boolean): Disk {
       await file.write(buffers, position)
       if (armed()) throw new DiskError('io', path, `cannot write ${path}`)
     }
-    return new Proxy(file, {
-      get: (target, name) => {
-        if (name === 'write') return write
-        const value: unknown = Reflect.get(target, name)
-        return typeof value === 'function' ? value.bind(target) : value
-      },
-    })
+    return withMethod(file, 'write', write)
   }
-  return new Proxy(disk, {
-    get: (target, name) => {
-      if (name === 'open') return open
-      const value: unknown = Reflect.get(target, name)
-      return typeof value === 'function' ? value.bind(target) : value
-    },
-  })
+  return withMethod(disk, 'open', open)
 }
 
 test('a segment acknowledges nothing more while the outcome of its roll is unknown', async () => {

@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { readAll } from '../../support/client/read.ts'
 import { joinedValues, numbers } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
-import { createFilled, ONE_BROKER, uncommittedOf } from '../groups/support.ts'
+import { createFilled, ONE_BROKER, uncommittedOf, withTopic } from '../groups/support.ts'
 
 /** Earlier values take longer. The value 'bad' fails. */
 function slowSerde(c: Cluster) {
@@ -26,8 +27,7 @@ async function fill(c: Cluster, texts: string): Promise<void> {
 }
 
 test('records are stored in call order, and close waits for their serializers', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const serde = slowSerde(c)
     const producer = c.client.producer({ keySerializer: serde, valueSerializer: serde })
     const header = Buffer.from('h')
@@ -37,18 +37,14 @@ test('records are stored in call order, and close waits for their serializers', 
     header.fill(0)
     await producer.close()
     const stored: string[] = []
-    for await (const { key, value, headers } of c.client.consumer({
-      topic: 't',
-      stopAtEnd: true,
-    }))
+    for (const { key, value, headers } of await readAll(c.client, 't'))
       stored.push([key, value, headers[0]?.value].map((each) => each?.toString('utf8')).join(':'))
     assert.deepEqual(stored, ['0:0:h', '1:1:h', '::h', '4:4:h'])
     assert.match((await sends[2]) as string, /could not serialize a record: .*unknown schema/)
   }))
 
 test('a serializer that hangs or returns too much fails only its record', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const serialize = (value: string): Promise<string> =>
       value === 'hangs' ? new Promise(() => {}) : Promise.resolve(value)
     const producer = c.client.producer({
@@ -67,8 +63,7 @@ test('a serializer that hangs or returns too much fails only its record', () =>
   }))
 
 test('a transaction waits for the serializers of sends that it did not await', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const producer = c.client.producer({ transactionalId: 'id', valueSerializer: slowSerde(c) })
     const sending = (all: readonly (number | 'bad')[]): Promise<void> =>
       producer.transaction((tx) => {
@@ -136,8 +131,7 @@ test('a pipeline awaits its deserializer and its serializer', () =>
   }))
 
 test("a table returns its deserializer's promises, and refuses an asynchronous key serializer", () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     await c.client
       .producer()
       .sendBatch(['1', 'bad'].map((key) => ({ topic: 't', key, value: key })))
@@ -155,8 +149,7 @@ function slowText(c: Cluster) {
 }
 
 test('a commit leaves out the records that are still being deserialized', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 3)
+  withTopic({ records: 3 }, async (c) => {
     const options = { group: 'g', topic: 't', autoCommit: false }
     const consumer = c.client.consumer({ ...options, valueDeserializer: slowText(c) })
     const next = consumer.batches()[Symbol.asyncIterator]().next()
@@ -169,8 +162,7 @@ test('a commit leaves out the records that are still being deserialized', () =>
 
 for (const group of [false, true])
   test(`a seek drops the record that is being deserialized, ${group ? 'in' : 'without'} a group`, () =>
-    simulate(ONE_BROKER, async (c) => {
-      await createFilled(c, 't', 1, 10)
+    withTopic({ records: 10 }, async (c) => {
       const options = { topic: 't', valueDeserializer: slowText(c) }
       const member = c.client.consumer({ ...options, group: 'g' })
       const single = c.client.consumer(options)
@@ -182,8 +174,7 @@ for (const group of [false, true])
     }))
 
 test('a record that is paused while it is deserialized comes after the resume', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 2)
+  withTopic({ records: 2 }, async (c) => {
     const valueDeserializer = slowText(c)
     const consumer = c.client.consumer({ group: 'g', topic: 't', valueDeserializer })
     const offsets: number[] = []

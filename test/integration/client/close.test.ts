@@ -5,14 +5,13 @@ import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
 import { numbers, readText } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
-import { createFilled, ONE_BROKER, uncommittedOf } from '../groups/support.ts'
+import { createFilled, ONE_BROKER, uncommittedOf, withTopic } from '../groups/support.ts'
 
 const RECORD = { topic: 't', value: 'v' }
 
 for (const closed of ['producer', 'client'])
   test(`awaiting the ${closed}'s close() inside a transaction fails and aborts it`, () =>
-    simulate(ONE_BROKER, async (c) => {
-      await createFilled(c, 't', 1)
+    withTopic({}, async (c) => {
       const client = c.connect({}, c.clientPorts('app'))
       const producer = client.producer({ transactionalId: 'id' })
       const target = closed === 'client' ? client : producer
@@ -27,8 +26,7 @@ for (const closed of ['producer', 'client'])
     }))
 
 test('a close() from outside, or one that is not awaited, lets the running transaction commit', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const producer = c.client.producer({ transactionalId: 'id' })
     const transaction = producer.transaction(async (tx) => {
       await c.sleep(1000)
@@ -42,8 +40,7 @@ test('a close() from outside, or one that is not awaited, lets the running trans
   }))
 
 test('client.close() lets running handlers finish their sends, and commits their records', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 8, 1)
+  withTopic({ partitions: 8, records: 1 }, async (c) => {
     await createFilled(c, 'out', 1)
     const client = c.connect({}, c.clientPorts('app'))
     const producer = client.producer()
@@ -67,8 +64,7 @@ test('client.close() lets running handlers finish their sends, and commits their
 for (const closed of ['producer', 'client'])
   for (const code of ['TIMEOUT', 'ABORTED'])
     test(`with the broker down, the ${closed}'s close() ends with ${code} and counts what was not sent`, () =>
-      simulate(ONE_BROKER, async (c) => {
-        await createFilled(c, 't', 2)
+      withTopic({ partitions: 2 }, async (c) => {
         const client = c.connect({}, c.clientPorts('app'))
         const producer = client.producer({ bufferBytes: 1 << 20 })
         await producer.send(RECORD)
@@ -96,8 +92,7 @@ for (const closed of ['producer', 'client'])
       }))
 
 test('a close() that times out ends transactions, handlers and an earlier close() without a limit', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 1)
+  withTopic({ records: 1 }, async (c) => {
     const client = c.connect({}, c.clientPorts('app'))
     const producer = client.producer({ transactionalId: 'id' })
     const consumer = client.consumer({ group: 'g', topic: 't' })
@@ -122,8 +117,7 @@ test('a close() that times out ends transactions, handlers and an earlier close(
   }))
 
 test('a close() that finishes in time resolves, and a bad option closes nothing', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const producer = c.client.producer()
     await assert.rejects(producer.close({ timeoutMs: 'soon' as never }), {
       code: 'INVALID_ARGUMENT',
@@ -159,8 +153,7 @@ test("a client's close lets running handlers read its tables and topics", () =>
 
 for (const closed of ['producer', 'client'] as const)
   test(`a ${closed}'s close that times out aborts the open transaction`, () =>
-    simulate(ONE_BROKER, async (c) => {
-      await createFilled(c, 't', 1)
+    withTopic({}, async (c) => {
       const client = c.connect({}, c.clientPorts('app'))
       const producer = client.producer({ transactionalId: 'id' })
       const ended = producer
@@ -197,8 +190,7 @@ test("a producer's close ends the renewal of its id", () =>
   }))
 
 test("a group consumer's close gives up in time while the broker is down", () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 1)
+  withTopic({ records: 1 }, async (c) => {
     const consumer = c.connect({}, c.clientPorts('app')).consumer({ group: 'g', topic: 't' })
     const running = consumer.run({ eachRecord: () => c.kill(0) })
     await c.until(() => !c.ready, 3000)

@@ -2,15 +2,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ListOffsetsOptions } from '../../../src/client/api.ts'
 import { readText } from '../../support/groups/records.ts'
-import { simulate } from '../../support/simulate.ts'
-import { createFilled, ONE_BROKER, writeEach } from '../groups/support.ts'
+import { createFilled, withTopic, writeEach } from '../groups/support.ts'
 import { openTransaction } from './open-transactions.ts'
 
 const UNCOMMITTED = { isolation: 'read-uncommitted' } as const
 
 test('the latest offset is the high watermark with read-uncommitted', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 3)
+  withTopic({ records: 3 }, async (c) => {
     const open = await openTransaction(c.client, [{ topic: 't', value: 'open' }])
     await writeEach(c, 't', 1, 10)
     const latest = async (options: ListOffsetsOptions): Promise<number | undefined> =>
@@ -27,8 +25,7 @@ test('the latest offset is the high watermark with read-uncommitted', () =>
   }))
 
 test("a slow send of the client's transaction to another topic does not shorten a read", () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 3)
+  withTopic({ records: 3 }, async (c) => {
     await createFilled(c, 'u', 1)
     const foreign = await openTransaction(c.client, [{ topic: 't', value: 'open' }])
     await writeEach(c, 't', 1, 10)
@@ -45,8 +42,7 @@ test("a slow send of the client's transaction to another topic does not shorten 
 
 for (const group of [false, true])
   test(`a read from a time skips earlier held-back records, ${group ? 'in' : 'without'} a group`, () =>
-    simulate(ONE_BROKER, async (c) => {
-      await createFilled(c, 't', 1)
+    withTopic({}, async (c) => {
       const open = await openTransaction(c.client, [{ topic: 't', value: 'open' }])
       const producer = c.client.producer()
       await producer.send({ topic: 't', value: 'early' })

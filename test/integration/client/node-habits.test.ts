@@ -5,12 +5,10 @@ import { test } from 'node:test'
 import { pino } from 'pino'
 import { EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
-import { simulate } from '../../support/simulate.ts'
-import { createFilled, ONE_BROKER } from '../groups/support.ts'
+import { withTopic } from '../groups/support.ts'
 
 test('a pino logger gets the fields and the error of a warning', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 1)
+  withTopic({ records: 1 }, async (c) => {
     const lines: string[] = []
     const log = pino({}, { write: (line) => lines.push(line) }).child({ service: 'orders' })
     const client = c.connect({ log }, c.world.process('app').ports)

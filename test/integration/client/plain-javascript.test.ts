@@ -6,6 +6,7 @@ import { inspect } from 'node:util'
 import { runInNewContext } from 'node:vm'
 import { EastGuard, xxh32 } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
+import { readAll } from '../../support/client/read.ts'
 import { warningLog } from '../../support/client/warnings.ts'
 
 const broker = await startBroker()
@@ -115,14 +116,9 @@ test('the SDK converts unambiguous arguments such as a Map, Set, Date or numeric
       },
     ]),
   )
-  const read: string[] = []
-  for await (const {
-    headers: [header],
-    value,
-    timestamp,
-  } of client.consumer({ topic: 'clear', stopAtEnd: true })) {
-    read.push([header?.key, header?.value?.join(), value?.join(), timestamp].join(' '))
-  }
+  const read = (await readAll(client, 'clear')).map(({ headers: [header], value, timestamp }) =>
+    [header?.key, header?.value?.join(), value?.join(), timestamp].join(' '),
+  )
   assert.deepEqual(read, ['a 98 7 5', 'a 98 7 5', 'a 98 7 5'])
   assert.deepEqual(await call(admin, 'listOffsets', 'clear', new Date(5), { partitions: 0 }), [
     { partition: 0, offset: 0, timestamp: 5 },

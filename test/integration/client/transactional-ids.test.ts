@@ -6,7 +6,7 @@ import type { Producer } from '../../../src/client/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { joinedValues } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
-import { crashBroker, createFilled, ONE_BROKER } from '../groups/support.ts'
+import { crashBroker, createFilled, ONE_BROKER, withTopic } from '../groups/support.ts'
 
 const ID = { transactionalId: 'id' }
 const FENCED = { code: 'PRODUCER_FENCED' }
@@ -63,8 +63,7 @@ for (const meanwhile of ['is idle', 'runs empty transactions'])
     }))
 
 test('init() takes the id, and creating a producer does not', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const old = c.client.producer(ID)
     await Promise.all([old.init(), write(old, 'a'), old.init()])
     const next = c.client.producer(ID)
@@ -80,8 +79,7 @@ test('init() takes the id, and creating a producer does not', () =>
 
 for (const lost of ['request', 'response'])
   test(`after a commit whose ${lost} is late, init() and a read tell its outcome`, () =>
-    simulate(ONE_BROKER, async (c) => {
-      await createFilled(c, 't', 1)
+    withTopic({}, async (c) => {
       const { network } = c.world
       const client = c.connect({}, c.clientPorts('app'))
       const producer = client.producer({ ...ID, deliveryTimeoutMs: 3000 })

@@ -1,24 +1,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Transaction } from '../../../src/client/transaction/api.ts'
-import type { Cluster } from '../../../src/sim/cluster.ts'
-import { numbers, readText } from '../../support/groups/records.ts'
+import { numbers } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
-import { crashBroker, createFilled, ONE_BROKER } from '../groups/support.ts'
+import { crashBroker, createFilled, ONE_BROKER, values, withTopic } from '../groups/support.ts'
 
 const ID = { transactionalId: 'id' }
-
-async function values(c: Cluster, topic: string): Promise<string[]> {
-  return (await readText(c.client, topic)).map(({ value }) => String(value))
-}
 
 function sending(value: string): (tx: Transaction) => Promise<unknown> {
   return (tx) => tx.send({ topic: 't', value })
 }
 
 test('a transaction commits on return and aborts on a throw, in all its topics', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 3)
+  withTopic({ partitions: 3 }, async (c) => {
     await createFilled(c, 'u', 1)
     const producer = c.client.producer({ ...ID, codec: 'gzip' })
     const write = async (tx: Transaction, value: string): Promise<void> => {
@@ -43,8 +37,7 @@ test('a transaction commits on return and aborts on a throw, in all its topics',
   }))
 
 test('a failed send aborts its transaction, even if it is caught or not awaited', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const producer = c.client.producer(ID)
     await assert.rejects(
       producer.transaction(async (tx) => {
@@ -65,8 +58,7 @@ test('a failed send aborts its transaction, even if it is caught or not awaited'
   }))
 
 test('buffered records of an aborted transaction do not join the next one', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const producer = c.client.producer({ ...ID, lingerMs: 100 })
     let leaked: Transaction | undefined
     const failing = producer.transaction((tx) => {
@@ -83,8 +75,7 @@ test('buffered records of an aborted transaction do not join the next one', () =
   }))
 
 test('overlapping transactions run in call order, and close waits for them', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const producer = c.client.producer(ID)
     const all = numbers(20).map((i) => producer.transaction(sending(String(i))))
     all.push(
@@ -98,8 +89,7 @@ test('overlapping transactions run in call order, and close waits for them', () 
   }))
 
 test('a nested transaction fails and commits nothing', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const producer = c.client.producer({ ...ID, deliveryTimeoutMs: 2000 })
     const nest = (): Promise<unknown> => producer.transaction(sending('nested'))
     await assert.rejects(producer.transaction(nest), { message: /cannot be nested/ })
@@ -112,8 +102,7 @@ test('a nested transaction fails and commits nothing', () =>
   }))
 
 test('a newer producer fences the older one and aborts its transaction', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const [old, next] = [c.client.producer(ID), c.client.producer(ID)]
     const interrupted = old.transaction(async (tx) => {
       await sending('old')(tx)
@@ -128,8 +117,7 @@ test('a newer producer fences the older one and aborts its transaction', () =>
 
 for (const after of ['commits', 'sends'])
   test(`a producer that ${after} after the time-out gets TRANSACTION_ABORTED and can go on`, () =>
-    simulate(ONE_BROKER, async (c) => {
-      await createFilled(c, 't', 1)
+    withTopic({}, async (c) => {
       const producer = c.client.producer({ ...ID, transactionTimeoutMs: 1000 })
       const slow = producer.transaction(async (tx) => {
         await sending('slow')(tx)
@@ -156,8 +144,7 @@ test('a producer whose id has expired gets TRANSACTION_ABORTED once', () =>
 
 for (const lost of ['request', 'response'])
   test(`a commit whose ${lost} is lost is reported as unknown, and the producer goes on`, () =>
-    simulate(ONE_BROKER, async (c) => {
-      await createFilled(c, 't', 1)
+    withTopic({}, async (c) => {
       const { network } = c.world
       const producer = c
         .connect({}, c.clientPorts('app'))
@@ -181,8 +168,7 @@ for (const lost of ['request', 'response'])
     }))
 
 test('the sends of a transaction that timed out are not retried', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 2)
+  withTopic({ partitions: 2 }, async (c) => {
     const producer = c.client.producer({ ...ID, deliveryTimeoutMs: 20_000 })
     let late: unknown
     const failing = producer.transaction(async (tx) => {

@@ -6,8 +6,7 @@ import { test } from 'node:test'
 import { Clients, runCommand } from '../../../src/cli/shell/run.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { outputTo } from '../../support/cli/rig.ts'
-import { simulate } from '../../support/simulate.ts'
-import { createFilled, ONE_BROKER } from './support.ts'
+import { withTopic } from './support.ts'
 
 async function consume(c: Cluster, ...words: string[]): Promise<string> {
   let text = ''
@@ -36,8 +35,7 @@ async function consume(c: Cluster, ...words: string[]): Promise<string> {
 }
 
 test('consume --group commits exactly what it printed', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 4)
+  withTopic({ records: 4 }, async (c) => {
     assert.equal(await consume(c, 'earliest', '1'), '0: v0\n')
     assert.equal(await consume(c), '0: v1\nv2\nv3\n')
     assert.equal(await consume(c), '0: ')

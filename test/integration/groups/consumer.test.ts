@@ -14,14 +14,14 @@ import {
   ONE_BROKER,
   startApp,
   uncommittedOf,
+  withTopic,
   writeEach,
 } from './support.ts'
 
 const P0 = { topic: 't', partition: 0 }
 
 test('a record whose handler throws is not committed', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 3)
+  withTopic({ records: 3 }, async (c) => {
     await startApp(c, {}, async ({ offset }) => {
       await c.sleep(2000)
       if (offset === 1) throw new Error('declined')
@@ -30,8 +30,7 @@ test('a record whose handler throws is not committed', () =>
   }))
 
 test('commit() includes the current record in a handler, but not a failed record in onRevoked', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 4)
+  withTopic({ records: 4 }, async (c) => {
     await startApp(
       c,
       { autoCommit: false, stopAtEnd: true },
@@ -49,8 +48,7 @@ test('commit() includes the current record in a handler, but not a failed record
   }))
 
 test('commits stop at the first unfinished deferred record, and close waits for them', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 4)
+  withTopic({ records: 4 }, async (c) => {
     const work: DeferredRecords[] = []
     const app = startApp(c, {}, (_, consumer) => work.push(consumer.defer()))
     await c.until(() => work.length === 4 && work.every(({ active }) => active), 500)
@@ -66,8 +64,7 @@ test('commits stop at the first unfinished deferred record, and close waits for 
   }))
 
 test('advancing within a deferred batch commits only its finished records', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 4)
+  withTopic({ records: 4 }, async (c) => {
     const consumer = c.client.consumer({ group: 'g', topics: ['t'], idleTimeoutMs: 1000 })
     for await (const { nextOffset } of consumer.batches()) {
       const work = consumer.defer()
@@ -78,8 +75,7 @@ test('advancing within a deferred batch commits only its finished records', () =
   }))
 
 test('pause and seek take effect within a batch, and commits follow a seek backwards', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 4)
+  withTopic({ records: 4 }, async (c) => {
     const app: App = startApp(
       c,
       { onAssigned: () => app.consumer.seek({ ...P0, offset: 1 }) },
@@ -98,8 +94,7 @@ test('pause and seek take effect within a batch, and commits follow a seek backw
   }))
 
 test("from: 'latest' is resolved once per group, not at every consumer start", () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 2)
+  withTopic({ records: 2 }, async (c) => {
     await startApp(c, { from: 'latest', stopAtEnd: true, autoCommit: false }).ended
     await writeEach(c, 't', 1, 1)
     const app = startApp(c, { from: 'latest', stopAtEnd: true })
@@ -108,8 +103,7 @@ test("from: 'latest' is resolved once per group, not at every consumer start", (
   }))
 
 test('an abort lets the current record finish, and a failing onAssigned stops the consumer', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 2)
+  withTopic({ records: 2 }, async (c) => {
     const stop = new AbortController()
     const app = startApp(c, { signal: stop.signal }, () => {
       stop.abort()
@@ -123,8 +117,7 @@ test('an abort lets the current record finish, and a failing onAssigned stops th
   }))
 
 test('bad input gets a typed error and disturbs no running member', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 1)
+  withTopic({ records: 1 }, async (c) => {
     const app = startApp(c)
     await c.until(() => app.seen.length === 1, 500)
     const cases: [object, string][] = [
@@ -157,8 +150,7 @@ test('bad input gets a typed error and disturbs no running member', () =>
   }))
 
 test('a committed offset below the log start fails with a reset hint, unless a reset is set', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 5)
+  withTopic({ records: 5 }, async (c) => {
     await c.admin.resetOffsets('g', { offset: 1 }, { topic: 't' })
     await c.admin.deleteRecords('t', 3)
     const error = (await startApp(c).ended) as EastGuardError
@@ -207,8 +199,7 @@ test('topics share one commit record, and a deleted topic does not stop the othe
   }))
 
 test('a group consumer warns if a Node stream reads it, unless commits are manual', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 3)
+  withTopic({ records: 3 }, async (c) => {
     const warnings: string[] = []
     const { ports } = c.clientProcess(undefined, ({ level, message }) => {
       if (level === 'warn') warnings.push(message)

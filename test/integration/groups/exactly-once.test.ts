@@ -3,9 +3,9 @@ import { test } from 'node:test'
 import type { Client } from '../../../src/client/api.ts'
 import type { Pipeline } from '../../../src/client/pipeline/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { numbers, readText } from '../../support/groups/records.ts'
+import { numbers } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
-import { createFilled, ONE_BROKER, uncommittedOf, writeEach } from './support.ts'
+import { createFilled, ONE_BROKER, uncommittedOf, values, withTopic, writeEach } from './support.ts'
 
 /** Gives 0 to 2 outputs per input, and commits only when it closes. */
 function pipeline(client: Client, stopAtEnd: boolean, onRecord?: () => unknown): Pipeline {
@@ -21,10 +21,6 @@ function pipeline(client: Client, stopAtEnd: boolean, onRecord?: () => unknown):
 
 function outputsOf(partition: number, offset: number): string[] {
   return numbers(offset % 3).map((index) => `${partition}:${offset}:${index}`)
-}
-
-async function values(c: Cluster, topic: string): Promise<string[]> {
-  return (await readText(c.client, topic)).map(({ value }) => String(value))
 }
 
 async function assertOnce(c: Cluster, partitions: number, records: number): Promise<void> {
@@ -81,8 +77,7 @@ test('a pipeline completes a batch whose first part is already stored', () =>
   }))
 
 test('a paused pipeline adds nothing after its successor has finished', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 2, 30)
+  withTopic({ partitions: 2, records: 30 }, async (c) => {
     await createFilled(c, 'out', 3)
     const process = c.world.process('worker')
     void pipeline(c.connect({}, process.ports), false, () => process.pause()).run()
@@ -105,8 +100,7 @@ test('a pipeline does not drop the records of a recreated input topic as duplica
   }))
 
 test('a topic can require idempotent writes with acks all', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const record = { topic: 't', value: 'v' }
     // This producer has cached the old policy, so only the broker can refuse it.
     const early = c.connect({}, c.clientPorts('early')).producer({ idempotent: false })
@@ -118,8 +112,7 @@ test('a topic can require idempotent writes with acks all', () =>
   }))
 
 test('a named producer fences its predecessor on every partition and topic', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 2)
+  withTopic({ partitions: 2 }, async (c) => {
     await createFilled(c, 'u', 1)
     const old = c.client.producer({ name: 'ledger' })
     const next = c.client.producer({ name: 'ledger' })
@@ -137,8 +130,7 @@ test('a named producer fences its predecessor on every partition and topic', () 
   }))
 
 test('when several producers claim one name concurrently, all but one are fenced', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const producers = numbers(4).map(() => c.client.producer({ name: 'ledger' }))
     const stored = async (): Promise<number> => {
       const results = await Promise.allSettled(
@@ -152,8 +144,7 @@ test('when several producers claim one name concurrently, all but one are fenced
   }))
 
 test('a named producer continues in order after a rejected batch', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const producer = c
       .connect({}, c.clientPorts('app'))
       .producer({ name: 'ledger', maxBatchRecords: 1 })

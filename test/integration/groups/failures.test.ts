@@ -8,7 +8,14 @@ import { jsonSerde } from '../../../src/client/serialization.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { joinedValues, numbers, readText } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
-import { createFilled, ONE_BROKER, uncommittedOf, writeUndecodable } from './support.ts'
+import {
+  createFilled,
+  ONE_BROKER,
+  uncommittedOf,
+  values,
+  withTopic,
+  writeUndecodable,
+} from './support.ts'
 
 const GROUP = { group: 'g', topic: 't', stopAtEnd: true }
 const JSON_GROUP = { ...GROUP, valueDeserializer: jsonSerde<number>() }
@@ -16,9 +23,9 @@ const AT_OOPS = { code: 'DECODE_FAILED', detail: { topic: 't', partition: 0, off
 const FAIL = { deadLetterTopic: 'dead', eachRecord: () => assert.fail('é'.repeat(900)) }
 
 /** Writes one batch. */
-async function setUp(c: Cluster, values = ['1', '2', '3', 'oops', '5']): Promise<void> {
+async function setUp(c: Cluster, texts = ['1', '2', '3', 'oops', '5']): Promise<void> {
   for (const topic of ['t', 'out', 'dead']) await createFilled(c, topic, 1)
-  await c.client.producer().sendBatch(values.map((value) => ({ topic: 't', key: value, value })))
+  await c.client.producer().sendBatch(texts.map((value) => ({ topic: 't', key: value, value })))
 }
 
 function runPipeline(
@@ -90,14 +97,8 @@ test('a pipeline dead-letters every kind of failed record and outputs the others
       },
     }
     await runPipeline(c, { ...options, deadLetterTopic: 'dead' })
-    assert.deepEqual((await joinedValues(c, 'keyed')).split(',').sort(), ['1', '4', '6', '9'])
-    assert.deepEqual((await joinedValues(c, 'dead')).split(',').sort(), [
-      '3',
-      '5',
-      '7',
-      '8',
-      'oops',
-    ])
+    assert.deepEqual((await values(c, 'keyed')).sort(), ['1', '4', '6', '9'])
+    assert.deepEqual((await values(c, 'dead')).sort(), ['3', '5', '7', '8', 'oops'])
     assert.deepEqual(await uncommittedOf(c), [])
   }))
 
@@ -267,8 +268,7 @@ test('a record above the size limit of the dead-letter topic is dead-lettered in
   }))
 
 test('concurrent handlers write keyless records to a compacted dead-letter topic', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 4, 25)
+  withTopic({ partitions: 4, records: 25 }, async (c) => {
     await c.admin.createTopic('dead', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
     let calls = 0
     await c.client.consumer(GROUP).run({
@@ -280,8 +280,7 @@ test('concurrent handlers write keyless records to a compacted dead-letter topic
   }))
 
 test('a handler that retries without limit does not hide an unreadable record', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 1)
+  withTopic({ records: 1 }, async (c) => {
     await writeUndecodable(c, 't')
     const running = c.client.consumer({ ...GROUP, releaseTimeoutMs: 5000 }).run({
       concurrency: 2,

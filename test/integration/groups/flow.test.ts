@@ -7,9 +7,8 @@ import { promisify } from 'node:util'
 import type { ProducerOptions } from '../../../src/client/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { numbers } from '../../support/groups/records.ts'
-import { simulate } from '../../support/simulate.ts'
 import { openTransaction } from '../client/open-transactions.ts'
-import { createFilled, ONE_BROKER, uncommittedOf, writeEach, writeUndecodable } from './support.ts'
+import { uncommittedOf, withTopic, writeEach, writeUndecodable } from './support.ts'
 
 const GROUP = { group: 'g', topic: 't' }
 
@@ -28,8 +27,7 @@ for (const [kind, options] of Object.entries({
   transactional: { transactionalId: 'id' },
 } as const))
   test(`a backlog of 200 singly sent ${kind} records comes in a few batches`, () =>
-    simulate(ONE_BROKER, async (c) => {
-      await createFilled(c, 't', 2)
+    withTopic({ partitions: 2 }, async (c) => {
       await sendSingly(c, options, 200, 2)
       for (const [limit, callsMax] of [
         [undefined, 6],
@@ -63,8 +61,7 @@ for (const [kind, options] of Object.entries({
     }))
 
 test('maxBatchRecords splits a large batch, and only its finished parts are committed', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 5)
+  withTopic({ records: 5 }, async (c) => {
     for await (const batch of c.client.consumer({ ...GROUP, maxBatchRecords: 2 }).batches()) {
       assert.equal(batch.records.length, 2)
       if (batch.nextOffset === 4) break
@@ -73,8 +70,7 @@ test('maxBatchRecords splits a large batch, and only its finished parts are comm
   }))
 
 test('merging stops before an undecodable batch, which is still reported', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     await sendSingly(c, {}, 3)
     await writeUndecodable(c, 't')
     await sendSingly(c, {}, 2)
@@ -89,8 +85,7 @@ test('merging stops before an undecodable batch, which is still reported', () =>
 
 for (const concurrency of [1, 4])
   test(`with a concurrency of ${concurrency}, no handler of a paused partition starts, and the others go on [long]`, () =>
-    simulate(ONE_BROKER, async (c) => {
-      await createFilled(c, 't', 2)
+    withTopic({ partitions: 2 }, async (c) => {
       const producer = c.client.producer()
       const send = (partition: number, count: number) =>
         producer.sendBatch(numbers(count).map(() => ({ topic: 't', partition, value: 'v' })))
@@ -123,8 +118,7 @@ for (const concurrency of [1, 4])
     }))
 
 test('records that a pause has held back are not committed by close', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 3)
+  withTopic({ records: 3 }, async (c) => {
     const consumer = c.client.consumer(GROUP)
     const running = consumer.run({
       concurrency: 4,
@@ -137,8 +131,7 @@ test('records that a pause has held back are not committed by close', () =>
   }))
 
 test("the manual's way to feed a stream commits only what the sink has finished", () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 20)
+  withTopic({ records: 20 }, async (c) => {
     let written = 0
     const sink = new Writable({
       write: (_chunk, _encoding, done) =>
@@ -153,8 +146,7 @@ test("the manual's way to feed a stream commits only what the sink has finished"
   }))
 
 test('the status tells an idle consumer from a stuck, a held-back and a cut-off one', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 2)
+  withTopic({ records: 2 }, async (c) => {
     const consumer = c.connect({}, c.clientPorts('app')).consumer(GROUP)
     const summary = async (): Promise<unknown[]> => {
       const { state, connected, member, lag, stalledMs } = await consumer.status()
@@ -195,8 +187,7 @@ test('the status tells an idle consumer from a stuck, a held-back and a cut-off 
   }))
 
 test('a stuck read-uncommitted consumer is stalled behind an open transaction too', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     await openTransaction(c.client, [{ topic: 't', value: 'open' }])
     const consumer = c.client.consumer({ ...GROUP, isolation: 'read-uncommitted' })
     await consumer[Symbol.asyncIterator]().next()

@@ -3,15 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
-import { simulate } from '../../support/simulate.ts'
-import {
-  type App,
-  createFilled,
-  ONE_BROKER,
-  startApp,
-  uncommittedOf,
-  writeEach,
-} from './support.ts'
+import { type App, createFilled, startApp, uncommittedOf, withTopic, writeEach } from './support.ts'
 
 function owned({ consumer }: App): number[] {
   return consumer
@@ -21,8 +13,7 @@ function owned({ consumer }: App): number[] {
 }
 
 test('members share a topic and rebalance without duplicates; another group reads all of it', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 8, 50)
+  withTopic({ partitions: 8, records: 50 }, async (c) => {
     const audit = startApp(c, { group: 'audit' })
     const a = startApp(c, {}, () => c.sleep(5))
     await c.until(() => a.seen.length > 20, 500)
@@ -41,8 +32,7 @@ test('members share a topic and rebalance without duplicates; another group read
   }))
 
 test("a crashed member's partitions are reassigned after its session timeout, within 5 s by default", () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 8)
+  withTopic({ partitions: 8 }, async (c) => {
     const a = startApp(c)
     const crashing = [startApp(c), startApp(c), startApp(c, { sessionTimeoutMs: 10_000 })]
     await c.sleep(2200)
@@ -53,8 +43,7 @@ test("a crashed member's partitions are reassigned after its session timeout, wi
   }))
 
 test('a blocked member is evicted, logs a warning and rejoins with a growing back-off', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 2)
+  withTopic({ partitions: 2 }, async (c) => {
     const [a, b] = [startApp(c), startApp(c)]
     await c.sleep(500)
     for (const backoffMs of [0, 1000, 2000]) {
@@ -73,8 +62,7 @@ test('a blocked member is evicted, logs a warning and rejoins with a growing bac
   }))
 
 test('a sole member whose event loop was blocked logs a warning and keeps consuming', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const a = startApp(c)
     await c.sleep(500)
     a.process.pause()
@@ -86,8 +74,7 @@ test('a sole member whose event loop was blocked logs a warning and keeps consum
   }))
 
 test('a slow handler causes no eviction, and delays a rebalance by at most releaseTimeoutMs', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 2, 1)
+  withTopic({ partitions: 2, records: 1 }, async (c) => {
     const a = startApp(c, { releaseTimeoutMs: 20_000 }, (_, consumer) => consumer.defer())
     await c.until(() => a.seen.length === 2, 500)
     const b = startApp(c, {}, () => c.sleep(30_000))
@@ -102,8 +89,7 @@ test('a slow handler causes no eviction, and delays a rebalance by at most relea
   }))
 
 test('a static member restarts without a rebalance and fences its predecessor', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 8)
+  withTopic({ partitions: 8 }, async (c) => {
     const options = { instanceId: 'one', sessionTimeoutMs: 60_000 }
     const first = startApp(c, options)
     await c.sleep(500)
@@ -124,8 +110,7 @@ test('a static member restarts without a rebalance and fences its predecessor', 
   }))
 
 test('new partitions, matching topics and recreated topics are read from their start', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 2)
+  withTopic({ records: 2 }, async (c) => {
     const a = startApp(c, { pattern: /^t/g, from: 'latest' })
     await c.until(() => owned(a).length === 1, 500)
     await c.admin.addPartitions('t', 2)
@@ -141,8 +126,7 @@ test('new partitions, matching topics and recreated topics are read from their s
   }))
 
 test('stopAtEnd waits for the partitions of a member that crashed earlier', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const crashed = [startApp(c), startApp(c), startApp(c)]
     await c.sleep(500)
     for (const { process } of crashed) process.kill()
@@ -151,8 +135,7 @@ test('stopAtEnd waits for the partitions of a member that crashed earlier', () =
   }))
 
 test('a consumer that closes while it joins leaves no member behind [long]', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 2)
+  withTopic({ partitions: 2 }, async (c) => {
     const other = startApp(c)
     await c.until(() => owned(other).length === 2, 500)
     for (let ms = 0; ms < 30; ms += 0.25) {
@@ -166,8 +149,7 @@ test('a consumer that closes while it joins leaves no member behind [long]', () 
   }))
 
 test('onAssigned and onRevoked do not overlap when a member is evicted and rejoins', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 2)
+  withTopic({ partitions: 2 }, async (c) => {
     startApp(c)
     const calls: string[] = []
     const slow = async (name: string): Promise<void> => {

@@ -11,6 +11,7 @@ import {
   ONE_BROKER,
   startApp,
   uncommittedOf,
+  withTopic,
   writeEach,
   writeUndecodable,
 } from './support.ts'
@@ -47,8 +48,7 @@ for (const when of ['before it starts', 'in onAssigned', 'later']) {
 
 for (const autoCommit of [true, false]) {
   test(`a reset to 'latest' while running survives a crash, with autoCommit ${autoCommit}`, () =>
-    simulate(ONE_BROKER, async (c) => {
-      await createFilled(c, 't', 1)
+    withTopic({}, async (c) => {
       const app = startApp(c, { ...TO_LATEST, autoCommit, autoCommitIntervalMs: 60_000 })
       await c.sleep(500)
       app.consumer.pause()
@@ -63,8 +63,7 @@ for (const autoCommit of [true, false]) {
 }
 
 test("an automatic reset to 'latest' queued behind a slow handler is kept across a pause", () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 1)
+  withTopic({ records: 1 }, async (c) => {
     const slow = { ...TO_LATEST, prefetchBytes: 1 }
     const app = startApp(c, slow, ({ offset }) => offset < 2 && c.sleep(2000))
     const plain = c.client.consumer({ topic: 't', ...slow })
@@ -96,8 +95,7 @@ test("a reset to 'earliest' is committed when no record follows", () =>
 
 for (const stopAtEnd of [true, false]) {
   test(`an automatic reset after a seek past the end is committed, with stopAtEnd ${stopAtEnd}`, () =>
-    simulate(ONE_BROKER, async (c) => {
-      await createFilled(c, 't', 1, 3)
+    withTopic({ records: 3 }, async (c) => {
       const onAssigned = (): void => app.consumer.seek({ ...P0, offset: 100 })
       const app: App = startApp(c, { ...TO_LATEST, stopAtEnd, onAssigned })
       await c.sleep(1500)
@@ -106,8 +104,7 @@ for (const stopAtEnd of [true, false]) {
 }
 
 test('skipped records at the end are committed, but not past an unfinished record', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 1)
+  withTopic({ records: 1 }, async (c) => {
     await writeUndecodable(c, 't')
     let skips = 0
     const work: { finish(): void }[] = []

@@ -4,13 +4,12 @@ import * as z from 'zod'
 import { jsonSerde, stringSerde } from '../../../src/client/serialization.ts'
 import { numbers, readText } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
-import { createFilled, ONE_BROKER, uncommittedOf } from './support.ts'
+import { createFilled, ONE_BROKER, uncommittedOf, withTopic } from './support.ts'
 
 const GROUP = { group: 'g', topic: 't', stopAtEnd: true }
 
 test('run() keeps the order of each key under concurrency and retries', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     await c.client
       .producer()
       .sendBatch(numbers(120).map((n) => ({ topic: 't', key: `k${n % 6}`, value: `${n}` })))
@@ -37,8 +36,7 @@ test('run() keeps the order of each key under concurrency and retries', () =>
   }))
 
 test('a failed record ends run() before later records of its key, and is not committed', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 4)
+  withTopic({ records: 4 }, async (c) => {
     const calls: number[] = []
     const run = c.client.consumer(GROUP).run({
       concurrency: 4,
@@ -54,8 +52,7 @@ test('a failed record ends run() before later records of its key, and is not com
   }))
 
 test('a rebalance and a close wait for running handlers and repeat nothing', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 8, 40)
+  withTopic({ partitions: 8, records: 40 }, async (c) => {
     const done: string[] = []
     const eachRecord = async (record: { partition: number; offset: number }): Promise<void> => {
       await c.sleep(100)
@@ -76,8 +73,7 @@ test('a rebalance and a close wait for running handlers and repeat nothing', () 
 
 for (const handler of ['eachRecord', 'eachBatch']) {
   test(`${handler} dead-letters only the records that fail or cannot be deserialized`, () =>
-    simulate(ONE_BROKER, async (c) => {
-      await createFilled(c, 't', 1)
+    withTopic({}, async (c) => {
       await createFilled(c, 'dead', 1)
       await c.client
         .producer()
@@ -127,8 +123,7 @@ test('run() refuses bad options before it joins the group', () =>
   }))
 
 test('serializers infer types, keep null, and leave an undecodable record uncommitted', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const json = jsonSerde(z.object({ cents: z.number() }))
     const producer = c.client.producer({ keySerializer: stringSerde(), valueSerializer: json })
     await producer.sendBatch([
@@ -159,8 +154,7 @@ test('serializers infer types, keep null, and leave an undecodable record uncomm
   }))
 
 test('a custom partitioner places records, and a bad result fails only its record', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 4)
+  withTopic({ partitions: 4 }, async (c) => {
     await using producer = c.client.producer({
       partitioner: ({ key }, count) => count - (key ?? assert.fail('no key')).length,
     })
@@ -179,8 +173,7 @@ test('a custom partitioner places records, and a bad result fails only its recor
   }))
 
 test('a pipeline yields to the event loop between slow synchronous transform calls', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 10)
+  withTopic({ records: 10 }, async (c) => {
     await createFilled(c, 'out', 1)
     const { ports } = c.world.process('busy')
     let [busyMs, turns] = [0, 0]
@@ -199,16 +192,14 @@ test('a pipeline yields to the event loop between slow synchronous transform cal
   }))
 
 test('a system topic is refused as the dead-letter topic before any record fails', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 1)
+  withTopic({ records: 1 }, async (c) => {
     await uncommittedOf(c)
     const options = { eachRecord: () => undefined, deadLetterTopic: '__eastguard_offsets' }
     await assert.rejects(c.client.consumer(GROUP).run(options), { code: 'TOPIC_PROTECTED' })
   }))
 
 test('a record is dead-lettered even if the thrown value cannot be converted to a string', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 1)
+  withTopic({ records: 1 }, async (c) => {
     await createFilled(c, 'dead', 1)
     const eachRecord = (): Promise<never> => Promise.reject(Object.create(null))
     await c.client.consumer(GROUP).run({ eachRecord, deadLetterTopic: 'dead' })
@@ -216,8 +207,7 @@ test('a record is dead-lettered even if the thrown value cannot be converted to 
   }))
 
 test('with manual commits, a handler commits earlier records and onRevoked commits the rest', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 3)
+  withTopic({ records: 3 }, async (c) => {
     const manual = { ...GROUP, autoCommit: false }
     const first = c.client.consumer(manual)
     await first.run({ eachRecord: () => first.commit() })

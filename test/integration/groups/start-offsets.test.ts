@@ -6,7 +6,14 @@ import type { GroupConsumerOptions } from '../../../src/client/group/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { numbers, readText } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
-import { createFilled, ONE_BROKER, startApp, uncommittedOf, writeEach } from './support.ts'
+import {
+  createFilled,
+  ONE_BROKER,
+  startApp,
+  uncommittedOf,
+  withTopic,
+  writeEach,
+} from './support.ts'
 
 const LATEST = { from: 'latest' } as const
 
@@ -20,8 +27,7 @@ async function readToEnd(
 }
 
 test('partitions that are added while the group is down start at their beginning', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 2, 3)
+  withTopic({ partitions: 2, records: 3 }, async (c) => {
     assert.deepEqual(await readToEnd(c, { autoCommit: false }), [])
     await c.admin.addPartitions('t', 8)
     await writeEach(c, 't', 8, 50)
@@ -29,8 +35,7 @@ test('partitions that are added while the group is down start at their beginning
   }))
 
 test('added partitions are read from the beginning when a new member discovers them first', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 2, 3)
+  withTopic({ partitions: 2, records: 3 }, async (c) => {
     const old = startApp(c, { ...LATEST, metadataRefreshMs: 60_000 })
     await c.sleep(500)
     await c.admin.addPartitions('t', 8)
@@ -41,8 +46,7 @@ test('added partitions are read from the beginning when a new member discovers t
   }))
 
 test('from: { timestampMs } does not skip older records in added partitions', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const from = { timestampMs: 2000 }
     const write = (partition: number): Promise<unknown> =>
       c.client
@@ -77,8 +81,7 @@ test("members that start concurrently from 'latest' skip all older records and n
   }))
 
 test("a crash during a group's first start commits start offsets for all partitions or none [long]", () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 4, 1)
+  withTopic({ partitions: 4, records: 1 }, async (c) => {
     await readToEnd(c, { group: 'first' })
     const counts = new Set<number>()
     for (const ms of numbers(40)) {
@@ -94,8 +97,7 @@ test("a crash during a group's first start commits start offsets for all partiti
   }))
 
 test("from 'latest', a new pattern match is read from the beginning; a newly listed topic is not", () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 1)
+  withTopic({ records: 1 }, async (c) => {
     assert.deepEqual(await readToEnd(c, { pattern: /^t/ }), [])
     await createFilled(c, 't2', 1, 2)
     await createFilled(c, 'other', 1, 2)
@@ -126,8 +128,7 @@ test("after a reset of one topic, a pattern's other topics start at 'latest' des
   }))
 
 test("a new member from 'latest' reads a recreated topic from the beginning", () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 1)
+  withTopic({ records: 1 }, async (c) => {
     const old = startApp(c, LATEST)
     await c.sleep(500)
     old.process.kill()
@@ -148,8 +149,7 @@ test("'latest' applies to partitions omitted from a group's first reset, but not
   }))
 
 test('concurrent resets of different partitions of a new group all take effect', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 5, 2)
+  withTopic({ partitions: 5, records: 2 }, async (c) => {
     await Promise.all(
       numbers(4).map((partition) =>
         c.admin.resetOffsets('g', { offset: 1 }, { topic: 't', partitions: [partition] }),
@@ -159,8 +159,7 @@ test('concurrent resets of different partitions of a new group all take effect',
   }))
 
 test("a member starts at 'latest' if earlier or current members have committed nothing", () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 2, 1)
+  withTopic({ partitions: 2, records: 1 }, async (c) => {
     assert.equal((await uncommittedOf(c)).length, 2)
     assert.deepEqual(await readToEnd(c), [])
     const silent = startApp(c, { group: 'h', autoCommit: false })
@@ -170,8 +169,7 @@ test("a member starts at 'latest' if earlier or current members have committed n
   }))
 
 test("a pipeline from 'latest' outputs the records of added partitions", () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 2)
+  withTopic({ records: 2 }, async (c) => {
     await createFilled(c, 'out', 1)
     const run = (): Promise<void> =>
       c.client

@@ -6,7 +6,8 @@ import type { GroupConsumer, GroupConsumerOptions } from '../../../src/client/gr
 import type { BrokerSetup, Cluster } from '../../../src/sim/cluster.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
 import { BROKER_HOST } from '../../../src/sim/settings.ts'
-import type { TestSetup } from '../../support/simulate.ts'
+import { readText } from '../../support/groups/records.ts'
+import { simulate, type TestSetup } from '../../support/simulate.ts'
 
 export interface App {
   readonly process: SimProcess
@@ -26,6 +27,17 @@ export const ONE_BROKER: TestSetup = {
   settings: { membership: undefined },
   // Member ids, and so some assignments, depend on the order in which processes start.
   prepare: (c) => void c.ports,
+}
+
+/** Runs on one broker that has the topic `t`, with `records` records in each partition. */
+export function withTopic(
+  { partitions = 1, records = 0 }: { partitions?: number; records?: number },
+  body: (c: Cluster) => Promise<void>,
+): Promise<void> {
+  return simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', partitions, records)
+    await body(c)
+  })
 }
 
 /** Kills the broker if it is running, and starts it again. */
@@ -102,6 +114,10 @@ export function startApp(
     warnings,
     ended: loop().catch((error: unknown) => error),
   }
+}
+
+export async function values(c: Cluster, topic: string): Promise<string[]> {
+  return (await readText(c.client, topic)).map(({ value }) => String(value))
 }
 
 /** The records after the group's committed offsets. */

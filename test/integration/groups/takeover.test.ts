@@ -5,7 +5,15 @@ import { test } from 'node:test'
 import { GROUP_PARTITIONS_MAX } from '../../../src/model/group/membership.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { simulate } from '../../support/simulate.ts'
-import { type App, crashBroker, createFilled, ONE_BROKER, startApp, writeEach } from './support.ts'
+import {
+  type App,
+  crashBroker,
+  createFilled,
+  ONE_BROKER,
+  startApp,
+  withTopic,
+  writeEach,
+} from './support.ts'
 
 const SESSION = { sessionTimeoutMs: 10_000 }
 const YEAR_MS = 365 * 86_400_000
@@ -99,8 +107,7 @@ test('a member that joins after a stall of the broker does not evict a live memb
   }))
 
 test("a crashed member counts towards the group's partition limit only until its session expires [long]", () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 1)
+  withTopic({ records: 1 }, async (c) => {
     await createFilled(c, 'large', GROUP_PARTITIONS_MAX)
     await startApp(c, { group: 'other', stopAtEnd: true }).ended
     const { process, consumer } = startApp(c, { ...SESSION, topic: 'large' })

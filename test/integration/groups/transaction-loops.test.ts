@@ -9,7 +9,7 @@ import { withLateAnswers } from '../../../src/sim/ports/late-answers.ts'
 import { OPERATION } from '../../../src/wire/native/operations.ts'
 import { joinedValues } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
-import { createFilled, ONE_BROKER, uncommittedOf, writeEach } from './support.ts'
+import { createFilled, ONE_BROKER, uncommittedOf, withTopic, writeEach } from './support.ts'
 
 const INPUT = { group: 'g', topic: 't', autoCommit: false }
 
@@ -183,8 +183,7 @@ test('an output topic without transactions ends the run, and no record is skippe
   }))
 
 test('skipped records share their commits', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 2000)
+  withTopic({ records: 2000 }, async (c) => {
     const { ports } = c.world.process('app')
     let commits = 0
     const streams = withLateAnswers(ports.streams, ports.clock, (operation) => {

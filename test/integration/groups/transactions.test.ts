@@ -12,7 +12,15 @@ import type { SimProcess } from '../../../src/sim/process.ts'
 import { numbers, readText } from '../../support/groups/records.ts'
 import { seedCount } from '../../support/seed-count.ts'
 import { simulate } from '../../support/simulate.ts'
-import { crashBroker, createFilled, ONE_BROKER, uncommittedOf, writeEach } from './support.ts'
+import {
+  crashBroker,
+  createFilled,
+  ONE_BROKER,
+  uncommittedOf,
+  values,
+  withTopic,
+  writeEach,
+} from './support.ts'
 
 const INPUT = { group: 'g', topic: 't', autoCommit: false }
 const ABORTED = { code: 'TRANSACTION_ABORTED' }
@@ -43,10 +51,10 @@ async function assertCopiedOnce(c: Cluster, partitions: number, records: number)
   const consumer = c.client.consumer({ ...INPUT, stopAtEnd: true })
   for await (const batch of consumer.batches()) await copy(producer, consumer, batch.records)
   await c.until(async () => (await c.admin.listTransactions()).length === 0, 300_000)
-  const values = (await readText(c.client, 'out')).map(({ value }) => String(value))
+  const copied = await values(c, 'out')
   for (const partition of numbers(partitions))
     assert.deepEqual(
-      values.filter((value) => value.startsWith(`${partition}:`)),
+      copied.filter((value) => value.startsWith(`${partition}:`)),
       numbers(records).map((offset) => `${partition}:${offset}`),
     )
 }
@@ -160,8 +168,7 @@ test('a paused worker commits nothing after another member has taken its partiti
   }))
 
 test('run retries a failed transaction, and dead-letters only the record that keeps failing', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 8)
+  withTopic({ records: 8 }, async (c) => {
     for (const topic of ['out', 'dead']) await createFilled(c, topic, 1)
     const producer = c.client.producer({ transactionalId: 'id' })
     const consumer = c.client.consumer({ ...INPUT, stopAtEnd: true })
@@ -176,15 +183,12 @@ test('run retries a failed transaction, and dead-letters only the record that ke
           () => records.some(({ offset }) => offset === 5) && fail(),
         ),
     })
-    const output = (await readText(c.client, 'out')).map(({ value }) => value)
+    const output = await values(c, 'out')
     assert.deepEqual(
       output,
       [0, 1, 2, 3, 4, 6, 7].map((offset) => `0:${offset}`),
     )
-    assert.deepEqual(
-      (await readText(c.client, 'dead')).map(({ value }) => value),
-      ['v5'],
-    )
+    assert.deepEqual(await values(c, 'dead'), ['v5'])
     assert.deepEqual(await uncommittedOf(c), [])
   }))
 

@@ -63,9 +63,7 @@ test('held-back records are reported by every broker, after a split and a fail-o
       assert.deepEqual(await figures(), ['1 + 1001'])
       const [, right] = await client.admin().splitRange('t', 0)
       assert.deepEqual(await figures(), ['1 + 1001'])
-      const leader = cluster.brokers.findIndex(
-        ({ nodeId }) => nodeId === right.segments.at(-1)?.replicas[0],
-      )
+      const leader = cluster.indexOf(right.segments.at(-1)?.replicas[0])
       await cluster.stop(leader)
       running = running.filter((i) => i !== leader)
       assert.deepEqual(await figures(running), ['1 + 1001'])

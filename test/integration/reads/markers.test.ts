@@ -6,7 +6,7 @@ import type { ConsumerOptions } from '../../../src/client/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { simulate } from '../../support/simulate.ts'
 import { openTransaction } from '../client/open-transactions.ts'
-import { createFilled, ONE_BROKER } from '../groups/support.ts'
+import { ONE_BROKER, withTopic } from '../groups/support.ts'
 import { viaCli, viaRecords } from './readers.ts'
 
 const ALL = { topic: 't', stopAtEnd: true } as const
@@ -39,8 +39,7 @@ async function slowRead(
 }
 
 test('--last, --until and a search by time count only records', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1)
+  withTopic({}, async (c) => {
     const startMs = c.world.clock.wall() - 60_000
     for (let n = 0; n < 50; n++) await commit(c, `k${n}`, startMs + n)
     const aborted = Array.from({ length: 30 }, () => ({ topic: 't', value: 'aborted' }))

@@ -8,7 +8,7 @@ import type { Cluster } from '../../../src/sim/cluster.ts'
 import { addUser, REQUIRED, topicGrant } from '../../support/access.ts'
 import { simulate, timed } from '../../support/simulate.ts'
 import { type OpenTransaction, openTransaction } from '../client/open-transactions.ts'
-import { createFilled, ONE_BROKER, writeEach } from '../groups/support.ts'
+import { createFilled, ONE_BROKER, withTopic, writeEach } from '../groups/support.ts'
 import { HttpClient } from '../listeners/http/client.ts'
 import { createTiered, withListeners } from '../tiering/read-support.ts'
 import { History, linesOf } from './history.ts'
@@ -123,8 +123,7 @@ test('invalid options for transactions are refused', () =>
   }))
 
 test("a read inside a transaction's function does not wait for that transaction", () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 2, 3)
+  withTopic({ partitions: 2, records: 3 }, async (c) => {
     const { client } = c
     const record = { topic: 't', partition: 0, key: 'k', value: 'own' }
     await client.producer({ transactionalId: 'own' }).transaction(async (tx) => {
@@ -142,8 +141,7 @@ test("a read inside a transaction's function does not wait for that transaction"
   }))
 
 test('a read waits for a transaction that other code runs on the same client, for up to 10 s', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 1, 3)
+  withTopic({ records: 3 }, async (c) => {
     const open = await openTransaction(c.client, [{ topic: 't', value: 'open' }])
     await writeEach(c, 't', 1, 2)
     // The function could be waiting for this read.
@@ -155,8 +153,7 @@ test('a read waits for a transaction that other code runs on the same client, fo
   }))
 
 test('a table waits for the half of a transfer that an open transaction holds back', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 2)
+  withTopic({ partitions: 2 }, async (c) => {
     const writer = connect(c, 'writer')
     const open = await openTransaction(writer, [{ topic: 't', partition: 1, key: 'x', value: '0' }])
     await writer
@@ -173,8 +170,7 @@ test('a table waits for the half of a transfer that an open transaction holds ba
   }))
 
 test('a table is ready with whole transactions, although its start divides one', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 2)
+  withTopic({ partitions: 2 }, async (c) => {
     const writer = connect(c, 'writer')
     const record = (partition: number, key: string) => ({ topic: 't', partition, key, value: '1' })
     const first = await openTransaction(writer, [record(0, 'a0')], 'a')
@@ -191,8 +187,7 @@ test('a table is ready with whole transactions, although its start divides one',
   }))
 
 test('a table that loads while transfers keep committing has a constant total [long]', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await createFilled(c, 't', 3)
+  withTopic({ partitions: 3 }, async (c) => {
     let isRunning = true
     const teller = async (id: number): Promise<void> => {
       const producer = connect(c, `teller${id}`).producer({ transactionalId: `teller${id}` })

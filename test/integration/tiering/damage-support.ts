@@ -71,7 +71,7 @@ export async function isAlerting(c: Cluster, name: string = 'ObjectDamaged'): Pr
   return (await alertOf(c, name)) !== undefined
 }
 
-/** Stops the only replica of `t`, damages its first segment and accepts the loss. Returns the broker. */
+/** Stops the replica of `t`, damages a segment and accepts the loss. Returns the broker. */
 export async function repairWithHoles(c: Cluster): Promise<number> {
   const path = segmentFilesOf(c, 't').sort()[0] ?? ''
   const index = c.machines.findIndex(({ disk }) => disk.paths().includes(path))

@@ -21,8 +21,7 @@ function end(rig: Rig, node: Node): Promise<FoundOffset> {
 /** A is the only replica of the open segment, with one entry, and has restarted. */
 async function aloneAndRestarted(rig: Rig): Promise<Node> {
   rig.placement = [A]
-  rig.node(A).replicas.requestRoll(rig.key, 0, 'policy')
-  await rig.until('A is alone', () => rig.segments().length === 2)
+  await rig.rollFirstSegment()
   assert.equal((await rig.produce(A, '0')).offset, 0)
   const { store } = rig.node(A)
   await rig.stop(A)
@@ -33,7 +32,7 @@ async function aloneAndRestarted(rig: Rig): Promise<Node> {
 async function goOnAtB(rig: Rig): Promise<undefined> {
   rig.placement = [B]
   rig.roll(A, rig.key, 1, 1)
-  await rig.until('B goes on', () => rig.segments().length === 3)
+  await rig.untilSegments(3)
   await rig.produce(B, '1')
 }
 

@@ -15,7 +15,7 @@ async function sealed(segments: number): Promise<Rig> {
   const rig = await Rig.make({ segmentEntries: 1 })
   for (let i = 0; i < segments; i++) {
     await rig.produce(A, `${i}`)
-    await rig.until('the next segment is open', () => rig.segments().length === i + 2)
+    await rig.untilSegments(i + 2)
   }
   return rig
 }
@@ -87,7 +87,7 @@ test('a timestamp lookup continues across brokers when none holds all segments',
   for (const [i, next] of placements.entries()) {
     rig.placement = next
     await rig.produceBatch(leader, batchOf(['r'], undefined, i + 1))
-    await rig.until('the next segment is open', () => rig.segments().length === i + 2)
+    await rig.untilSegments(i + 2)
     leader = next[0]
   }
   const search = (at: NodeId, time: number, from: number): Promise<string> =>

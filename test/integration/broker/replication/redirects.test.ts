@@ -33,7 +33,7 @@ for (const [then, placement] of [
     rig.net.heal()
     rig.placement = placement
     rig.roll(B, key, 1, 0)
-    await rig.until('B leads', () => rig.segments().length === 2)
+    await rig.untilSegments(2)
     answers.push(rig.produce(A, 'comes'))
     for (const { code } of await Promise.all(answers)) assert.equal(code, 'NOT_LEADER')
     assert.deepEqual(rig.redirects, [to(B, 2), to(B, 2), to(B, 2)])

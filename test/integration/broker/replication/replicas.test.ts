@@ -8,7 +8,7 @@ import { A, B, C, Rig } from './rig.ts'
 test('a replica about to be deleted is not reported as complete, so no other is deleted in its place', async () => {
   await using rig = await Rig.make({ segmentEntries: 1 })
   await rig.produce(A, '0')
-  await rig.until('the next segment is open', () => rig.segments().length === 2)
+  await rig.untilSegments(2)
   const segment = { topicId: rig.key.topicId, range: 0, segment: 1 }
   const answer = await rig.node(B).replicas.inspect(segment)
   assert.ok(answer.kind === 'whole')

@@ -22,9 +22,7 @@ test('a batch is acknowledged only once all replicas have synced it, and becomes
     store.release()
     assert.deepEqual(await answer, { offset, code: undefined })
   }
-  for (const id of [A, B, C]) {
-    await rig.until('it is readable', async () => (await rig.read(id)).length === 3)
-  }
+  for (const id of [A, B, C]) await rig.untilReadable(id, 3)
 })
 
 test('an entry that one follower has not synced is neither acknowledged to acks=all nor readable', async () => {
@@ -48,9 +46,7 @@ test('a full segment rolls while producers wait, and offsets stay contiguous', a
     numbers(10),
   )
   assert.equal(rig.segments().length, 4)
-  for (const id of [A, B, C]) {
-    await rig.until('all is readable', async () => (await rig.read(id)).length === 10)
-  }
+  for (const id of [A, B, C]) await rig.untilReadable(id, 10)
 })
 
 test('an unreachable follower is excluded: the roll acknowledges the batch, and the follower is repaired later', async () => {
@@ -64,7 +60,7 @@ test('an unreachable follower is excluded: the roll acknowledges the batch, and 
   assert.equal(rig.entriesAt(C, 1), 1)
   rig.net.heal()
   await rig.until('C has the rest', () => rig.entriesAt(C, 1) === 2)
-  await rig.until('C serves it', async () => (await rig.read(C)).length === 2)
+  await rig.untilReadable(C, 2)
   assert.equal(await rig.read(C, 2), 'NOT_REPLICA')
 })
 
@@ -86,7 +82,7 @@ test('after an unreachable leader is fenced, a follower leads and the old leader
   )
   rig.placement = [B, C]
   rig.roll(B, key, 1, 0)
-  await rig.until('B leads', () => rig.segments().length === 2)
+  await rig.untilSegments(2)
   assert.equal((await rig.produce(B, 'after')).offset, 1)
   assert.equal((await rig.produce(A, 'lost')).code, 'NOT_LEADER')
 })
@@ -188,7 +184,7 @@ test('a broker reports a fenced segment until it has a successor, in case the co
   }
   rig.placement = [A, B, C]
   rig.roll(A, key, 1, 1)
-  await rig.until('the successor is open', () => rig.segments().length === 2)
+  await rig.untilSegments(2)
   for (const id of [A, B]) assert.deepEqual(saidBy(id), [])
 })
 
@@ -243,7 +239,7 @@ test('when the coordinator refuses a roll, waiting and new requests are rejected
   assert.equal((await held).code, 'NOT_ENOUGH_REPLICAS')
   assert.equal((await rig.produce(A, 'meanwhile')).code, 'NOT_ENOUGH_REPLICAS')
   rig.placement = [A, C]
-  await rig.until('it rolls', () => rig.segments().length === 2)
+  await rig.untilSegments(2)
   assert.equal((await rig.produce(A, 'after')).offset, 2)
 })
 
@@ -302,7 +298,7 @@ test('a leader that reported its segment end returns no out-of-range error, sinc
 test('a follower whose open segment is damaged is reported as failed, and writes continue', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'before')
-  await rig.until('B is up to date', async () => (await rig.read(B)).length === 1)
+  await rig.untilReadable(B, 1)
   const log = rig.node(B).store.find(rig.key)
   assert.ok(log !== undefined)
   log.damage = 'a bit has flipped'
@@ -333,7 +329,7 @@ test('a staged tail is deleted when its segment is settled', async () => {
 
 test('a reassigned replica is deleted only after the reassignment is confirmed', async () => {
   await using rig = await Rig.make({ segmentEntries: 2, retentionMs: -1 })
-  for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
+  await rig.produceMany(3)
   const { broker, store } = rig.node(B)
   const key = { ...rig.key, segment: 1 }
   let asked = 0
@@ -360,8 +356,7 @@ test('unused staged data is also released from memory', async () => {
     context.stored(key, 'in vain')
     staged.stored(key, 'in vain', new Uint8Array(3))
   }
-  rig.node(A).replicas.requestRoll(rig.key, 0, 'policy')
-  await rig.until('the successor is open', () => rig.segments().length === 2)
+  await rig.rollFirstSegment()
   assert.deepEqual([staged.has(next, 'in vain'), staged.has(later, 'in vain')], [false, true])
   await rig.metadata.propose({ kind: 'DeleteTopic', topicId: rig.key.topicId })
   assert.equal(staged.has(later, 'in vain'), false)
@@ -369,9 +364,9 @@ test('unused staged data is also released from memory', async () => {
 
 test('a reader of a reassigned replica gets a redirect, not an out-of-range error', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
-  for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
+  await rig.produceMany(3)
   const { broker, store } = rig.node(B)
-  await rig.until('B is whole', async () => (await rig.read(B)).length === 3)
+  await rig.untilReadable(B, 3)
   const key = { ...rig.key, segment: 1 }
   const cursor = broker.partitions.cursor(key.topicId, 0, 0)
   assert.ok(!(cursor instanceof EastGuardError))
@@ -389,7 +384,7 @@ test('a reader of a reassigned replica gets a redirect, not an out-of-range erro
 test('a follower that loses its leader keeps serving reads for a while, then redirects readers', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'one')
-  await rig.until('B knows', async () => (await rig.read(B)).length === 1)
+  await rig.untilReadable(B, 1)
   rig.placement = []
   rig.net.cut(A, B)
   assert.deepEqual(await rig.read(B, 1), [])
@@ -399,22 +394,21 @@ test('a follower that loses its leader keeps serving reads for a while, then red
 test('a roll does not redirect a reader that is tailing a follower', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'one')
-  await rig.until('B knows', async () => (await rig.read(B)).length === 1)
+  await rig.untilReadable(B, 1)
   const told: (readonly number[] | string)[] = []
   const reads: Promise<unknown>[] = []
   rig.metadata.onChange(() => {
     reads.push(rig.read(B, 1).then((answer) => told.push(answer)))
   })
-  rig.node(A).replicas.requestRoll(rig.key, 0, 'policy')
-  await rig.until('the successor is open', () => rig.segments().length === 2)
+  await rig.rollFirstSegment()
   await Promise.all(reads)
   assert.deepEqual(told, [[]])
 })
 
 test('leader and follower return the end offset for a timestamp later than all records', async () => {
   await using rig = await Rig.make()
-  for (let i = 0; i < 2; i++) await rig.produce(A, `${i}`)
-  await rig.until('B knows', async () => (await rig.read(B)).length === 2)
+  await rig.produceMany(2)
+  await rig.untilReadable(B, 2)
   const { topicId } = rig.key
   const later = rig.clock.wall() + 1_000_000
   const known = { offset: 2, timestamp: -1 }
@@ -425,9 +419,9 @@ test('leader and follower return the end offset for a timestamp later than all r
 test('a timestamp lookup skips a sealed segment that has no entries', async () => {
   await using rig = await Rig.make({ segmentEntries: 1 })
   await rig.produce(A, '0')
-  await rig.until('an empty one is open', () => rig.segments().length === 2)
+  await rig.untilSegments(2)
   rig.node(A).replicas.requestRoll(rig.key, 0, 'policy')
-  await rig.until('and has ended', () => rig.segments().length === 3)
+  await rig.untilSegments(3)
   const { topicId } = rig.key
   const later = rig.clock.wall() + 1_000_000
   const none = { offset: 1, timestamp: -1 }
@@ -436,7 +430,7 @@ test('a timestamp lookup skips a sealed segment that has no entries', async () =
 
 test('a timestamp lookup gets NOT_REPLICA from a broker that lacks an older segment', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
-  for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
+  await rig.produceMany(3)
   const key = { ...rig.key, segment: 1 }
   await rig.node(A).store.dropSegments([key])
   const { partitions } = rig.node(A).broker
@@ -445,7 +439,7 @@ test('a timestamp lookup gets NOT_REPLICA from a broker that lacks an older segm
 
 test('a forced end on a damaged sole replica keeps its intact entries readable', async () => {
   await using rig = await Rig.make({ minInsyncReplicas: 1 })
-  for (let i = 0; i < 4; i++) await rig.produce(A, `${i}`)
+  await rig.produceMany(4)
   const { key } = rig
   const { store } = rig.node(A)
   await rig.stop(A)
@@ -465,17 +459,16 @@ test('a forced end on a damaged sole replica keeps its intact entries readable',
   rig.roll(A, key, 4, 0)
   await rig.until('it says so', () => rig.failedStages.length === 1)
   rig.roll(A, key, 3, 0)
-  await rig.until('it has ended', () => rig.segments().length === 2)
+  await rig.untilSegments(2)
   assert.equal(rig.segments()[0]?.endEntry, 3)
   assert.equal((await rig.produce(A, 'after')).offset, 3)
-  await rig.until('all is read', async () => (await rig.read(A)).length === 4)
+  await rig.untilReadable(A, 4)
 })
 
 test('a returning replica discards entries past a forced end, never serves them, and copies the rest', async () => {
   await using rig = await Rig.make({ minInsyncReplicas: 1 })
-  for (let i = 0; i < 4; i++) await rig.produce(A, `${i}`)
-  for (const id of [B, C])
-    await rig.until('all is read', async () => (await rig.read(id)).length === 4)
+  await rig.produceMany(4)
+  for (const id of [B, C]) await rig.untilReadable(id, 4)
   const { key } = rig
   const { store } = rig.node(A)
   await rig.stop(A)
@@ -489,7 +482,7 @@ test('a returning replica discards entries past a forced end, never serves them,
   await rig.start(A, store, 2).replicas.fence(key)
   rig.placement = [A]
   rig.roll(A, key, 2, 0)
-  await rig.until('it has ended', () => rig.segments().length === 2)
+  await rig.untilSegments(2)
   assert.equal((await rig.produce(A, 'another')).offset, 2)
   for (const id of [B, C]) {
     assert.equal(rig.entriesAt(id, 1), 4)
@@ -498,7 +491,7 @@ test('a returning replica discards entries past a forced end, never serves them,
   rig.net.heal()
   for (const id of [B, C]) {
     await rig.until('the copy is made anew', () => rig.entriesAt(id, 1) === 2)
-    await rig.until('it is read', async () => (await rig.read(id)).length === 2)
+    await rig.untilReadable(id, 2)
   }
 })
 
@@ -507,4 +500,61 @@ test('a broker refuses to fence or inspect a segment that it does not hold', asy
   const nowhere = { ...rig.key, segment: 7 }
   await assert.rejects(rig.node(B).replicas.fence(nowhere), EastGuardError)
   await assert.rejects(rig.node(B).replicas.inspect(nowhere), EastGuardError)
+})
+
+test('a follower redirects readers while its leader has been without a lease for a long time', async () => {
+  await using rig = await Rig.make()
+  await rig.produce(A, '0')
+  await rig.untilReadable(B, 1)
+  rig.unleased.add(A)
+  await rig.until('B sends on', async () => (await rig.read(B, 1)) === 'NOT_REPLICA')
+  rig.unleased.delete(A)
+  await rig.until('B serves again', async () => (await rig.read(B, 1)).length === 0)
+})
+
+test('a long-idle range waits as long for its lease as other ranges', async () => {
+  await using rig = await Rig.make()
+  await rig.produce(A, 'one')
+  const idleFrom = rig.clock.monotonic()
+  await rig.until('it was idle for long', () => rig.clock.monotonic() - idleFrom > 3000)
+  rig.unleased.add(A)
+  const answer = rig.produce(A, 'two')
+  const from = rig.clock.monotonic()
+  await rig.until('it has waited', () => rig.clock.monotonic() - from > 500)
+  rig.unleased.delete(A)
+  assert.deepEqual(await answer, { offset: 1, code: undefined })
+})
+
+test('a follower retries its response to a channel open when the link is full, with no extra roll', async () => {
+  await using rig = await Rig.make()
+  await rig.produce(A, '0')
+  const links = rig.node(B).broker.parts.data
+  assert.ok(links !== undefined)
+  const send = links.send.bind(links)
+  let refused = 0
+  links.send = (to, message) => {
+    if (message.kind !== 'opened' || refused === 3) return send(to, message)
+    refused++
+    return false
+  }
+  await rig.rollFirstSegment()
+  assert.equal((await rig.produce(A, '1')).offset, 1)
+  assert.equal(refused, 3)
+  assert.equal(rig.segments().length, 2)
+})
+
+test('after a cancelled roll, a full segment accepts more batches before the roll is retried', async () => {
+  await using rig = await Rig.make({ segmentEntries: 2 })
+  rig.placement = []
+  const attempts = (): number => new Set(rig.given.map(({ attempt }) => attempt)).size
+  await Promise.all([rig.produce(A, '0'), rig.produce(A, '1')])
+  await rig.until('it gives an end', () => attempts() === 1)
+  const { topicId, range, segment } = rig.key
+  await rig.metadata.propose({ kind: 'CancelEnd', topicId, range, segment, attempt: 0 })
+  for (let i = 2; i < 10; i++) assert.equal((await rig.produce(A, `${i}`)).offset, i)
+  assert.equal(attempts(), 1)
+  await rig.until('it gives another', () => {
+    void rig.produce(A, 'more')
+    return attempts() === 2
+  })
 })

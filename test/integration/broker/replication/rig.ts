@@ -243,6 +243,28 @@ export class Rig {
     }
   }
 
+  untilSegments(count: number): Promise<void> {
+    return this.until(`there are ${count} segments`, () => this.segments().length === count)
+  }
+
+  untilReadable(at: NodeId, count: number): Promise<void> {
+    return this.until(
+      `${count} records are readable`,
+      async () => (await this.read(at)).length === count,
+    )
+  }
+
+  /** Has A roll its segment, and waits for the successor. */
+  rollFirstSegment(): Promise<void> {
+    this.node(A).replicas.requestRoll(this.key, 0, 'policy')
+    return this.untilSegments(2)
+  }
+
+  /** Sends the values 0, 1, ... to A, one after another. */
+  async produceMany(count: number): Promise<void> {
+    for (let i = 0; i < count; i++) await this.produce(A, `${i}`)
+  }
+
   /** How many entries of the segment a broker holds. */
   entriesAt(id: NodeId, segment: number): number {
     return this.node(id).store.find({ topicId: TOPIC, range: 0, segment })?.end ?? 0

@@ -24,16 +24,15 @@ function lateWatermark(rig: Rig, to: NodeId, highWatermark: number): void {
 
 async function rollTo(rig: Rig, placement: readonly NodeId[]): Promise<void> {
   rig.placement = placement
-  rig.node(A).replicas.requestRoll(rig.key, 0, 'policy')
-  await rig.until('the successor is open', () => rig.segments().length === 2)
+  await rig.rollFirstSegment()
 }
 
 test('a late high watermark of the previous segment makes nothing readable on a follower', async () => {
   await using rig = await Rig.make()
-  for (const value of ['0', '1', '2']) await rig.produce(A, value)
+  await rig.produceMany(3)
   await rollTo(rig, [A, B, C])
   await rig.produce(A, '3')
-  await rig.until('B knows', async () => (await rig.read(B)).length === 4)
+  await rig.untilReadable(B, 4)
   rig.node(C).store.automatic = false
   await rig.produce(A, 'not on C', ACKS_LEADER)
   await rig.until('B has it', () => rig.entriesAt(B, 2) === 2)
@@ -46,7 +45,7 @@ test('a late high watermark of the previous segment makes nothing readable on a 
 
 test('a late high watermark of the previous segment acknowledges nothing on the new leader', async () => {
   await using rig = await Rig.make()
-  for (const value of ['0', '1', '2']) await rig.produce(A, value)
+  await rig.produceMany(3)
   await rollTo(rig, [B, A, C])
   await rig.until('B leads', async () => (await rig.produce(B, '3')).offset === 3)
   rig.placement = []
@@ -97,7 +96,7 @@ test('a retried batch whose entry a seal truncated is not acknowledged by a late
   rig.net.heal()
   rig.placement = [A, B, C]
   rig.roll(B, key, 1, 0)
-  await rig.until('A leads on', () => rig.segments().length === 2)
+  await rig.untilSegments(2)
   for (let i = 1; i < 4; i++) assert.equal((await rig.produce(A, `${i}`)).offset, i)
   const codes = (await answers).map(({ code }) => code)
   assert.deepEqual(codes, ['NOT_LEADER', 'NOT_LEADER'])

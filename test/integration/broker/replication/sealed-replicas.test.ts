@@ -9,7 +9,7 @@ import { A, B, Rig } from './rig.ts'
 
 test('a damaged replica of a sealed segment is discarded and copied again', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
-  for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
+  await rig.produceMany(3)
   const key = { ...rig.key, segment: 1 }
   const log = rig.node(B).store.find(key)
   assert.ok(log !== undefined)
@@ -24,7 +24,7 @@ test('a damaged replica of a sealed segment is discarded and copied again', asyn
 
 test('a repaired replica does not count until it is durable, because another may then be deleted', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
-  for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
+  await rig.produceMany(3)
   const { replicas, store } = rig.node(B)
   const key = { ...rig.key, segment: 1 }
   const log = store.find(key)
@@ -36,18 +36,18 @@ test('a repaired replica does not count until it is durable, because another may
 
 test('a read that finds a damaged sealed segment is redirected, and the replica is repaired', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
-  for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
-  await rig.until('B is up to date', async () => (await rig.read(B)).length === 3)
+  await rig.produceMany(3)
+  await rig.untilReadable(B, 3)
   const log = rig.node(B).store.find({ ...rig.key, segment: 1 })
   assert.ok(log !== undefined)
   log.damage = 'a bit has flipped'
   assert.equal(await rig.read(B), 'NOT_REPLICA')
-  await rig.until('B is whole', async () => (await rig.read(B)).length === 3)
+  await rig.untilReadable(B, 3)
 })
 
 test('a broker computes at most two segment digests at a time, apart from those of tiny segments', async () => {
   await using rig = await Rig.make({ segmentEntries: 1 })
-  for (let i = 0; i < 6; i++) await rig.produce(A, `${i}`)
+  await rig.produceMany(6)
   const { replicas, store } = rig.node(A)
   for (const [bytes, expected] of [
     [TINY_SEGMENT_BYTES_MAX + 1, 2],
@@ -72,7 +72,7 @@ test('a broker computes at most two segment digests at a time, apart from those 
 
 test('a slow digest computation reports progress, so it is not mistaken for a stalled one', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
-  for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
+  await rig.produceMany(3)
   const { replicas, store } = rig.node(A)
   const key = { ...rig.key, segment: 1 }
   const log = store.find(key) ?? assert.fail()
@@ -91,7 +91,7 @@ test('a slow digest computation reports progress, so it is not mistaken for a st
 test('a queued repair reports the progress of the repairs ahead of it', async () => {
   // Any entry of this topic may be large, so only two segments are copied at a time.
   await using rig = await Rig.make({ segmentEntries: 1, maxMessageBytes: 8 * 1024 * 1024 })
-  for (let i = 0; i < 6; i++) await rig.produce(A, `${i}`)
+  await rig.produceMany(6)
   const { replicas, store } = rig.node(B)
   const keys = [1, 2, 3].map((segment) => ({ ...rig.key, segment }))
   const inspect = (): Promise<InspectAnswer[]> =>
@@ -108,7 +108,7 @@ test('a queued repair reports the progress of the repairs ahead of it', async ()
 
 test('a dozen tiny segments are copied at a time', async () => {
   await using rig = await Rig.make({ segmentEntries: 1 })
-  for (let i = 0; i < 16; i++) await rig.produce(A, `${i}`)
+  await rig.produceMany(16)
   const { replicas, store } = rig.node(B)
   const keys = Array.from({ length: 14 }, (_, i) => ({ ...rig.key, segment: i + 1 }))
   for (const key of keys) await store.replaceSegment(key)

@@ -2,14 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { brokerHost } from '../../../../src/sim/settings.ts'
+import { delayBrokerLinks } from '../../links.ts'
 import { TOPIC, withCluster } from '../maintenance/support.ts'
 
 const LATENCY_MS = 330
 
 test('a partition that waits for its followers does not delay the others in its request', () =>
   withCluster({ brokers: 3 }, async (cluster) => {
-    const { admin, world } = cluster
+    const { admin } = cluster
     const leaderOf = async (topic: string): Promise<string | undefined> =>
       (await admin.describeTopic(topic)).ranges[0]?.segments[0]?.replicas[0]
     let local = ''
@@ -19,20 +19,16 @@ test('a partition that waits for its followers does not delay the others in its 
     }
     await using producer = cluster.client.producer()
     const sendBoth = (): Promise<{ offset: number; ms: number }[]> => {
-      const startMs = world.clock.monotonic()
+      const startMs = cluster.now
       return Promise.all(
         [TOPIC, local].map(async (topic) => {
           const { offset } = await producer.send({ topic, value: 'v' })
-          return { offset, ms: world.clock.monotonic() - startMs }
+          return { offset, ms: cluster.now - startMs }
         }),
       )
     }
     await sendBoth()
-    const hosts = [0, 1, 2].map(brokerHost)
-    for (const from of hosts) {
-      for (const to of hosts.filter((host) => host !== from))
-        world.network.change(from, to, { latencyMs: [LATENCY_MS, LATENCY_MS] })
-    }
+    delayBrokerLinks(cluster, () => [LATENCY_MS, LATENCY_MS])
     const [slow, fast] = await sendBoth()
     assert.deepEqual([slow?.offset, fast?.offset], [1, 1])
     assert.ok((slow?.ms ?? 0) >= 2 * LATENCY_MS, `the replicated batch took ${slow?.ms} ms`)

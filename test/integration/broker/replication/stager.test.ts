@@ -1,4 +1,4 @@
-// Expiry and status reports of a coordinator's request to stage the next segment.
+// Expiry, status reports and clean-up of a coordinator's request to stage the next segment.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -10,6 +10,7 @@ import {
   type RangeSnapshot,
   type StageOrder,
   Stager,
+  storeSnapshot,
 } from '../../../../src/broker/staging/stager.ts'
 import type { CommandOf } from '../../../../src/core/metadata/commands.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
@@ -209,4 +210,32 @@ test('a leader does not cancel its roll while staging makes progress', async () 
   clock.advance(frozenTimeoutMs)
   segment.tick(clock.monotonic())
   assert.equal(segment.needsCancel, true)
+})
+
+test('a staged snapshot is discarded if its segment opens under another token during the write', async () => {
+  await using rig = await Rig.make()
+  await rig.produce(A, '0')
+  rig.placement = [A, B]
+  const { broker, store } = rig.node(C)
+  const context = broker['context']
+  const key = { ...rig.key, segment: 2 }
+  const tail = rig.node(A).store.find(rig.key)?.readEntries(0, 1024) ?? []
+  let written = (): void => {}
+  const stage = store.stageSnapshot.bind(store)
+  store.stageSnapshot = async (...of) => {
+    await new Promise<void>((resolve) => {
+      written = resolve
+    })
+    await stage(...of)
+  }
+  const pack = { key, token: 'in vain', state: new Uint8Array(3), tailFrom: 0, tail }
+  const stored = storeSnapshot(context, pack)
+  await rig.rollFirstSegment()
+  written()
+  await stored
+  await rig.until('nothing is left', async () => {
+    const { states, tails } = await store.staged()
+    return states.length + tails.length === 0
+  })
+  assert.equal(context.staged.has(key, 'in vain'), false)
 })

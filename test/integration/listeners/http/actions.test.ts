@@ -21,7 +21,7 @@ import { addUser, clientOf, login, outcomeOf, topicGrant } from '../../../suppor
 import { secured, unsecured, WITH_HTTP } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
 import { idGrant } from '../../auth/transaction-support.ts'
-import { HttpClient, httpAs, httpWithToken } from './client.ts'
+import { HTTP_CLUSTER, HttpClient, httpAs, httpWithToken, withHttp } from './client.ts'
 
 const TOPIC = '/v1/topics/t'
 
@@ -31,8 +31,7 @@ async function offsetsOf(http: HttpClient): Promise<string[]> {
 }
 
 test('any broker splits and merges ranges, and a repeated request gets the same ranges [long]', () =>
-  simulate(unsecured(3, WITH_HTTP), async (cluster) => {
-    await cluster.sleep(10_000)
+  simulate(HTTP_CLUSTER, async (cluster) => {
     await new HttpClient(cluster).createTopic('t', { partitions: 8 })
     let range = 0
     for (const broker of [0, 1, 2]) {
@@ -57,8 +56,7 @@ test('any broker splits and merges ranges, and a repeated request gets the same 
   }))
 
 test('a dry run changes nothing, and trimming to its offsets keeps the records written since', () =>
-  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
-    const http = new HttpClient(cluster)
+  withHttp(async (http) => {
     await http.createTopic('t', { partitions: 1 })
     await http.ok(`POST ${TOPIC}/partitions`, { total: 2 })
     const records = [0, 0, 0, 1].map((partition, i) => ({ partition, value: 'v', timestamp: i }))
@@ -91,8 +89,7 @@ test('a dry run changes nothing, and trimming to its offsets keeps the records w
   }))
 
 test('a compaction is started and polled', () =>
-  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
-    const http = new HttpClient(cluster)
+  withHttp(async (http, cluster) => {
     await http.createTopic('t', { partitions: 1, cleanup_policy: 'compact' })
     await http.ok(`POST ${TOPIC}/records`, {
       records: [1, 2].map((value) => ({ key: 'k', value })),
@@ -107,8 +104,7 @@ test('a compaction is started and polled', () =>
   }))
 
 test('a drained broker gives up its ranges, and the drain can be undone', () =>
-  simulate(unsecured(3, WITH_HTTP), async (cluster) => {
-    await cluster.sleep(10_000)
+  simulate(HTTP_CLUSTER, async (cluster) => {
     const http = new HttpClient(cluster)
     await http.createTopic('t', { replication_factor: 2 })
     const { items } = await http.ok<ApiList<ApiPartition>>(`GET ${TOPIC}/partitions?limit=1`)
@@ -204,8 +200,7 @@ test('every route that changes something refuses other origins and form posts', 
   }))
 
 test('a change with the id of a topic that was recreated is refused and changes nothing', () =>
-  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
-    const http = new HttpClient(cluster)
+  withHttp(async (http, cluster) => {
     const create = () => http.createTopic('t', { partitions: 2, cleanup_policy: 'compact,delete' })
     const old = await create()
     await http.ok(`DELETE ${TOPIC}?topicId=${old.topicId}`)
@@ -234,8 +229,7 @@ test('a change with the id of a topic that was recreated is refused and changes 
   }))
 
 test('a dry run is refused where the request itself would be, as is a poll for other partitions', () =>
-  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
-    const http = new HttpClient(cluster)
+  withHttp(async (http) => {
     await http.createTopic('t', { partitions: 1, cleanup_policy: 'compact' })
     await http.ok('POST /v1/groups/g/reset', { topic: 't', to: 'latest' })
     for (const dryRun of [true, false]) {

@@ -17,7 +17,7 @@ import { brokerHost } from '../../../../src/sim/settings.ts'
 import { unsecured, WITH_HTTP } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
 import { cutOff } from '../../links.ts'
-import { HttpClient, nextEvent } from './client.ts'
+import { HTTP_CLUSTER, HttpClient, nextEvent, withHttp } from './client.ts'
 
 const WRITE = 'POST /v1/topics/t/records'
 const READ = 'GET /v1/topics/t/records'
@@ -27,8 +27,7 @@ const valuesOf = ({ records }: ApiRecordPage): unknown[] => records.map(({ value
 
 /** Topic `t` has two partitions. Partition 0 holds v0 to v4, one second apart. */
 function withRecords(run: (http: HttpClient, cluster: Cluster) => Promise<void>): Promise<void> {
-  return simulate(unsecured(1, WITH_HTTP), async (cluster) => {
-    const http = new HttpClient(cluster)
+  return withHttp(async (http, cluster) => {
     await http.createTopic('t', { partitions: 2, max_message_bytes: 2048 })
     await http.ok(WRITE, {
       records: [0, 1, 2, 3, 4].map((i) => ({ value: `v${i}`, partition: 0, timestamp: i * 1000 })),
@@ -152,8 +151,7 @@ test('an EventSource is told to reconnect while the broker starts or stops, and 
   }))
 
 test('an EventSource is told to reconnect while a partition has no leader', () =>
-  simulate(unsecured(3, WITH_HTTP), async (cluster) => {
-    await cluster.sleep(10_000)
+  simulate(HTTP_CLUSTER, async (cluster) => {
     const policy = { partitions: 1, replication_factor: 1 }
     const { ranges } = await new HttpClient(cluster).createTopic('t', policy)
     const leader = cluster.indexOf(ranges[0]?.segments[0]?.replicas[0])

@@ -5,16 +5,13 @@ import { test } from 'node:test'
 import { ROUTES } from '../../../../src/listeners/http/routes.ts'
 import { parseBody } from '../../../../src/listeners/http/validation.ts'
 import type { ApiRecordPage, ApiTopic } from '../../../../src/model/http-api.ts'
-import { unsecured, WITH_HTTP } from '../../../support/setups.ts'
-import { simulate } from '../../../support/simulate.ts'
-import { HttpClient } from './client.ts'
+import { HttpClient, withHttp } from './client.ts'
 
 const WRITE = 'POST /v1/topics/t/records'
 const CREATE = 'POST /v1/topics'
 
 function withTopic(run: (http: HttpClient) => Promise<void>): Promise<void> {
-  return simulate(unsecured(1, WITH_HTTP), async (cluster) => {
-    const http = new HttpClient(cluster)
+  return withHttp(async (http) => {
     await http.ok(CREATE, { name: 't', policy: { partitions: 1 } })
     await run(http)
   })

@@ -7,6 +7,8 @@ import type { ApiError, ApiTopic } from '../../../../src/model/http-api.ts'
 import type { HttpRequest, HttpResponse } from '../../../../src/ports/http.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { PASSWORD } from '../../../support/access.ts'
+import { unsecured, WITH_HTTP } from '../../../support/setups.ts'
+import { simulate, type TestSetup } from '../../../support/simulate.ts'
 
 interface Reply<T> {
   readonly status: number
@@ -77,6 +79,16 @@ export class HttpClient {
   createTopic(name: string, policy?: object): Promise<ApiTopic> {
     return this.ok('POST /v1/topics', { name, policy })
   }
+}
+
+/** Three brokers whose metadata has settled. */
+export const HTTP_CLUSTER: TestSetup = { ...unsecured(3, WITH_HTTP), warmUpMs: 10_000 }
+
+/** Runs on one broker. */
+export function withHttp(
+  body: (http: HttpClient, cluster: Cluster) => Promise<void>,
+): Promise<void> {
+  return simulate(unsecured(1, WITH_HTTP), (cluster) => body(new HttpClient(cluster), cluster))
 }
 
 /** Logs in with a password, over TLS. */

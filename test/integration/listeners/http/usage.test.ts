@@ -19,7 +19,7 @@ import { brokerHost } from '../../../../src/sim/settings.ts'
 import { atLevel, unsecured, WITH_HTTP } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
 import { cutOff } from '../../links.ts'
-import { HttpClient } from './client.ts'
+import { HTTP_CLUSTER, HttpClient, withHttp } from './client.ts'
 
 type Topics = ApiList<WithUsage<ApiTopicSummary>>
 const VALUE = 'x'.repeat(1000)
@@ -95,8 +95,7 @@ test('every broker reports what a reader finds after a split, merge, trim, resta
   }))
 
 test('the figures of idle topics return after a single broker restarts', () =>
-  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
-    const http = new HttpClient(cluster)
+  withHttp(async (http, cluster) => {
     for (const name of ['empty', 'used']) await http.createTopic(name)
     await write(http, 'used', 10)
     await cluster.sleep(10)
@@ -108,8 +107,7 @@ test('the figures of idle topics return after a single broker restarts', () =>
   }))
 
 test('the rate is the growth between two listings, and is absent without a recent one', () =>
-  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
-    const http = new HttpClient(cluster)
+  withHttp(async (http, cluster) => {
     await http.createTopic('t', { partitions: 2 })
     await write(http, 't', 50)
     assert.equal((await usageOf(http)).recordsPerSecond, null)
@@ -128,8 +126,7 @@ test('the rate is the growth between two listings, and is absent without a recen
   }))
 
 test('figures that depend on an unreachable broker are absent and sort last; a fail-over restores them [long]', () =>
-  simulate(unsecured(3, WITH_HTTP), async (cluster) => {
-    await cluster.sleep(10_000)
+  simulate(HTTP_CLUSTER, async (cluster) => {
     const first = new HttpClient(cluster)
     await first.createTopic('alone', { replication_factor: 1 })
     const leader = await leaderOf(cluster, first, 'alone')
@@ -192,8 +189,7 @@ test('a broker of release 0.1.0 gets no new call, and its figures are absent', (
   }))
 
 test('a page measures only its topics, and listings sorted by size share one measurement', (t) =>
-  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
-    const http = new HttpClient(cluster)
+  withHttp(async (http, cluster) => {
     const admin = cluster.connect().admin()
     const names = Array.from({ length: 60 }, (_, i) => `t${String(i).padStart(2, '0')}`)
     await Promise.all(names.map((name) => admin.createTopic(name, { policy: { partitions: 1 } })))
@@ -215,8 +211,7 @@ test('a page measures only its topics, and listings sorted by size share one mea
   }))
 
 test('a sorted listing covers more segments than one call to a broker holds', () =>
-  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
-    const http = new HttpClient(cluster)
+  withHttp(async (http) => {
     const policy = { partitions: 501, range_mode: 'fixed', ranges: 501 }
     await http.createTopic('t', policy)
     const records = [0, 499, 500].map((partition) => ({ partition, value: 'v' }))
@@ -233,8 +228,7 @@ test('a compacted topic reports that its retention is not in effect', () =>
   }))
 
 test('groups are listed with state and lag, which names what it leaves out, and by the topic that they read', () =>
-  simulate(unsecured(3, WITH_HTTP), async (cluster) => {
-    await cluster.sleep(10_000)
+  simulate(HTTP_CLUSTER, async (cluster) => {
     const http = new HttpClient(cluster, {}, 1)
     for (const name of ['t', 'u']) {
       await http.createTopic(name, { partitions: 3 })

@@ -12,7 +12,7 @@ import { readResponse, requestFrame } from '../../../../src/wire/native/header.t
 import { hello } from '../../../../src/wire/native/hello.ts'
 import { OPERATION } from '../../../../src/wire/native/operations.ts'
 import { type Running, runBroker, SETTINGS } from '../../../support/broker/harness.ts'
-import { RawClient } from '../../../support/broker/raw-client.ts'
+import { runWithTopic } from '../../broker/support.ts'
 
 /** A connection that keeps the very buffers that it is given. */
 class Kept implements Connection {
@@ -56,9 +56,8 @@ async function greeted(running: Running): Promise<Kept> {
 }
 
 test('a fetch response uses the stored batch buffers without copying them', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topicId = await client.createTopic('t', { partitions: 1 })
+  await using running = await runWithTopic({ partitions: 1 })
+  const { client, topic: topicId } = running
   for (const value of ['one', 'two', 'three']) await client.send(topicId, 0, value)
   client.close()
   const log = [...running.store.logs.values()][0]
@@ -84,9 +83,8 @@ test('a fetch response uses the stored batch buffers without copying them', asyn
 })
 
 test('a consumer that reaches lost records receives the offset to resume from', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topicId = await client.createTopic('t', { partitions: 1 })
+  await using running = await runWithTopic({ partitions: 1 })
+  const { client, topic: topicId } = running
   for (const value of ['0', '1', '2', '3']) await client.send(topicId, 0, value)
   client.close()
   const [log] = running.store.logs.values()
@@ -117,9 +115,8 @@ test('a consumer that reaches lost records receives the offset to resume from', 
 })
 
 test('a brief topic description omits old segments and log start offsets; a full one has them', async () => {
-  await using running = await runBroker()
-  const client = await RawClient.ready(running.port)
-  const topicId = await client.createTopic('t', { partitions: 2, segmentEntries: 1 })
+  await using running = await runWithTopic({ partitions: 2, segmentEntries: 1 })
+  const { client, topic: topicId } = running
   for (let i = 0; i < 4; i++) await client.send(topicId, 0, `${i}`)
   const views = async (brief: boolean): Promise<[unknown, number, number]> => {
     const { topics } = await client.ask(describeTopics, { names: ['t'], brief })
