@@ -1,8 +1,8 @@
 // Bugs in src/broker/metadata/shards and the layers below it, which the cluster simulator must detect.
 
-import type { Mutation } from './mutate.ts'
+import type { JudgedMutation, Mutation } from './mutate.ts'
 
-export const CLUSTER_MUTATIONS: readonly Mutation[] = [
+export const CLUSTER_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
   {
     name: 'serve a metadata read from the local replica without a read barrier',
     file: 'src/broker/metadata/shards/shards.js',
@@ -90,6 +90,8 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
     file: 'src/broker/metadata/shards/shard-state-machine.js',
     find: 'if (index <= this.appliedIndex)\n            return;',
     replace: '',
+    // A feed overtakes a snapshot in too few simulations.
+    judge: { file: 'test/unit/broker/metadata/shards/feed.test.js', test: 'has overtaken' },
   },
   {
     name: 'release journal entries that an idle shard still needs',

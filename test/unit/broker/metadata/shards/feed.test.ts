@@ -194,3 +194,14 @@ test('delayed feed messages are sent in order, with the next message to the peer
     [20, node(2), [1, 2].map(feed)],
   ])
 })
+
+test('a Raft snapshot that the feed has overtaken does not undo applied entries', () => {
+  const state = emptyState()
+  const members = { voters: [node(1)], learners: [] }
+  const older = { index: 1, term: 1, members, data: encodeSnapshot(state) }
+  apply(state, createTopic(), 2)
+  const stateMachine = new ShardStateMachine(SHARD, NO_HOOKS)
+  stateMachine.install({ ...older, index: 2, data: encodeSnapshot(state) })
+  stateMachine.install(older)
+  assert.deepEqual([stateMachine.appliedIndex, stateMachine.topics.size], [2, 1])
+})
