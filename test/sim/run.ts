@@ -1,6 +1,7 @@
 // Runs simulations in this process. An uncaught error in a broker or client counts as a violation,
-// because it would end a real process.
+// because it would end a real process. So does a failed assertion that is caught.
 
+import { observeAssertions } from '../../src/base/assert.ts'
 import type { Loop } from '../../src/sim/simulation.ts'
 import { repeat } from '../support/virtual-time.ts'
 
@@ -11,9 +12,11 @@ export async function watched<T>(body: (loop: Loop) => Promise<T>): Promise<T> {
   }
   process.on('uncaughtException', note)
   process.on('unhandledRejection', note)
+  observeAssertions(note)
   try {
     return await body({ repeat, uncaught: () => uncaught.shift() })
   } finally {
+    observeAssertions(undefined)
     process.off('uncaughtException', note)
     process.off('unhandledRejection', note)
   }

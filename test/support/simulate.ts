@@ -1,5 +1,6 @@
 // Runs a test on a simulated cluster in virtual time.
 
+import { observeAssertions } from '../../src/base/assert.ts'
 import { Cluster, type ClusterSetup, settingsOf } from '../../src/sim/cluster.ts'
 import { type NetworkConditions, simWorld } from '../../src/sim/world.ts'
 import { hashes } from './access.ts'
@@ -26,7 +27,7 @@ const DEFAULTS: TestSetup = { hashes, keepsLogs: true, settings: { packSegmentsM
 
 /**
  * Later setups take precedence, and their `settings` are merged. A violation, such as a fatal
- * broker error, fails the test at once.
+ * broker error or a failed assertion, fails the test at once.
  */
 export function simulate(...args: [...setups: TestSetup[], body: TestBody]): Promise<void> {
   const body = args.at(-1) as TestBody
@@ -36,6 +37,7 @@ export function simulate(...args: [...setups: TestSetup[], body: TestBody]): Pro
   const world = simWorld(seed, setup.network)
   const run = (resolve: () => void, reject: (error: unknown) => void): void => {
     const violation = (what: string): void => reject(new Error(what))
+    observeAssertions(reject)
     world.clock.after(deadlineMs, () => violation(`not done in ${deadlineMs} ms of virtual time`))
     const cluster = new Cluster(
       world,
@@ -49,7 +51,9 @@ export function simulate(...args: [...setups: TestSetup[], body: TestBody]): Pro
       .then(() => body(cluster))
       .then(resolve, reject)
   }
-  return driven(world.clock, () => new Promise(run))
+  return driven(world.clock, () => new Promise<void>(run)).finally(() =>
+    observeAssertions(undefined),
+  )
 }
 
 /** The virtual milliseconds that `work` takes. */
