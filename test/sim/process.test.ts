@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { assert as invariant } from '../../src/base/assert.ts'
 import type { Connection } from '../../src/ports/streams.ts'
 import { simWorld } from '../../src/sim/world.ts'
 import { clockSuite } from '../support/ports/clock.suite.ts'
 import { End } from '../support/ports/sim-pair.ts'
+import { simulate } from '../support/simulate.ts'
 import { driven, settle } from '../support/virtual-time.ts'
 
 for (const rate of [0.95, 1.05]) {
@@ -259,4 +261,10 @@ test('a deadlocked simulation fails instead of hanging', async () => {
     clock.runUntil(() => false, settle),
     /standstill/,
   )
+})
+test('a simulated test fails at an assertion that the code catches', async () => {
+  const run = simulate({ brokers: 0 }, async () =>
+    assert.throws(() => invariant(false, 'it holds')),
+  )
+  await assert.rejects(run, { message: 'it holds' })
 })
