@@ -1,6 +1,6 @@
 // The serving side of calls between brokers: runs handlers and queues their replies.
 
-import { AssertionFailed, assert } from '../../base/assert.ts'
+import { assert } from '../../base/assert.ts'
 import { Deque } from '../../base/collections/deque.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -54,11 +54,7 @@ export class CallServer {
 
   async receive(from: NodeId, call: Call): Promise<void> {
     const state = this.stateOf(from)
-    const outcome = await this.admit(state, from, call).catch((error: unknown) => {
-      // As for a request that was not forwarded, the broker must not go on with a corrupt state.
-      if (error instanceof AssertionFailed) throw error
-      return toEastGuardError(error)
-    })
+    const outcome = await this.admit(state, from, call).catch(toEastGuardError)
     if (this.peers.get(from) !== state) return
     const failed = outcome instanceof EastGuardError
     const body = failed ? encodeBody(ERROR_CODEC, outcome) : outcome

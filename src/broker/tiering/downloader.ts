@@ -162,8 +162,11 @@ export class Downloader {
     const { store } = context
     const { key } = at
     const found = store.find(key)
-    if (found?.damage !== undefined) await store.replaceSegment(key)
-    else if (found !== undefined && this.verified.has(found)) return found
+    if (found?.damage !== undefined) {
+      // Once the copy is a replica, its repair replaces it.
+      if (this.awaiting(key) === undefined) return undefined
+      await store.dropSegments([key])
+    } else if (found !== undefined && this.verified.has(found)) return found
     const source = await checker.reader()
     const leftBytes = store.reserveBytes + (await this.deps.space()).totalBytes * FREE_SHARE_MIN
     this.task.throwIfStopped()

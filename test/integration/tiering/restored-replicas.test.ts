@@ -189,6 +189,30 @@ test('a broker keeps its downloads across a restart while another is still downl
     await readsWithoutStore(c, records)
   }))
 
+test('a download that is damaged before it becomes a replica is downloaded again', () =>
+  simulateDamage({}, async (c) => {
+    const records = await saved(c)
+    await c.start(2, withStore({ uploadBytesPerSecond: 60 }))
+    await c.admin.restore()
+    await c.until('two brokers have their copies', () => segmentFilesOf(c, 't').length >= 6)
+    await c.stop(1)
+    const { disk } = c.machine(1)
+    for (const path of disk.paths().filter((one) => /^topics\/t-.*\.log$/.test(one)))
+      disk.flipBit(
+        path,
+        disk.bytesOf(path).findLastIndex((byte) => byte !== 0),
+        0,
+      )
+    await c.start(1)
+    await replicated(c)
+    await c.start(1)
+    assert.deepEqual(
+      c.logs.filter(({ message }) => /replac.* damaged/.test(message)),
+      [],
+    )
+    await readsWithoutStore(c, records)
+  }))
+
 test('a damaged segment is reported, holds up no other, and is downloaded once it is put back', () =>
   simulateDamage({}, async (c, tap) => {
     const records = await saved(c)

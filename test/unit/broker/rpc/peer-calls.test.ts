@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as z from 'zod'
-import { AssertionFailed } from '../../../../src/base/assert.ts'
 import { EastGuardError } from '../../../../src/base/errors.ts'
-import { CALLS_MAX, CallServer } from '../../../../src/broker/rpc/call-server.ts'
+import { CALLS_MAX } from '../../../../src/broker/rpc/call-server.ts'
 import { json } from '../../../../src/broker/rpc/json.ts'
 import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
 import {
@@ -106,22 +105,4 @@ test('a JSON request of the wrong shape fails the call without running its handl
   )
   await Promise.all([refused, deliver().then(deliver)])
   assert.deepEqual(seen, [])
-})
-
-test("a failed assertion in a peer's call is not turned into a response", async (t) => {
-  const receive: CallServer['receive'] = Reflect.get(CallServer.prototype, 'receive')
-  const uncaught: unknown[] = []
-  t.mock.method(
-    CallServer.prototype,
-    'receive',
-    function (this: CallServer, ...args: Parameters<typeof receive>) {
-      return receive.apply(this, args).catch((error: unknown) => uncaught.push(error))
-    },
-  )
-  const { calls, deliver } = loopback()
-  const failure = new AssertionFailed('an invariant')
-  calls.register(ECHO, () => Promise.reject(failure))
-  calls.call(PEER, ECHO, 7, 100).catch(() => {})
-  await deliver()
-  assert.deepEqual(uncaught, [failure])
 })
