@@ -123,7 +123,8 @@ export class Cluster {
   private seed = 0
   /** Until then, an attempt at a change that got no answer can still take effect. */
   private settledMs = 0
-  private readonly onClose: (() => void)[] = []
+  /** The calls of `changesSettled` that are waiting. */
+  private readonly settling = new Set<() => void>()
   private keepsProcessAlive = false
   private closed = false
 
@@ -256,8 +257,13 @@ export class Cluster {
     const { clock } = this.ports
     const atMs = Math.min(this.settledMs, limitMs)
     if (atMs <= clock.monotonic() || this.closed) return
-    const closed = new Promise<void>((resolve) => this.onClose.push(resolve))
+    let end!: () => void
+    const closed = new Promise<void>((resolve) => {
+      end = resolve
+    })
+    this.settling.add(end)
     await within(clock, { atMs, signal }, 'a pause', closed).catch(() => {})
+    this.settling.delete(end)
   }
 
   /**
@@ -350,7 +356,7 @@ export class Cluster {
 
   close(): void {
     this.closed = true
-    for (const resolve of this.onClose.splice(0)) resolve()
+    for (const end of this.settling) end()
     this.seedCheck.close()
     for (const connection of this.allConnections) connection.close()
     this.batcher.close()
