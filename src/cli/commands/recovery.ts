@@ -121,9 +121,8 @@ async function showLosses(out: Output, { losses, omittedLosses }: RecoveryReport
     return await out.line('every segment that the survivors know of has a copy')
   if (losses.length + omittedLosses > LOSSES_SHOWN) {
     await out.table(['topic', 'partitions', 'lost records', 'lost ends'], lossesByTopic(losses))
-    const listed =
-      omittedLosses > 0 ? `these ${losses.length}, of ${losses.length + omittedLosses},` : 'the'
-    return await out.line(`--json lists ${listed} spans of lost offsets`)
+    if (omittedLosses > 0) out.warn(`the report lacks ${plural(omittedLosses, 'further span')}`)
+    return await out.line('--json lists the spans of lost offsets')
   }
   await out.table(
     ['topic', 'partition', 'lost from offset', 'records', 'continues at'],
