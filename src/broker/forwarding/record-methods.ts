@@ -147,6 +147,17 @@ export const DRAIN = {
   }),
   response: s.struct({}),
 }
+
+/**
+ * DRAIN, which also reports whether the client has lately sent this broker a batch for one of those
+ * partitions. Release 0.2.0 answers UNKNOWN_OPERATION.
+ */
+export const DRAIN_AND_REPORT = {
+  name: 'records.drainAndReport',
+  request: DRAIN.request,
+  response: s.struct({ hasRecentWrite: s.bool }),
+}
+export type DrainRequest = s.ValueOf<typeof DRAIN.request>
 export type DrainedPartition = s.ValueOf<typeof DRAIN.request>['partitions'][number]
 
 /**

@@ -29,6 +29,7 @@ export class Connections {
       deliveries: new Deliveries(),
       handovers: new WeakMap(),
       heldUp: undefined,
+      switchedMs: Number.NEGATIVE_INFINITY,
       hasProduced: false,
       isRedirected: false,
       queueCount: 0,

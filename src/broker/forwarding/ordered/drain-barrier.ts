@@ -4,15 +4,21 @@
 //
 // Drains cannot wait for each other in a cycle, because each waits only for those of earlier moves.
 // That does not hold for a call that covers several moves, so a slow one is replaced by one per move.
+//
+// No broker can see a batch that is still in the network. If one is likely, and no sequence would
+// show that it is missing, the brokers are asked again when it has had the time to arrive.
 
 import type { ErrorCode } from '../../../base/errors.ts'
 import { nextTurn, sleep, waitAtMost } from '../../../base/timing.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import { toEastGuardError } from '../../common/errors.ts'
 import type { LeadershipTerm } from '../../range/leadership-terms.ts'
-import { DRAIN, type DrainedPartition } from '../record-methods.ts'
+import { DRAIN, DRAIN_AND_REPORT, type DrainedPartition } from '../record-methods.ts'
+import { RECENT_MS } from './drain-handler.ts'
 import type { OrderedDeps, ProducerConnection } from './types.ts'
 
+/** How late a batch may reach a former leader. TCP sends a lost packet again after 200 to 300 ms. */
+export const NETWORK_DELAY_MS = 500
 /** Below the 30 s after which clients usually resend. A broker that hangs loses its link earlier. */
 const DRAIN_MS_MAX = 20_000
 const PARTITIONS_MAX = 1000
@@ -28,6 +34,14 @@ const RESEND_FOR_MS = 1.5 * DRAIN_MS_MAX
 /** A broker that is down, or is of release 0.1.0, has nothing to forward. */
 const NOTHING_HELD: ReadonlySet<ErrorCode> = new Set(['CONNECTION_FAILED', 'UNKNOWN_OPERATION'])
 
+/** What a connection's first batch for a partition waits for. */
+interface Drain {
+  readonly partition: DrainedPartition
+  readonly term: LeadershipTerm
+  readonly isSequenced: boolean
+  readonly limitMs: number
+}
+
 /** One call to every other broker. */
 interface Round {
   readonly startedMs: number
@@ -39,6 +53,8 @@ interface Round {
   isDone: boolean
   /** Whether a broker may have left batches behind. */
   hasFailed: boolean
+  /** Whether the client has lately written to one of the partitions through another broker. */
+  hasRecentWrite: boolean
 }
 
 export class DrainBarrier {
@@ -52,22 +68,37 @@ export class DrainBarrier {
     this.deps = deps
   }
 
-  /**
-   * Resolves with whether the drain is complete. `movedAtMs` is the wall time that the metadata
-   * gives for the start of the term.
-   */
-  async drain(
-    connection: ProducerConnection,
-    partition: DrainedPartition,
-    movedAtMs: number,
-    limitMs: number,
-  ): Promise<boolean> {
+  /** Resolves with whether the drain is complete. */
+  async drain(connection: ProducerConnection, request: Drain): Promise<boolean> {
     const { clock } = this.deps
-    const { input, awaited } = connection
     const startMs = clock.monotonic()
     if (startMs - (connection.heldUp?.untilMs ?? startMs) >= CONSECUTIVE_MS)
       connection.heldUp = undefined
-    const endMs = startMs + Math.min(limitMs, DRAIN_MS_MAX) - (connection.heldUp?.totalMs ?? 0)
+    const limitMs = Math.min(request.limitMs, DRAIN_MS_MAX) - (connection.heldUp?.totalMs ?? 0)
+    if (limitMs <= 0) return false
+    const endMs = startMs + limitMs
+    let outcome = await this.askAll(connection, request, endMs)
+    if (outcome.isComplete && outcome.hasRecentWrite && !request.isSequenced) {
+      const arrivedMs = timeOfSwitch(connection, request.term, startMs) + NETWORK_DELAY_MS
+      if (arrivedMs > startMs) {
+        const nowMs = clock.monotonic()
+        await sleep(clock, Math.max(0, Math.min(arrivedMs - nowMs, (endMs - nowMs) / 2)))
+        outcome = await this.askAll(connection, request, endMs)
+      }
+    }
+    const untilMs = clock.monotonic()
+    const before = connection.heldUp ?? { totalMs: 0, untilMs: startMs }
+    const totalMs = before.totalMs + untilMs - Math.max(startMs, before.untilMs)
+    connection.heldUp = connection.input.hasUnread() ? { totalMs, untilMs } : undefined
+    return outcome.isComplete
+  }
+
+  private async askAll(
+    { input, awaited }: ProducerConnection,
+    { partition, term: { openedAtMs: movedAtMs } }: Drain,
+    endMs: number,
+  ): Promise<{ isComplete: boolean; hasRecentWrite: boolean }> {
+    const { clock } = this.deps
     const leftMs = (): number => endMs - clock.monotonic()
     const wait = async (round: Round, ms: number): Promise<void> => {
       const waiter = { startedMs: round.startedMs, movedAtMs }
@@ -75,7 +106,6 @@ export class DrainBarrier {
       await waitAtMost(clock, Math.max(0, ms), round.done)
       awaited.delete(waiter)
     }
-    if (leftMs() <= 0) return false
     const client = input.client()
     const shared = this.join(`${client}`, client, partition, movedAtMs)
     let last = shared
@@ -85,11 +115,8 @@ export class DrainBarrier {
         last = this.join(`${client} ${movedAtMs}`, client, partition, movedAtMs)
       await wait(last, leftMs())
     }
-    const untilMs = clock.monotonic()
-    const before = connection.heldUp ?? { totalMs: 0, untilMs: startMs }
-    const totalMs = before.totalMs + untilMs - Math.max(startMs, before.untilMs)
-    connection.heldUp = input.hasUnread() ? { totalMs, untilMs } : undefined
-    return last.isDone && !last.hasFailed && !shared.hasFailed
+    const isComplete = last.isDone && !last.hasFailed && !shared.hasFailed
+    return { isComplete, hasRecentWrite: last.hasRecentWrite }
   }
 
   /** After an incomplete drain, tries to make the client send all its batches again, in order. */
@@ -117,6 +144,7 @@ export class DrainBarrier {
       hasSeveralMoves: false,
       isDone: false,
       hasFailed: false,
+      hasRecentWrite: false,
       startedMs: clock.monotonic(),
       done: nextTurn(clock).then(() => this.run(key, client, round)),
     }
@@ -139,16 +167,34 @@ export class DrainBarrier {
     const { calls, clock } = this.deps
     const { partitions, movedAtMs, startedMs } = round
     const leftMs = (): number => startedMs + DRAIN_MS_MAX - clock.monotonic()
+    const request = { client, movedAtMs, partitions }
+    let isOldRelease = false
     while (leftMs() > 0) {
+      const timeoutMs = Math.ceil(leftMs())
       try {
-        await calls.call(node, DRAIN, { client, movedAtMs, partitions }, Math.ceil(leftMs()))
+        if (isOldRelease) await calls.call(node, DRAIN, request, timeoutMs)
+        else if ((await calls.call(node, DRAIN_AND_REPORT, request, timeoutMs)).hasRecentWrite)
+          round.hasRecentWrite = true
         return true
       } catch (error) {
         const { code } = toEastGuardError(error)
-        if (code !== 'TOO_MANY_REQUESTS') return NOTHING_HELD.has(code)
-        await sleep(clock, RETRY_MS)
+        if (code === 'UNKNOWN_OPERATION' && !isOldRelease) isOldRelease = true
+        else if (code === 'TOO_MANY_REQUESTS') await sleep(clock, RETRY_MS)
+        else return NOTHING_HELD.has(code)
       }
     }
     return false
   }
+}
+
+/**
+ * When the client learnt of the move, at the latest. One refresh of its metadata brings all earlier
+ * moves, so they share one wait. Otherwise a producer that awaits each send would wait for each topic.
+ */
+function timeOfSwitch(connection: ProducerConnection, term: LeadershipTerm, nowMs: number): number {
+  const { switchedMs } = connection
+  const wasKnown =
+    nowMs - switchedMs < RECENT_MS && (term.movedAtMs ?? 0) < switchedMs - NETWORK_DELAY_MS
+  if (!wasKnown) connection.switchedMs = Math.max(switchedMs, nowMs)
+  return connection.switchedMs
 }

@@ -8,12 +8,18 @@ import { nextTurn, sleep } from '../../../base/timing.ts'
 import { MIB } from '../../../model/topic/policy.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
-import { DRAIN, type DrainedPartition } from '../record-methods.ts'
+import type { CallInfo } from '../../rpc/method.ts'
+import {
+  DRAIN,
+  DRAIN_AND_REPORT,
+  type DrainedPartition,
+  type DrainRequest,
+} from '../record-methods.ts'
 import type { OrderedDeps, ProducerConnection } from './types.ts'
 
 const POLL_MS = 25
 /** A connection that has written to the topic this recently may have more batches on their way. */
-const RECENT_MS = 60_000
+export const RECENT_MS = 60_000
 /** One that keeps sending has been read to its end often enough after this many polls. */
 const CAUGHT_UP_POLLS = 8
 /** More than the socket buffers of both ends hold. It ends the wait for one that is always behind. */
@@ -29,7 +35,10 @@ export function serveDrains(
   { calls, clock, runtimes }: OrderedDeps,
   connectionsOf: (client: number) => readonly ProducerConnection[],
 ): void {
-  calls.register(DRAIN, async ({ client, movedAtMs, partitions }, { timeoutMs }) => {
+  const drain = async (
+    { client, movedAtMs, partitions }: DrainRequest,
+    { timeoutMs }: CallInfo,
+  ): Promise<{ hasRecentWrite: boolean }> => {
     const connections = connectionsOf(client)
     const led = partitions.flatMap((asked): LedPartition[] => {
       const runtime = runtimes.get(asked.topicId)
@@ -39,7 +48,7 @@ export function serveDrains(
         connections.some(({ topics }) => topics.get(runtime)?.hasWrittenWithoutTerm)
       return mayHaveBatches ? [{ ...asked, runtime }] : []
     })
-    if (led.length === 0) return {}
+    if (led.length === 0) return { hasRecentWrite: false }
     const startMs = clock.monotonic()
     const untilMs = startMs + timeoutMs
     await afterSocketReads(clock)
@@ -66,8 +75,20 @@ export function serveDrains(
     )
     if (reportRedirects(redirected, led, startMs, clock.monotonic()) || dropped.length > 0)
       throw new EastGuardError('CONNECTION_LOST', 'the client must resend earlier batches')
-    return {}
-  })
+    return { hasRecentWrite: writers.some((writer) => hasWrittenTo(writer, led, startMs)) }
+  }
+  calls.register(DRAIN, drain)
+  calls.register(DRAIN_AND_REPORT, drain)
+}
+
+function hasWrittenTo(
+  { topics, isClosed }: ProducerConnection,
+  partitions: readonly LedPartition[],
+  nowMs: number,
+): boolean {
+  const isRecent = ({ runtime, partition }: LedPartition): boolean =>
+    nowMs - (topics.get(runtime)?.writtenMs.get(partition) ?? -Infinity) < RECENT_MS
+  return !isClosed && partitions.some(isRecent)
 }
 
 /** Whether a batch was refused that no drain had reported by `startMs`. The caller may hold later ones. */

@@ -35,13 +35,14 @@ export class OrderedWrites {
     runtime.use()
     const writes = writesOf(connection, runtime)
     writes.lastWriteMs = this.deps.clock.monotonic()
+    // Partitions that do not exist must not fill the maps.
+    const exists = partition >= 0 && partition < runtime.topic.policy.partitions
+    if (exists) writes.writtenMs.set(partition, writes.lastWriteMs)
     writes.hasWrittenWithoutTerm ||= runtime.terms.of(partition) === undefined
     connection.isRedirected ||=
       connection.input.needsRedirect() && runtime.leaderOf(partition) === undefined
     if (connection.isRedirected) {
-      // Partitions that do not exist must not fill the map.
-      if (partition < runtime.topic.policy.partitions)
-        writes.redirectReportedMs.set(partition, Infinity)
+      if (exists) writes.redirectReportedMs.set(partition, Infinity)
       return request.sink.refused(request.slot, 'NOT_LEADER', 'this broker is stopping')
     }
     let queue = writes.queues.get(partition)
@@ -72,6 +73,7 @@ function writesOf({ topics }: Connection, runtime: TopicRuntime): TopicWrites<Pa
       refused: new Set(),
       redirectReportedMs: new Map(),
       lastWriteMs: 0,
+      writtenMs: new Map(),
       hasWrittenWithoutTerm: false,
     }
     topics.set(runtime, writes)

@@ -25,7 +25,7 @@ import {
 import { isRecentMove, type LeadershipTerm } from '../../range/leadership-terms.ts'
 import { type PartitionRef, partitionName } from '../locations.ts'
 import { PRODUCE_EACH, PRODUCE_SEQUENCED, type ProduceOutcome } from '../record-methods.ts'
-import type { DrainBarrier } from './drain-barrier.ts'
+import { type DrainBarrier, NETWORK_DELAY_MS } from './drain-barrier.ts'
 import type { OrderedDeps, ProducerConnection, TopicWrites, Unanswered } from './types.ts'
 
 /** The part of a request's time-out that is not spent on drains or on catching up. */
@@ -68,7 +68,7 @@ interface QueuedBatch {
   batch: Uint8Array
   /** This broker's latest term when the batch arrived. Pending while its metadata may be behind. */
   term: LeadershipTerm | undefined | 'pending'
-  /** Whether all earlier batches had been answered when it was last sent. */
+  /** Whether no earlier batch was unanswered, or could be in the network, when it was last sent. */
   wasOldest: boolean
 }
 
@@ -93,6 +93,8 @@ export class PartitionQueue implements ProduceSink, Unanswered {
   /** The other leader has answered the last call, but cannot append, as without a lease. */
   private isLeaderWaiting = false
   private hasCurrentMetadata: boolean
+  /** Until then, an earlier batch may still reach a former leader and fill a gap in the sequence. */
+  private expectsEarlierUntilMs = 0
   /** The attempts that have failed since a batch was answered or the segment was opened. */
   private retries:
     | { count: number; readonly sinceMs: number; readonly segment: number | undefined }
@@ -140,6 +142,10 @@ export class PartitionQueue implements ProduceSink, Unanswered {
 
   private get term(): LeadershipTerm | undefined {
     return this.ref.runtime.terms.of(this.ref.partition)
+  }
+
+  private get expectsEarlier(): boolean {
+    return this.deps.clock.monotonic() < this.expectsEarlierUntilMs
   }
 
   /** Otherwise no client can have been told that another broker leads the partition. */
@@ -235,9 +241,15 @@ export class PartitionQueue implements ProduceSink, Unanswered {
   private async drain(term: LeadershipTerm, first: QueuedBatch): Promise<void> {
     const { barrier, connection, writes } = this
     const { runtime, partition } = this.ref
-    const { epoch, openedAtMs } = term
-    const drained = { topicId: runtime.topic.topicId, partition, epoch }
-    const isComplete = await barrier.drain(connection, drained, openedAtMs, this.spareMs(first))
+    const { epoch } = term
+    const limitMs = this.spareMs(first)
+    this.expectsEarlierUntilMs = this.deps.clock.monotonic() + Math.min(NETWORK_DELAY_MS, limitMs)
+    const isComplete = await barrier.drain(connection, {
+      partition: { topicId: runtime.topic.topicId, partition, epoch },
+      term,
+      isSequenced: isSequenced(first),
+      limitMs,
+    })
     if (!isComplete && barrier.closeForResend(connection, term)) this.failAll(RESEND_FIRST)
     else writes.drainedEpochs.set(partition, epoch)
   }
@@ -256,7 +268,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     const { number, request, batch } = entry
     const { transaction } = request
     this.unsent = number + 1
-    entry.wasOldest = this.appending++ === 0
+    entry.wasOldest = this.appending++ === 0 && !this.expectsEarlier
     const attempt = {
       topicIdBytes: request.topicIdBytes,
       topicIdAt: request.topicIdAt,
@@ -356,7 +368,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
       const fits = bytes <= CALL_BYTES_MAX && taken.length < countMax
       if (entry !== first && !(fits && mayShareCall(first, entry))) break
       taken.push(entry)
-      entry.wasOldest = entry === first
+      entry.wasOldest = entry === first && !this.expectsEarlier
       this.unsent = entry.number + 1
     }
     return taken

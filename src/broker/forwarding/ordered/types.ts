@@ -47,6 +47,8 @@ export interface TopicWrites<Queue = Unanswered> {
   /** For the partitions that a redirect has refused, when a drain first failed for that, or Infinity. */
   readonly redirectReportedMs: Map<number, number>
   lastWriteMs: number
+  /** The same, by partition. */
+  readonly writtenMs: Map<number, number>
   /** Whether it has written to a partition that this broker has not led since it started. */
   hasWrittenWithoutTerm: boolean
 }
@@ -58,6 +60,8 @@ export interface ProducerConnection<Queue = Unanswered> {
   readonly awaited: Set<AwaitedDrain>
   /** The drains that held up its unread requests one after another, on the monotonic clock. */
   heldUp: { readonly totalMs: number; readonly untilMs: number } | undefined
+  /** When its client was last seen to change over from a former leader, on the monotonic clock. */
+  switchedMs: number
   /** Whether a batch has reached the broker, with a producer id or without. */
   hasProduced: boolean
   /** Whether all its new batches are refused, because this broker is stopping. */

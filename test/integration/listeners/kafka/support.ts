@@ -1,12 +1,20 @@
 // Connections, requests about partition 0 of the topic `t`, and checks of Kafka's error codes.
 
 import assert from 'node:assert/strict'
+import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import type { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
-import { first, produceRequest } from '../../../support/kafka/partition.ts'
+import {
+  batchAt,
+  first,
+  locate,
+  produceRequest,
+  send,
+  withTopic,
+} from '../../../support/kafka/partition.ts'
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import { errorName } from '../../../support/kafka/raw-transaction.ts'
 import { KAFKA_PORT } from '../../../support/setups.ts'
@@ -30,6 +38,22 @@ export function assertErrorIn(response: object, expected: keyof typeof KAFKA_ERR
 
 export function connectTo(cluster: Cluster, host: string): Promise<RawClient> {
   return connectKafka(cluster, { host, port: KAFKA_PORT })
+}
+
+/** Moves partition 0, which then has one record with the timestamp 0. */
+export async function afterMove(cluster: Cluster, policy: Partial<TopicPolicy> = {}) {
+  const before = await withTopic(cluster, {
+    leaderRotation: 'round-robin',
+    retentionMs: -1,
+    segmentEntries: 1,
+    ...policy,
+  })
+  await send(before.leader, batchAt([0]))
+  await cluster.sleep(1000)
+  await cluster.admin.alterTopic('t', { segmentEntries: 100_000, leaderRotation: 'sticky' })
+  const { leader, node } = await locate(cluster)
+  assert.notEqual(node.host, before.node.host)
+  return { former: before.leader, formerHost: before.node.host, leader, leaderHost: node.host }
 }
 
 /** As `send` with acks=all, but with the request's time-out. */

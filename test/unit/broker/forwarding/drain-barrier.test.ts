@@ -13,7 +13,13 @@ import { driven } from '../../../support/virtual-time.ts'
 test('the pauses between the drains of a busy connection do not count towards their limit', async () => {
   const clock = new SimClock()
   let answered = 0
-  const calls = { call: () => sleep(clock, 30).then(() => answered++) }
+  const calls = {
+    call: () =>
+      sleep(clock, 30).then(() => {
+        answered++
+        return { hasRecentWrite: false }
+      }),
+  }
   const barrier = new DrainBarrier({
     clock,
     calls,
@@ -23,12 +29,12 @@ test('the pauses between the drains of a busy connection do not count towards th
   const connection = { input, awaited: new Set() } as unknown as ProducerConnection
   await driven(clock, async () => {
     for (let partition = 0; partition < 20; partition++) {
-      await barrier.drain(
-        connection,
-        { topicId: topicId('1'.repeat(32)), partition, epoch: 2 },
-        0,
-        3000,
-      )
+      await barrier.drain(connection, {
+        partition: { topicId: topicId('1'.repeat(32)), partition, epoch: 2 },
+        term: { epoch: 2, openedAtMs: 0, movedAtMs: 0 },
+        isSequenced: false,
+        limitMs: 3000,
+      })
       assert.equal(answered, partition + 1)
       await sleep(clock, 500)
     }
