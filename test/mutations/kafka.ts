@@ -5,6 +5,8 @@ import type { JudgedMutation } from './mutate.ts'
 const RECORD_TESTS = 'test/integration/listeners/kafka/records.test.js'
 const MOVE_TESTS = 'test/integration/listeners/kafka/moves.test.js'
 const DRAIN_TESTS = 'test/integration/listeners/kafka/drains.test.js'
+const LATE_TESTS = 'test/integration/listeners/kafka/late-batches.test.js'
+const HANDOVER_TESTS = 'test/integration/listeners/kafka/handovers.test.js'
 const ORDERED = 'src/broker/forwarding/ordered'
 
 export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
@@ -56,6 +58,27 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
     find: 'isRead(clock, writer, movedAtMs)',
     replace: '() => true',
     judge: { file: MOVE_TESTS, test: 'has not read yet' },
+  },
+  {
+    name: 'an earlier wait for the network counts for a later move',
+    file: `${ORDERED}/drain-barrier.js`,
+    find: '< switchedMs - NETWORK_DELAY_MS',
+    replace: '< Infinity',
+    judge: { file: LATE_TESTS, test: 'after the next move' },
+  },
+  {
+    name: 'a broker of release 0.2.0 is not drained',
+    file: `${ORDERED}/drain-barrier.js`,
+    find: '&& !isOldRelease',
+    replace: '&& false',
+    judge: { file: LATE_TESTS, test: 'is still drained' },
+  },
+  {
+    name: 'a busy consumer is served at each fetch once it seemed to have discarded a response',
+    file: `${ORDERED}/handover.js`,
+    find: 'deliveries.hasDelivered(runtime, position)',
+    replace: 'false',
+    judge: { file: HANDOVER_TESTS, test: 'ever more rarely' },
   },
   {
     name: 'a resize does not wait for a new leader',

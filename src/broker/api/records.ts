@@ -58,6 +58,8 @@ export interface ClientInput {
   closeForResend(): boolean
   /** Whether it will soon be closed, and an error must first make its client connect to another broker. */
   needsRedirect(): boolean
+  /** When a rebalance of a classic group last ended on it, on the monotonic clock, or -Infinity. */
+  rebalancedAtMs(): number
   /** Answers its waiting fetch now, if it has one. */
   finishFetch(): void
 }

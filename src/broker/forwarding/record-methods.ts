@@ -161,8 +161,8 @@ export type DrainRequest = s.ValueOf<typeof DRAIN.request>
 export type DrainedPartition = s.ValueOf<typeof DRAIN.request>['partitions'][number]
 
 /**
- * For each position, whether this broker may be delivering its record to that Kafka client. Release
- * 0.2.0 answers UNKNOWN_OPERATION.
+ * For each position, the response of this broker that may be delivering its record to that Kafka
+ * client. Release 0.2.0 answers UNKNOWN_OPERATION.
  */
 export const DELIVERING = {
   name: 'records.delivering',
@@ -170,5 +170,20 @@ export const DELIVERING = {
     client: s.u32,
     positions: s.list(s.struct({ topicId: TOPIC_ID, partition: s.u32, offset: s.u53 })),
   }),
-  response: s.list(s.bool),
+  response: s.struct({
+    /** The time since the client last completed a rebalance through this broker. */
+    rebalancedAgoMs: s.optional(s.u53),
+    deliveries: s.list(
+      s.optional(
+        s.struct({
+          /** Undefined while the fetch is unanswered. */
+          answeredAgoMs: s.optional(s.u53),
+          /** How long the consumer has lately taken to handle a response. */
+          handlingMs: s.u53,
+        }),
+      ),
+    ),
+  }),
 }
+export type DeliveryReport = s.ValueOf<typeof DELIVERING.response>
+export type PossibleDelivery = NonNullable<DeliveryReport['deliveries'][number]>

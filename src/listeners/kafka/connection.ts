@@ -124,6 +124,7 @@ export class KafkaConnection extends ClientConnection {
       isPreparingBatches: false,
       resendsInOrder: false,
       exitsWithoutConnection: false,
+      rebalancedAtMs: Number.NEGATIVE_INFINITY,
       delay: (request) => {
         this.delayed = request
         if (request.isFetch && context.hidesMoves === true) this.forwardableRequestAt = this.now()
@@ -352,6 +353,7 @@ export class KafkaConnection extends ClientConnection {
         this.session.exitsWithoutConnection &&
         this.resendsInOrder &&
         this.now() < this.redirectsUntil,
+      rebalancedAtMs: () => this.session.rebalancedAtMs,
       finishFetch: () => this.finishFetch(),
     })
   }

@@ -47,6 +47,8 @@ export interface KafkaClientSession extends Services {
   resendsInOrder: boolean
   /** Whether the client may exit when its last connection is closed. */
   exitsWithoutConnection: boolean
+  /** See ClientInput. */
+  rebalancedAtMs: number
   /** Registers the current request as waiting. The registration ends with its response. */
   delay(request: DelayedRequest): void
   /** Tells the connection what kind of producer it has, which decides how it is closed. */

@@ -2,13 +2,16 @@
 
 import type { ReadPosition } from '../../api/records.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
+import type { PossibleDelivery } from '../record-methods.ts'
 
 /** The consumer's next fetch may be on its way for this long after a response. */
 const NEXT_FETCH_MS = 250
 /** A consumer that fetches again is done with a response, but an older fetch may still be asked about. */
 const DONE_MS = 1000
-/** A consumer that stays at one offset for this long has probably discarded the response. */
-export const DISCARDED_MS = 6000
+/** Assumed until a consumer has handled its first response. */
+const UNKNOWN_HANDLING_MS = 2500
+/** A slow response counts half as much after this long. */
+const HANDLING_HALF_LIFE_MS = 60_000
 
 /** On the monotonic clock; Infinity until it has happened. */
 interface FetchTimes {
@@ -29,8 +32,18 @@ export class Deliveries {
   /** By partition, its latest fetch. */
   private readonly topics = new WeakMap<TopicRuntime, Map<number, Delivery>>()
   private times: FetchTimes = { answeredMs: 0, nextFetchMs: 0 }
+  /** Whether the latest response had records. */
+  private hasRecords = false
+  /** The longest recent time from a response with records to the next fetch. */
+  private handling: { readonly ms: number; readonly atMs: number } | undefined
 
   onFetch(nowMs: number): void {
+    if (this.hasRecords) {
+      const { ms, atMs } = this.handling ?? { ms: 0, atMs: nowMs }
+      const earlierMs = ms / 2 ** ((nowMs - atMs) / HANDLING_HALF_LIFE_MS)
+      this.handling = { ms: Math.max(earlierMs, nowMs - this.times.answeredMs), atMs: nowMs }
+    }
+    this.hasRecords = false
     this.times.nextFetchMs = nowMs
     this.times = { answeredMs: Infinity, nextFetchMs: Infinity }
   }
@@ -47,6 +60,7 @@ export class Deliveries {
   onRecords(runtime: TopicRuntime, partition: number, endOffset: number): void {
     const delivery = this.topics.get(runtime)?.get(partition)
     if (delivery !== undefined) delivery.endOffset = endOffset
+    this.hasRecords = true
   }
 
   onAnswered(nowMs: number): void {
@@ -68,14 +82,27 @@ export class Deliveries {
     return true
   }
 
-  mayInclude(runtime: TopicRuntime, { partition, offset }: ReadPosition, nowMs: number): boolean {
+  /** Whether the latest response here for that offset had its record. */
+  hasDelivered(runtime: TopicRuntime, { partition, offset }: ReadPosition): boolean {
+    const delivery = this.topics.get(runtime)?.get(partition)
+    return offset === delivery?.offset && offset < delivery.endOffset
+  }
+
+  /** The fetch that may be delivering the record at that position. */
+  find(
+    runtime: TopicRuntime,
+    { partition, offset }: ReadPosition,
+    nowMs: number,
+  ): PossibleDelivery | undefined {
     const delivery = this.topics.get(runtime)?.get(partition)
     if (delivery === undefined || offset < delivery.offset || offset > delivery.endOffset)
-      return false
+      return undefined
     const { answeredMs, nextFetchMs } = delivery.times
-    if (offset === delivery.offset && nowMs - answeredMs >= DISCARDED_MS) return false
-    return (
-      nowMs < (offset < delivery.endOffset ? nextFetchMs + DONE_MS : answeredMs + NEXT_FETCH_MS)
-    )
+    const doneMs = offset < delivery.endOffset ? nextFetchMs + DONE_MS : answeredMs + NEXT_FETCH_MS
+    if (nowMs >= doneMs) return undefined
+    return {
+      answeredAgoMs: answeredMs <= nowMs ? Math.round(nowMs - answeredMs) : undefined,
+      handlingMs: Math.round(this.handling?.ms ?? UNKNOWN_HANDLING_MS),
+    }
   }
 }

@@ -7,18 +7,18 @@
 
 import { waitAtMost } from '../../../base/timing.ts'
 import type { ReadPosition, ReadSpan } from '../../api/records.ts'
-import { isRecentMove } from '../../range/leadership-terms.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
-import { DELIVERING } from '../record-methods.ts'
+import { DELIVERING, type DeliveryReport, type PossibleDelivery } from '../record-methods.ts'
 import type { Connections } from './connections.ts'
-import { DISCARDED_MS } from './deliveries.ts'
 import { afterSocketReads } from './drain-handler.ts'
+import { mustWait, pendingHandover } from './handover.ts'
 import type { ConsumerConnection, Handover, OrderedDeps } from './types.ts'
 
 const CALL_MS = 2000
 const CATCH_UP_MS_MAX = 500
 /** How long after a move a fetch that failed at the former leader may be retried here. */
 const RETRIED_MS = 10_000
+const NO_REPORT: DeliveryReport = { rebalancedAgoMs: undefined, deliveries: [] }
 
 interface Asked {
   readonly runtime: TopicRuntime
@@ -33,25 +33,45 @@ export class OrderedReads {
   constructor(deps: OrderedDeps, all: Connections) {
     this.connections = all
     this.deps = deps
-    const { calls, clock, runtimes } = deps
-    calls.register(DELIVERING, async ({ client, positions }) => {
-      await afterSocketReads(clock)
-      const connections = all.ofClient(client).filter((each) => each.client === client)
-      const nowMs = clock.monotonic()
-      const delivering = new Set<ConsumerConnection>()
-      const answers = positions.map((position) => {
-        const runtime = connections.length > 0 ? runtimes.get(position.topicId) : undefined
-        if (runtime === undefined) return false
-        const found = connections.filter(({ deliveries }) =>
-          deliveries.mayInclude(runtime, position, nowMs),
-        )
-        for (const connection of found) delivering.add(connection)
-        return found.length > 0
-      })
-      // A long poll could outlast the caller's wait.
-      for (const { input } of delivering) input.finishFetch()
-      return answers
+    deps.calls.register(DELIVERING, async ({ client, positions }) => {
+      await afterSocketReads(deps.clock)
+      return this.report(client, positions)
     })
+  }
+
+  private report(client: number, positions: readonly ReadPosition[]): DeliveryReport {
+    const { clock, runtimes } = this.deps
+    const connections = this.connectionsOf(client)
+    const nowMs = clock.monotonic()
+    const delivering = new Set<ConsumerConnection>()
+    const deliveries = positions.map((position) => {
+      const runtime = connections.length > 0 ? runtimes.get(position.topicId) : undefined
+      if (runtime === undefined) return undefined
+      let latest: PossibleDelivery | undefined
+      for (const connection of connections) {
+        const found = connection.deliveries.find(runtime, position, nowMs)
+        if (found === undefined) continue
+        delivering.add(connection)
+        if (latest === undefined || (found.answeredAgoMs ?? -1) < (latest.answeredAgoMs ?? -1))
+          latest = found
+      }
+      return latest
+    })
+    // A long poll could outlast the caller's wait.
+    for (const { input } of delivering) input.finishFetch()
+    return { rebalancedAgoMs: this.rebalancedAgoMs(client), deliveries }
+  }
+
+  private connectionsOf(client: number): ConsumerConnection[] {
+    return this.connections.ofClient(client).filter((each) => each.client === client)
+  }
+
+  private rebalancedAgoMs(client: number): number | undefined {
+    const atMs = this.connectionsOf(client).reduce(
+      (latest, { input }) => Math.max(latest, input.rebalancedAtMs()),
+      -Infinity,
+    )
+    return atMs === -Infinity ? undefined : Math.round(this.deps.clock.monotonic() - atMs)
   }
 
   /** See RecordsApi.beginFetch. */
@@ -83,14 +103,24 @@ export class OrderedReads {
     if (unled.length > 0) await this.catchUp(unled.map(({ position }) => position))
     for (const { runtime, position } of unled) needsAsking(runtime, position)
     if (asked.length === 0) return held
-    const answers = await this.ask(
+    const reports = await this.ask(
       input.client(),
       asked.map(({ position }) => position),
     )
+    const nowMs = clock.monotonic()
+    const rebalancedAgoMs = Math.min(
+      this.rebalancedAgoMs(input.client()) ?? Infinity,
+      ...reports.map((report) => report.rebalancedAgoMs ?? Infinity),
+    )
     for (const [i, { runtime, position, handover }] of asked.entries()) {
-      handover.isServed = !answers.some((isDelivering) => isDelivering[i])
-      if (handover.isServed) deliveries.add(runtime, position)
-      else held.add(position)
+      handover.isServed = !reports.some(
+        ({ deliveries: { [i]: delivery } }) =>
+          delivery !== undefined && mustWait(handover, delivery, rebalancedAgoMs, nowMs),
+      )
+      if (handover.isServed) {
+        handover.sinceMs = nowMs
+        deliveries.add(runtime, position)
+      } else held.add(position)
     }
     return held
   }
@@ -114,42 +144,14 @@ export class OrderedReads {
   }
 
   /** A broker that does not answer counts as delivering nothing. */
-  private ask(client: number, positions: readonly ReadPosition[]): Promise<(readonly boolean[])[]> {
+  private ask(client: number, positions: readonly ReadPosition[]): Promise<DeliveryReport[]> {
     const { calls } = this.deps
     return Promise.all(
       this.deps
         .kafkaPeers()
         .map((node) =>
-          calls.call(node, DELIVERING, { client, positions }, CALL_MS).catch(() => []),
+          calls.call(node, DELIVERING, { client, positions }, CALL_MS).catch(() => NO_REPORT),
         ),
     )
   }
-}
-
-/**
- * The handover if the other brokers must be asked. They are asked again if the offset changes before
- * the consumer has taken records from here: it is then still handling another broker's response.
- */
-function pendingHandover(
-  { handovers, deliveries }: ConsumerConnection,
-  runtime: TopicRuntime,
-  position: ReadPosition,
-  nowMs: number,
-): Handover | undefined {
-  const { partition, offset } = position
-  const term = runtime.terms.of(partition)
-  if (term === undefined || !isRecentMove(term, nowMs)) return undefined
-  const partitions = handovers.get(runtime) ?? new Map<number, Handover>()
-  const known = partitions.get(partition)
-  if (known?.epoch === term.epoch) {
-    known.isDone ||= known.isServed && deliveries.isContinuedBy(runtime, position)
-    if (known.isDone) return undefined
-    if (known.offset === offset) {
-      known.isServed ||= nowMs - known.sinceMs >= DISCARDED_MS
-      return known.isServed ? undefined : known
-    }
-  }
-  const handover = { epoch: term.epoch, offset, sinceMs: nowMs, isServed: false, isDone: false }
-  handovers.set(runtime, partitions.set(partition, handover))
-  return handover
 }

@@ -74,11 +74,13 @@ export interface ProducerConnection<Queue = Unanswered> {
 export interface Handover {
   /** That of this broker's term. */
   readonly epoch: number
-  /** The offset that the consumer has asked for since `sinceMs`, on the monotonic clock. */
   readonly offset: number
-  readonly sinceMs: number
+  /** When the consumer first asked for that offset or was last served, on the monotonic clock. */
+  sinceMs: number
   /** Whether that offset gets its records. */
   isServed: boolean
+  /** How often the consumer has asked for the offset again after it got the records. */
+  retries: number
   /** Whether the consumer has taken records from this broker. */
   isDone: boolean
 }

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { prng } from '../../../../src/base/prng.ts'
-import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
@@ -11,7 +10,6 @@ import { numbers } from '../../../support/groups/records.ts'
 import {
   batchAt,
   first,
-  locate,
   poll,
   send,
   splitOrMerge,
@@ -25,7 +23,7 @@ import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
 import { cutOff, delayBrokerLinks, reconnect } from '../../links.ts'
 import { NaiveConsumer, NaiveProducer, PRODUCER_MODES, Routes } from './naive-clients.ts'
-import { assertError, connectTo, sendWithin } from './support.ts'
+import { afterMove, assertError, connectTo, sendWithin } from './support.ts'
 
 const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
 const PARTITIONS = 4
@@ -80,17 +78,6 @@ async function runThroughMoves(cluster: Cluster, seed: number): Promise<void> {
 for (let seed = 1; seed <= seedCount(90, 3); seed++) {
   test(`${PRODUCER_MODES[seed % 3]} producers and their consumers notice no move, split or merge (seed ${seed}) [long]`, () =>
     simulate(KAFKA_CLUSTER, { seed, brokers: 5 }, (cluster) => runThroughMoves(cluster, seed)))
-}
-
-/** Moves partition 0, which then has one record with the timestamp 0. */
-async function afterMove(cluster: Cluster, policy: Partial<TopicPolicy> = {}) {
-  const before = await withTopic(cluster, { ...ROTATING, segmentEntries: 1, ...policy })
-  await send(before.leader, batchAt([0]))
-  await cluster.sleep(1000)
-  await cluster.admin.alterTopic('t', { segmentEntries: 100_000, leaderRotation: 'sticky' })
-  const { leader, node } = await locate(cluster)
-  assert.notEqual(node.host, before.node.host)
-  return { former: before.leader, formerHost: before.node.host, leader, leaderHost: node.host }
 }
 
 test("a producer's second batch waits for its first one, which a former leader forwards", () =>
@@ -208,15 +195,6 @@ test('only clients that are known to parse leader hints get them', () =>
     }
   }))
 
-test('a new leader serves an offset that the consumer has fetched elsewhere and discarded, after a while', () =>
-  simulate(KAFKA_CLUSTER, async (cluster) => {
-    const { former, leader } = await afterMove(cluster)
-    assert.deepEqual(timestampsIn(await poll(former, 0)), [0])
-    assert.deepEqual(timestampsIn(await poll(leader, 0)), [])
-    await cluster.sleep(6000)
-    assert.deepEqual(timestampsIn(await poll(leader, 0)), [0])
-  }))
-
 test('a former leader that reaches no replica fails a fetch of many partitions after one time-out', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, formerHost } = await afterMove(cluster, { partitions: 8, replicationFactor: 1 })
@@ -253,57 +231,6 @@ test('batches without a sequence wait in order for a leader whose lease has laps
       (await Promise.all(sends)).map(({ baseOffset }) => baseOffset),
       [0, 1, 2],
     )
-  }))
-
-test('a new leader holds a partition again when the consumer begins a long-delayed response', () =>
-  simulate(KAFKA_CLUSTER, async (cluster) => {
-    const { former, leader } = await afterMove(cluster)
-    await send(leader, batchAt([1, 2]))
-    assert.deepEqual(timestampsIn(await poll(former, 1)), [1, 2])
-    await cluster.sleep(7000)
-    await poll(leader, 1)
-    assert.deepEqual(timestampsIn(await poll(leader, 2)), [])
-    await send(leader, batchAt([3]))
-    assert.deepEqual(timestampsIn(await poll(leader, 3)), [3])
-  }))
-
-test('of two fetches of one offset from a former leader and the new one, only the first gets records', () =>
-  simulate(KAFKA_CLUSTER, async (cluster) => {
-    const { former, formerHost, leader } = await afterMove(cluster)
-    await poll(former, 0)
-    await send(leader, batchAt([1]))
-    for (const host of hostsOf(cluster))
-      cluster.world.network.change(formerHost, host, { latencyMs: [40, 40] })
-    await cluster.sleep(400)
-    const answers = await Promise.all([
-      poll(former, 1),
-      cluster.sleep(5).then(() => poll(leader, 1)),
-    ])
-    assert.deepEqual(answers.map(timestampsIn), [[1], []])
-  }))
-
-test('after a crash, a retried fetch does not repeat the records of a newer one, and a seek does', () =>
-  simulate(KAFKA_CLUSTER, async (cluster) => {
-    const { leader: former, node, other } = await withTopic(cluster, { retentionMs: -1 })
-    await send(former, batchAt([1]))
-    cluster.machineAt(node.host).kill()
-    await cluster.sleep(6000)
-    const { leader } = await locate(cluster, other)
-    const fetched = await Promise.all([poll(leader, 0), poll(leader, 0)])
-    assert.deepEqual(fetched.map(timestampsIn), [[1], []])
-    assert.deepEqual(fetched[1].errorCode, KAFKA_ERROR.NONE)
-    assert.deepEqual(timestampsIn(await poll(leader, 0)), [1])
-  }))
-
-test("a former leader's long poll ends when its consumer fetches from the new leader", () =>
-  simulate(KAFKA_CLUSTER, async (cluster) => {
-    const { former, leader } = await afterMove(cluster)
-    const waiting = poll(former, 1, { maxWaitMs: 60_000 })
-    await cluster.sleep(100)
-    await poll(leader, 1)
-    await cluster.sleep(1000)
-    await send(leader, batchAt([1]))
-    assert.deepEqual([await waiting, await poll(leader, 1)].map(timestampsIn), [[], [1]])
   }))
 
 test('a former leader that is cut off sends the producer elsewhere before its request times out', () =>

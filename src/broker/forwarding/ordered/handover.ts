@@ -1,0 +1,70 @@
+// Decides how long a new leader returns no records to a consumer that a former leader may be serving.
+// The consumer may be handling that response, or may have discarded it, and no broker can see which.
+// Serving it too early can repeat records, and waiting delays them.
+
+import type { ReadPosition } from '../../api/records.ts'
+import { isRecentMove } from '../../range/leadership-terms.ts'
+import type { TopicRuntime } from '../../range/topic-runtime.ts'
+import type { PossibleDelivery } from '../record-methods.ts'
+import type { ConsumerConnection, Handover } from './types.ts'
+
+/** A consumer that stays at one offset for this long and twice its usual time has probably discarded the response. */
+const STALLED_MS = 1000
+const STALLED_MS_MAX = 60_000
+/** A fetch that stays unanswered is probably that of another consumer with the same client id. */
+const UNANSWERED_MS = 6000
+
+/**
+ * The handover if the other brokers must be asked. They are asked again if the offset changes before
+ * the consumer has taken records from here: it is then still handling another broker's response.
+ */
+export function pendingHandover(
+  { handovers, deliveries }: ConsumerConnection,
+  runtime: TopicRuntime,
+  position: ReadPosition,
+  nowMs: number,
+): Handover | undefined {
+  const { partition, offset } = position
+  const term = runtime.terms.of(partition)
+  if (term === undefined || !isRecentMove(term, nowMs)) return undefined
+  const partitions = handovers.get(runtime) ?? new Map<number, Handover>()
+  const known = partitions.get(partition)
+  if (known?.epoch === term.epoch) {
+    known.isDone ||= known.isServed && deliveries.isContinuedBy(runtime, position)
+    if (known.isDone) return undefined
+    if (known.offset === offset) {
+      // kafkajs drops these records and asks again while it handles the other response.
+      if (known.isServed && deliveries.hasDelivered(runtime, position)) {
+        known.isServed = false
+        known.retries++
+      }
+      return known.isServed ? undefined : known
+    }
+  }
+  const handover = {
+    epoch: term.epoch,
+    offset,
+    sinceMs: nowMs,
+    isServed: false,
+    retries: 0,
+    isDone: false,
+  }
+  handovers.set(runtime, partitions.set(partition, handover))
+  return handover
+}
+
+/** `rebalancedAgoMs` is the time since the client last completed a rebalance, or Infinity. */
+export function mustWait(
+  { sinceMs, retries }: Handover,
+  { answeredAgoMs, handlingMs }: PossibleDelivery,
+  rebalancedAgoMs: number,
+  nowMs: number,
+): boolean {
+  const waitedMs = nowMs - sinceMs
+  if (answeredAgoMs === undefined) return waitedMs < UNANSWERED_MS
+  const stalledMs = Math.min(waitedMs, answeredAgoMs)
+  // A member finishes or discards its responses before it rejoins. A rebalance counts only once,
+  // because it may have been that of another group with the same client id.
+  if (rebalancedAgoMs < (retries === 0 ? answeredAgoMs : stalledMs)) return false
+  return stalledMs < Math.min(STALLED_MS_MAX, (STALLED_MS + 2 * handlingMs) * 2 ** retries)
+}
