@@ -45,11 +45,20 @@ export function interrupted(): EastGuardError {
   return new EastGuardError('ABORTED', 'the command was interrupted')
 }
 
-const addedDetails = new WeakMap<object, object>()
+interface FailureContext {
+  /** The start of the message, such as a line of the input. */
+  readonly where: string
+  /** Follows the error's own hint. */
+  readonly advice: string
+  /** Fields for the `detail` that --json prints. */
+  readonly detail: object
+}
 
-/** Adds fields to the `detail` that --json prints for an error of any type. */
-export function withDetail(error: unknown, detail: object): unknown {
-  if (error instanceof Error) addedDetails.set(error, detail)
+const contexts = new WeakMap<object, FailureContext>()
+
+/** Adds to what is printed for an error of any type. */
+export function withContext(error: unknown, context: FailureContext): unknown {
+  if (error instanceof Error) contexts.set(error, context)
   return error
 }
 
@@ -72,11 +81,15 @@ export function exitCodeOf(error: unknown): number {
 /** `where` is a message prefix, such as the line number in a script. */
 export function printFailure(out: Output, error: unknown, where: string = ''): void {
   if (isPipeClosed(error)) return
-  const { code, message: what, hint, retriable, detail: own } = explain(error)
-  const detail = { ...own, ...(error instanceof Error && addedDetails.get(error)) }
+  const { code, message: cause, hint: ownHint, retriable, detail: own } = explain(error)
+  const context = error instanceof Error ? contexts.get(error) : undefined
+  const what = `${context?.where ?? ''}${cause}`
+  const hints = [ownHint, context?.advice ?? ''].filter((hint) => hint !== '')
+  const detail = { ...own, ...context?.detail }
   // After Ctrl-C it does not matter which operation was aborted.
   const message = code === 'ABORTED' ? 'interrupted' : shortened(withoutLogins(withoutTokens(what)))
   if (out.json) {
+    const hint = hints.join('; ')
     out.error(
       printableJson({ error: { code, message: `${where}${message}`, hint, retriable, detail } }),
     )
@@ -87,7 +100,7 @@ export function printFailure(out: Output, error: unknown, where: string = ''): v
   const [first = '', ...rest] = multiline ? message.split('\n') : [message]
   out.error(`${where}${first}`, code === 'ABORTED' ? undefined : code)
   for (const line of rest) out.error(line)
-  if (hint !== '') out.error(`  ${hint}`)
+  for (const hint of hints) out.error(`  ${hint}`)
 }
 
 /** Messages quote their input, which may be a misplaced token. Its id is public. */

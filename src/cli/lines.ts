@@ -8,7 +8,7 @@ const NEWLINE = 10
 
 /**
  * Yields the lines of each chunk as one array. The last line needs no newline. Throws
- * RECORD_TOO_LARGE for a line over `lineBytesMax`.
+ * RECORD_TOO_LARGE for a line over `lineBytesMax`, after yielding the lines before it.
  */
 export async function* linesOf(
   input: AsyncIterable<Uint8Array>,
@@ -32,13 +32,16 @@ export async function* linesOf(
   for await (const chunk of input) {
     const lines: Uint8Array[] = []
     let from = 0
-    for (let at = chunk.indexOf(NEWLINE); at >= 0; at = chunk.indexOf(NEWLINE, from)) {
-      grow(chunk.subarray(from, at))
-      lines.push(take())
-      from = at + 1
+    try {
+      for (let at = chunk.indexOf(NEWLINE); at >= 0; at = chunk.indexOf(NEWLINE, from)) {
+        grow(chunk.subarray(from, at))
+        lines.push(take())
+        from = at + 1
+      }
+      grow(chunk.subarray(from))
+    } finally {
+      if (lines.length > 0) yield lines
     }
-    grow(chunk.subarray(from))
-    if (lines.length > 0) yield lines
   }
   if (pendingBytes > 0) yield [take()]
 }

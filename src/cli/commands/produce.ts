@@ -1,22 +1,20 @@
-// The produce command: writes the records that input/ reads. They are sent in chunks, with a bounded
-// number in flight, so memory use does not depend on the input size.
+// The produce command: writes the records that input/ reads, and says where to resume after a failure.
 
 import { createReadStream, fstatSync, openSync, statSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { type Command, Option } from 'commander'
 import { CODECS, type Codec } from '../../base/compression/codecs.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import type { Producer, ProducerRecord } from '../../client/api.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ACKS, type Acks } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
-import { interrupted, throwIfInterrupted, UsageError, withDetail } from '../failure.ts'
+import { interrupted, UsageError, withContext } from '../failure.ts'
 import { recordReader } from '../input/record-reader.ts'
-import type { Header, InputOptions } from '../input/types.ts'
+import type { Header, InputOptions, PositionUnit } from '../input/types.ts'
 import { plural } from '../output.ts'
 import { headerOption, wholeNumber } from './arguments.ts'
-
-const CHUNKS_WAITING_MAX = 8
+import { Feeder } from './produce-feeder.ts'
+import { refusalCheck } from './produce-refusals.ts'
 
 interface ProduceOptions extends InputOptions {
   readonly header?: readonly Header[]
@@ -59,6 +57,11 @@ export function addProduceCommand(program: Command, context: () => CommandContex
     .option('--repartition', "with --jsonl: ignore the records' partitions")
     .addOption(headerOption())
     .option('--file <path>', 'read this file instead of standard input')
+    .option(
+      '--start-at <N>',
+      'skip the input before line N, or element N of a JSON array',
+      wholeNumber(1),
+    )
     .option('-p, --partition <P>', 'write to this partition', wholeNumber(0))
     .addOption(new Option('--codec <codec>', 'compression').choices(CODECS).default('none'))
     .addOption(new Option('--acks <acks>', "default: the topic's").choices(ACKS))
@@ -67,7 +70,7 @@ export function addProduceCommand(program: Command, context: () => CommandContex
       `
 By default the value is the line without its newline, byte for byte. With --key-field,
 blank lines are skipped, and any other line without that field stops the command.
-When it fails, it says how many records were stored.`,
+When it fails, it says how many records were stored, and how to resume with --start-at.`,
     )
     .action(async (topic: string, options: ProduceOptions) => {
       await produce(context(), topic, options)
@@ -93,7 +96,9 @@ async function produce(
   })
   const totalBytes = inputBytes(file)
   const progress = out.progress(totalBytes, totalBytes > 0 ? 'bytes' : 'records')
-  const feeder = new Feeder(producer, signal)
+  const feeder = new Feeder(producer, refusalCheck(topic, policy, options.codec), signal)
+  let unit: PositionUnit = 'line'
+  let next = 1
   let bytes = 0
   const started = performance.now()
   try {
@@ -107,7 +112,9 @@ async function produce(
         partition: keepsPartitions ? record.partition : options.partition,
       }))
       bytes += chunk.bytes
-      if (records.length > 0) await feeder.send(records)
+      unit = chunk.unit
+      next = chunk.next
+      await feeder.send(records, chunk.positions)
       progress.update(
         totalBytes > 0 ? bytes : feeder.stored,
         `${plural(feeder.stored, 'record')} stored`,
@@ -115,11 +122,9 @@ async function produce(
     }
     await feeder.settled()
   } catch (error) {
-    await Promise.allSettled([producer.close()])
+    await Promise.allSettled([producer.close(), feeder.settled()])
     out.note(`${plural(feeder.stored, 'record')} stored before the failure`)
-    // Report the interrupt rather than the stream error that it caused.
-    const failure = signal.aborted ? interrupted() : error
-    throw withDetail(failure, { recordsStored: feeder.stored })
+    throw resumable(signal.aborted ? interrupted() : error, feeder, unit, next, options)
   } finally {
     progress.stop()
     await producer.close()
@@ -127,6 +132,35 @@ async function produce(
   const seconds = (performance.now() - started) / 1000
   if (out.json) await out.document({ topic, records: feeder.stored, bytes, seconds })
   else out.note(`${plural(feeder.stored, 'record')} stored in ${seconds.toFixed(1)} s`)
+}
+
+/** Adds where to resume to the earliest failure. The input before `next` was given to the feeder. */
+function resumable(
+  thrown: unknown,
+  { stored, failure, lastMaybeStored }: Feeder,
+  unit: PositionUnit,
+  next: number,
+  { startAt = 1 }: ProduceOptions,
+): unknown {
+  const position = failure?.position ?? next
+  const resumeAt = lastMaybeStored === 0 ? startAt : position
+  const resumeMayRepeat = lastMaybeStored >= resumeAt
+  const resume = `repeat the command on the same input with --start-at ${resumeAt}`
+  const prefix = `everything before ${unit} ${resumeAt} is stored`
+  let advice = `${prefix}, and nothing from there on; once the cause is fixed, ${resume}`
+  if (lastMaybeStored === 0) advice = 'this run stored nothing, so it can be repeated'
+  else if (resumeMayRepeat)
+    advice = `${prefix}, and later ${unit}s may be stored too; to lose none, at the risk of duplicates, ${resume}`
+  // Report an interrupt rather than the errors that it caused.
+  const isInterrupt = thrown instanceof EastGuardError && thrown.code === 'ABORTED'
+  const error = isInterrupt ? thrown : (failure?.error ?? thrown)
+  // The readers' other errors name their line themselves.
+  const needsPlace = failure?.wasAlone ?? error instanceof EastGuardError
+  return withContext(error, {
+    where: needsPlace ? `${unit} ${position}: ` : '',
+    advice,
+    detail: { recordsStored: stored, resumeAt, resumeMayRepeat },
+  })
 }
 
 /** An interrupt ends the wait for further input. */
@@ -152,47 +186,4 @@ function openInput(
 function inputBytes(file: string | undefined): number {
   const stat = file === undefined ? fstatSync(0) : statSync(file)
   return stat.isFile() ? stat.size : 0
-}
-
-/** Sends chunks with a bounded number in flight. The next call throws the first failure. */
-class Feeder {
-  stored = 0
-  private readonly producer: Producer
-  private readonly signal: AbortSignal
-  private readonly waiting = new Set<Promise<void>>()
-  private failure: { readonly error: unknown } | undefined
-
-  constructor(producer: Producer, signal: AbortSignal) {
-    this.producer = producer
-    this.signal = signal
-  }
-
-  async send(records: readonly ProducerRecord[]): Promise<void> {
-    this.check()
-    const sending = this.producer.sendBatch(records, { signal: this.signal }).then(
-      () => {
-        this.stored += records.length
-      },
-      (error: unknown) => {
-        const stored = error instanceof EastGuardError ? error.detail['storedCount'] : undefined
-        if (typeof stored === 'number') this.stored += stored
-        this.failure ??= { error }
-      },
-    )
-    const tracked = sending.finally(() => this.waiting.delete(tracked))
-    this.waiting.add(tracked)
-    while (this.waiting.size >= CHUNKS_WAITING_MAX) await Promise.race(this.waiting)
-    this.check()
-  }
-
-  async settled(): Promise<void> {
-    await this.producer.flush()
-    await Promise.all(this.waiting)
-    this.check()
-  }
-
-  private check(): void {
-    throwIfInterrupted(this.signal)
-    if (this.failure !== undefined) throw this.failure.error
-  }
 }

@@ -10,16 +10,30 @@ import type { InputOptions, InputRecord, RecordReader } from './types.ts'
 const HEADER_ADVICE = 'the first line must name the columns, with no title above it'
 
 export function csvReader(options: InputOptions, out: Output): RecordReader {
+  const { startAt = 1 } = options
   return async function* (input) {
     let table: CsvTable | undefined
+    let next = 1
+    const parse = (row: Row): InputRecord | undefined => {
+      if (row.cells.every(isEmpty)) return undefined
+      if (table === undefined) table = new CsvTable(row, options, out)
+      else if (row.line >= startAt && !table.repeatsHeader(row)) return table.recordOf(row)
+      return undefined
+    }
     for await (const { rows, bytes } of csvRows(input, options.delimiter)) {
       const records: InputRecord[] = []
-      for (const row of rows) {
-        if (row.cells.every(isEmpty)) continue
-        if (table === undefined) table = new CsvTable(row, options, out)
-        else if (!table.repeatsHeader(row)) records.push(table.recordOf(row))
+      const positions: number[] = []
+      try {
+        for (const row of rows) {
+          const record = parse(row)
+          next = row.nextLine
+          if (record === undefined) continue
+          records.push(record)
+          positions.push(row.line)
+        }
+      } finally {
+        yield { records, positions, unit: 'line', next, bytes }
       }
-      yield { records, bytes }
     }
   }
 }

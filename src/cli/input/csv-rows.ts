@@ -10,6 +10,13 @@ export interface Row {
   readonly cells: readonly string[]
   /** The line on which the row begins. */
   readonly line: number
+  /** The line after the row's last. */
+  readonly nextLine: number
+}
+
+interface RowChunk {
+  readonly rows: readonly Row[]
+  readonly bytes: number
 }
 
 const DELIMITERS = [',', ';', '\t', '|']
@@ -26,10 +33,11 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   CSV_MAX_RECORD_SIZE: `the row has more than ${ITEM_BYTES_MAX} bytes; a quote may not be closed`,
 }
 
+/** Yields the rows before an invalid one, and then throws. */
 export async function* csvRows(
   input: AsyncIterable<Uint8Array>,
   delimiter: string | undefined,
-): AsyncGenerator<{ readonly rows: readonly Row[]; readonly bytes: number }> {
+): AsyncGenerator<RowChunk> {
   const chunks = asUtf8(input)
   const head = await readHead(chunks)
   const [declaration = '', declared] = SEP_LINE.exec(head.toString()) ?? []
@@ -47,26 +55,33 @@ export async function* csvRows(
     relax_column_count: true,
     max_record_size: ITEM_BYTES_MAX,
     on_record: (cells: string[]) => {
-      rows.push({ cells, line })
-      line += cells.reduce((sum, cell) => sum + (cell.match(LINE_END)?.length ?? 0), 1)
+      const lines = cells.reduce((sum, cell) => sum + (cell.match(LINE_END)?.length ?? 0), 1)
+      rows.push({ cells, line, nextLine: line + lines })
+      line += lines
       return null
     },
   })
   // The callbacks of write and end receive the error.
   parser.on('error', () => {})
   const utf8 = new Utf8Check()
-  const feed = async (chunk: Buffer | undefined) => {
+  async function* feed(chunk: Buffer | undefined): AsyncGenerator<RowChunk> {
     rows = []
     const error = await new Promise<NodeJS.ErrnoException | null | undefined>((resolve) =>
       chunk === undefined ? parser.end(resolve) : parser.write(chunk, resolve),
     )
-    utf8.check(chunk, rows)
-    if (!error) return { rows, bytes: chunk?.length ?? 0 }
-    throw new UsageError(`line ${line}: ${PROBLEMS[error.code ?? ''] ?? error.message}`)
+    const invalid = utf8.firstInvalid(chunk, rows)
+    if (invalid !== undefined) rows.length = rows.indexOf(invalid)
+    yield { rows, bytes: chunk?.length ?? 0 }
+    if (invalid !== undefined) {
+      throw new UsageError(
+        `line ${invalid.line} is not UTF-8; save the file as CSV UTF-8, or convert it, as with iconv -f WINDOWS-1252 -t UTF-8`,
+      )
+    }
+    if (error) throw new UsageError(`line ${line}: ${PROBLEMS[error.code ?? ''] ?? error.message}`)
   }
-  yield await feed(start)
-  for await (const chunk of chunks) yield await feed(chunk)
-  yield await feed(undefined)
+  yield* feed(start)
+  for await (const chunk of chunks) yield* feed(chunk)
+  yield* feed(undefined)
 }
 
 /** Reads until the header is complete, and drops a byte order mark. */
@@ -123,17 +138,13 @@ class Utf8Check {
   private readonly decoder = new TextDecoder('utf-8', { fatal: true })
   private isValid = true
 
-  check(chunk: Buffer | undefined, rows: readonly Row[]): void {
+  firstInvalid(chunk: Buffer | undefined, rows: readonly Row[]): Row | undefined {
     try {
       if (this.isValid) this.decoder.decode(chunk, { stream: chunk !== undefined })
     } catch {
       this.isValid = false
     }
-    if (this.isValid) return
-    const row = rows.find(({ cells }) => cells.some((cell) => cell.includes('\ufffd')))
-    if (row === undefined) return
-    throw new UsageError(
-      `line ${row.line} is not UTF-8; save the file as CSV UTF-8, or convert it, as with iconv -f WINDOWS-1252 -t UTF-8`,
-    )
+    if (this.isValid) return undefined
+    return rows.find(({ cells }) => cells.some((cell) => cell.includes('\ufffd')))
   }
 }

@@ -22,6 +22,7 @@ function isSpace(byte: number | undefined): boolean {
   return byte === 0x20 || byte === 0x09 || byte === NEWLINE
 }
 
+/** Yields the items before invalid input, and then throws. */
 export async function* jsonItems(input: AsyncIterable<Uint8Array>): AsyncGenerator<JsonItem[]> {
   const chunks = normalizedText(input)
   let line = 1
@@ -50,18 +51,25 @@ async function* lines(input: AsyncIterable<Buffer>, first: number): AsyncGenerat
 async function* elements(input: AsyncIterable<Buffer>, line: number): AsyncGenerator<JsonItem[]> {
   const splitter = new ArraySplitter(line)
   // The last elements wait for the end of the input, in case this is only the first of several arrays.
-  const last: JsonItem[] = []
+  let items: JsonItem[] = []
   for await (const chunk of input) {
-    const items = splitter.push(chunk)
-    if (splitter.isClosed) for (const item of items) last.push(item)
-    else yield items
+    try {
+      splitter.push(chunk, items)
+    } finally {
+      if (!splitter.isClosed) {
+        yield items
+        items = []
+      }
+    }
   }
   splitter.finish()
-  yield last
+  yield items
 }
 
 /** Takes the text after the opening bracket. */
 class ArraySplitter {
+  /** The array has ended, and was valid up to there. */
+  isClosed = false
   private line: number
   /** Where the current element begins; undefined before its first character. */
   private startLine: number | undefined
@@ -77,12 +85,8 @@ class ArraySplitter {
     this.line = line
   }
 
-  get isClosed(): boolean {
-    return this.depth === 0
-  }
-
-  push(chunk: Buffer): JsonItem[] {
-    const items: JsonItem[] = []
+  /** Adds the elements that end in `chunk` to `items`. */
+  push(chunk: Buffer, items: JsonItem[]): void {
     let from = 0
     for (let at = 0; at < chunk.length; at++) {
       const byte = chunk[at]
@@ -101,9 +105,9 @@ class ArraySplitter {
       if (this.startLine !== undefined) items.push(this.take(this.startLine))
       else if (byte === COMMA || this.count > 0)
         throw this.invalid('the JSON array has an extra comma')
+      this.isClosed = this.depth === 0
     }
     if (this.startLine !== undefined) this.keep(chunk.subarray(from))
-    return items
   }
 
   finish(): void {
@@ -131,7 +135,7 @@ class ArraySplitter {
     this.parts.push(part)
     this.partsBytes += part.length
     if (this.partsBytes <= ITEM_BYTES_MAX) return
-    const message = `element ${this.count + 1} has more than ${ITEM_BYTES_MAX} bytes`
+    const message = `an element has more than ${ITEM_BYTES_MAX} bytes`
     throw new EastGuardError('RECORD_TOO_LARGE', message)
   }
 

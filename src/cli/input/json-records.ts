@@ -11,7 +11,8 @@ const EPOCH_SECONDS_DIGITS = 10
 /** Also drops a byte order mark. */
 const UTF8 = new TextDecoder('utf-8', { fatal: true })
 
-export function jsonReader({ values, keyField }: InputOptions, out: Output): RecordReader {
+export function jsonReader(options: InputOptions, out: Output): RecordReader {
+  const { values, keyField, startAt = 1 } = options
   let warned = false
   const parse = (item: JsonItem, partitions: number): InputRecord | undefined => {
     const text = UTF8.decode(item.bytes)
@@ -31,19 +32,29 @@ export function jsonReader({ values, keyField }: InputOptions, out: Output): Rec
   }
   return async function* (input, partitions) {
     for await (const items of jsonItems(input)) {
+      const [first] = items
+      if (first === undefined) continue
+      const unit = first.element === undefined ? 'line' : 'element'
       const records: InputRecord[] = []
+      const positions: number[] = []
+      let next = first.element ?? first.line
       let bytes = 0
       for (const item of items) {
+        let record: InputRecord | undefined
         try {
-          const record = parse(item, partitions)
-          if (record === undefined) continue
-          records.push(record)
-          bytes += item.bytes.length + 1
+          if (next >= startAt) record = parse(item, partitions)
         } catch (error) {
+          yield { records, positions, unit, next, bytes }
           throw new UsageError(`${placeOf(item)}: ${messageOf(error)}${hintFor(error, item)}`)
         }
+        if (record !== undefined) {
+          records.push(record)
+          positions.push(next)
+          bytes += item.bytes.length + 1
+        }
+        next++
       }
-      yield { records, bytes }
+      yield { records, positions, unit, next, bytes }
     }
   }
 }

@@ -17,8 +17,9 @@ interface LineParser {
 
 export function lineReader(options: InputOptions, out: Output): RecordReader {
   const parser = lineParser(options, out)
+  const { startAt = 1 } = options
   return async function* (input) {
-    let number = 0
+    let number = 1
     const sample: Uint8Array[] = []
     const warn = (): void => {
       for (const warning of formatWarnings(sample, options)) out.warn(warning)
@@ -26,19 +27,25 @@ export function lineReader(options: InputOptions, out: Output): RecordReader {
     try {
       for await (const lines of linesOf(input, ITEM_BYTES_MAX)) {
         const records: InputRecord[] = []
+        const positions: number[] = []
         let bytes = 0
-        for (const line of lines) {
-          if (++number <= SAMPLE_LINES) sample.push(line)
-          if (number === SAMPLE_LINES) warn()
-          const record = parser.parse(line, number)
-          if (record === undefined) continue
-          records.push(record)
-          bytes += line.length + 1
+        try {
+          for (const line of lines) {
+            if (sample.length < SAMPLE_LINES && sample.push(line) === SAMPLE_LINES) warn()
+            const record = number < startAt ? undefined : parser.parse(line, number)
+            if (record !== undefined) {
+              records.push(record)
+              positions.push(number)
+              bytes += line.length + 1
+            }
+            number++
+          }
+        } finally {
+          yield { records, positions, unit: 'line', next: number, bytes }
         }
-        yield { records, bytes }
       }
     } finally {
-      if (number < SAMPLE_LINES) warn()
+      if (sample.length < SAMPLE_LINES) warn()
     }
     parser.finish?.()
   }

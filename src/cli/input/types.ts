@@ -14,6 +14,8 @@ export interface InputOptions {
   readonly jsonl?: true
   readonly values?: true
   readonly csv?: true
+  /** Records before this position are skipped. */
+  readonly startAt?: number
 }
 
 export interface Header {
@@ -29,13 +31,24 @@ export interface InputRecord {
   readonly partition?: number | undefined
 }
 
+/** What a position counts, from 1: lines, or the elements of a JSON array. */
+export type PositionUnit = 'line' | 'element'
+
 interface RecordChunk {
   readonly records: readonly InputRecord[]
+  /** Where each record begins. */
+  readonly positions: readonly number[]
+  readonly unit: PositionUnit
+  /** The first position that this chunk and the earlier ones do not cover. */
+  readonly next: number
   /** The input that the records took. */
   readonly bytes: number
 }
 
-/** Throws for invalid input, and for a record whose partition is not below `partitions`. */
+/**
+ * Throws for invalid input, and for a record whose partition is not below `partitions`. It first
+ * yields the records before that point.
+ */
 export type RecordReader = (
   input: AsyncIterable<Uint8Array>,
   partitions: number,

@@ -8,7 +8,10 @@ import { isCompacted, type TopicPolicy } from './policy.ts'
 const NO_TIMESTAMP = -1
 
 /** `bytes` is the record's size without its length field. */
-export type RecordRule = (record: StoredRecord, bytes: number) => BatchFault | undefined
+export type RecordRule = (
+  record: Pick<StoredRecord, 'key' | 'timestamp'>,
+  bytes: number,
+) => BatchFault | undefined
 
 export function hasRecordRules(policy: TopicPolicy): boolean {
   const { timestampBeforeMaxMs = -1, timestampAfterMaxMs = -1 } = policy
@@ -22,7 +25,7 @@ export function hasRecordRules(policy: TopicPolicy): boolean {
 
 /** The rule for the records of a batch that arrived at `nowMs`. */
 export function recordRule(
-  { name, policy }: TopicView,
+  { name, policy }: Pick<TopicView, 'name' | 'policy'>,
   isCompressed: boolean,
   nowMs: number,
 ): RecordRule {

@@ -82,7 +82,7 @@ test('the elements of an array are stored before its end has been read', async (
   )
   assert.deepEqual([code, records.length], [2, 2])
   const { error } = JSON.parse(err) as { error: { message: string; detail: object } }
-  assert.deepEqual(error.detail, { recordsStored: 2 })
+  assert.deepEqual(error.detail, { recordsStored: 2, resumeAt: 3, resumeMayRepeat: false })
   assert.match(error.message, /ends before the JSON array is closed/)
 })
 

@@ -1,0 +1,102 @@
+// Sends the records of `produce` in chunks, with a bounded number in flight, so memory use does not
+// depend on the input size.
+//
+// A refused record fails its whole batch, while other batches are stored. A record that may be refused
+// is therefore sent alone: after all earlier ones are stored, and before any later one is sent.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { Producer, SendResult } from '../../client/api.ts'
+import { throwIfInterrupted } from '../failure.ts'
+import type { OutgoingRecord, RefusalCheck } from './produce-refusals.ts'
+
+const CHUNKS_WAITING_MAX = 8
+
+interface SendFailure {
+  readonly error: unknown
+  /** The record's position in the input. */
+  readonly position: number
+  /** No other record can have caused the error. */
+  readonly wasAlone: boolean
+}
+
+/** After a send has failed, the next call throws. */
+export class Feeder {
+  stored = 0
+  /** The last position whose record is stored or may be; 0 if there is none. */
+  lastMaybeStored = 0
+  /** The first record that is not known to be stored. Final once `settled` has ended. */
+  failure: SendFailure | undefined
+  private readonly producer: Producer
+  private readonly mayBeRefused: RefusalCheck
+  private readonly signal: AbortSignal
+  private readonly waiting = new Set<Promise<void>>()
+
+  constructor(producer: Producer, mayBeRefused: RefusalCheck, signal: AbortSignal) {
+    this.producer = producer
+    this.mayBeRefused = mayBeRefused
+    this.signal = signal
+  }
+
+  /** Each record ends up stored, or at or after `failure`. */
+  async send(records: readonly OutgoingRecord[], positions: readonly number[]): Promise<void> {
+    let from = 0
+    const start = (to: number, isAlone: boolean): void => {
+      if (to > from) this.start(records.slice(from, to), positions.slice(from, to), isAlone)
+      from = to
+    }
+    for (const [at, record] of records.entries()) {
+      if (!this.mayBeRefused(record)) continue
+      start(at, false)
+      await this.drain()
+      start(at + 1, true)
+      await this.drain()
+    }
+    start(records.length, false)
+    while (this.waiting.size >= CHUNKS_WAITING_MAX) await Promise.race(this.waiting)
+    this.check()
+  }
+
+  async settled(): Promise<void> {
+    await this.drain()
+    this.check()
+  }
+
+  private async drain(): Promise<void> {
+    await Promise.all([this.producer.flush(), ...this.waiting])
+  }
+
+  /** Sends nothing after a failure. After an interrupt, the producer fails the records unsent. */
+  private start(
+    records: readonly OutgoingRecord[],
+    positions: readonly number[],
+    wasAlone: boolean,
+  ): void {
+    if (this.failure !== undefined) return
+    const sending = this.producer.sendBatch(records, { signal: this.signal }).then(
+      () => {
+        this.stored += records.length
+        this.lastMaybeStored = Math.max(this.lastMaybeStored, positions.at(-1) ?? 0)
+      },
+      (error: unknown) => this.onFailure(error, positions, wasAlone),
+    )
+    const tracked = sending.finally(() => this.waiting.delete(tracked))
+    this.waiting.add(tracked)
+  }
+
+  private onFailure(error: unknown, positions: readonly number[], wasAlone: boolean): void {
+    const detail = error instanceof EastGuardError ? error.detail : {}
+    const { storedCount, results } = detail as { storedCount?: number; results?: SendResult[] }
+    this.stored += storedCount ?? 0
+    for (const [at, position] of positions.entries()) {
+      const status = results?.[at]?.status ?? 'unknown'
+      if (status !== 'failed') this.lastMaybeStored = Math.max(this.lastMaybeStored, position)
+      if (status !== 'stored' && position < (this.failure?.position ?? Infinity))
+        this.failure = { error, position, wasAlone }
+    }
+  }
+
+  private check(): void {
+    throwIfInterrupted(this.signal)
+    if (this.failure !== undefined) throw this.failure.error
+  }
+}
