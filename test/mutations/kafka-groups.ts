@@ -24,7 +24,7 @@ export const KAFKA_GROUP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a cooperative rejoin starts no rebalance',
     file: 'src/core/kafka-group/classic-group.js',
-    find: '!sameProtocols(member.profile, request)',
-    replace: 'false',
+    find: 'sameProtocols(member.profile, request)',
+    replace: 'true',
   },
 ]

@@ -7,7 +7,7 @@
 // has. A generation number is then never issued twice, even across coordinators.
 
 import { assert } from '../../base/assert.ts'
-import { EMPTY } from '../../base/bytes.ts'
+import { EMPTY, equalBytes } from '../../base/bytes.ts'
 import {
   type GroupError,
   type GroupPhase,
@@ -16,11 +16,13 @@ import {
   type JoinRequest,
   type JoinResult,
   type MemberIdentity,
+  type MemberProfile,
   type MemberRequest,
   metadataFor,
   type SyncRequest,
   type SyncResult,
 } from '../../model/group/kafka-group.ts'
+import type { ConsumerCodec } from './consumer/conversion.ts'
 import { FlapDetector } from './flap-detector.ts'
 import {
   copyProfile,
@@ -35,6 +37,11 @@ import {
   settingsError,
 } from './members.ts'
 
+interface ClassicGroupHost {
+  readonly codec: ConsumerCodec
+  readonly onRemoved: OnRemoved
+}
+
 export class ClassicGroup {
   revision: number = 0
   private phase: GroupPhase
@@ -45,7 +52,7 @@ export class ClassicGroup {
   private readonly members = new Members()
   /** Ids issued with MEMBER_ID_REQUIRED, and when each expires. */
   private readonly pendingIds = new Map<string, number>()
-  private readonly onRemoved: OnRemoved
+  private readonly host: ClassicGroupHost
   private flaps = new FlapDetector()
   /** When members that have not joined, or not synced, are removed. */
   private phaseDeadline: number
@@ -53,13 +60,13 @@ export class ClassicGroup {
   private delayedUntil: number | undefined
 
   /** Restored members start a full session. */
-  constructor(snapshot: GroupSnapshot, now: number, onRemoved: OnRemoved) {
+  constructor(snapshot: GroupSnapshot, now: number, host: ClassicGroupHost) {
     this.phase = snapshot.members.length === 0 ? 'Empty' : snapshot.phase
     this.generationId = snapshot.generationId
     this.protocolType = snapshot.protocolType
     this.protocolName = snapshot.protocolName
     this.leader = snapshot.leader
-    this.onRemoved = onRemoved
+    this.host = host
     for (const { assignment, ...profile } of snapshot.members) {
       this.members.add(profile, now, assignment).hasSynced = this.phase === 'Stable'
     }
@@ -207,7 +214,7 @@ export class ClassicGroup {
 
   private add(request: JoinRequest, memberId: string, now: number, reply: Reply<JoinResult>): void {
     this.protocolType = request.protocolType
-    this.flaps.onMembershipChange()
+    this.flaps.onChange()
     this.awaitJoin(this.members.add(copyProfile(request, memberId), now), now, reply)
     if (this.members.all().every(({ isNew }) => isNew))
       this.delayedUntil = now + request.initialDelayMs
@@ -245,10 +252,10 @@ export class ClassicGroup {
     }
     const { memberId, groupInstanceId } = member.profile
     const isJoinPhase = this.phase === 'PreparingRebalance'
+    const isSame = sameProtocols(member.profile, request)
+    if (!isSame && this.topicsOf(member.profile) !== this.topicsOf(request)) this.flaps.onChange()
     // The leader rejoins to reassign, for example when a topic has gained partitions.
-    const needsRebalance =
-      !sameProtocols(member.profile, request) ||
-      (this.phase === 'Stable' && memberId === this.leader)
+    const needsRebalance = !isSame || (this.phase === 'Stable' && memberId === this.leader)
     if (!isJoinPhase && !needsRebalance) {
       member.seenAt = now
       reply(this.joinResult(member, this.leader))
@@ -265,6 +272,13 @@ export class ClassicGroup {
     }
   }
 
+  /** For comparison. The rest of a subscription, such as its generation, can differ in every join. */
+  private topicsOf(profile: MemberProfile): string | undefined {
+    if (this.consumerFlaps === undefined) return undefined
+    const metadata = profile.protocols[0]?.metadata ?? EMPTY
+    return this.host.codec.decodeSubscription(metadata)?.topics.toSorted().join()
+  }
+
   /** Other protocols rejoin in normal operation, as Connect does for each new connector. */
   private get consumerFlaps(): FlapDetector | undefined {
     return this.protocolType === 'consumer' ? this.flaps : undefined
@@ -279,11 +293,11 @@ export class ClassicGroup {
   private remove(member: Member, reason: RemovalReason, now: number): void {
     this.members.delete(member, 'UNKNOWN_MEMBER_ID')
     this.revision++
-    this.flaps.onMembershipChange()
+    this.flaps.onChange()
     const isBanned =
       this.phase !== 'PreparingRebalance' &&
       this.consumerFlaps?.onDeparture(member.profile, member.addedAt, now) === true
-    this.onRemoved(member.profile, isBanned ? 'flapping' : reason)
+    this.host.onRemoved(member.profile, isBanned ? 'flapping' : reason)
     if (this.members.size > 0) {
       this.startRebalance(now)
       return
@@ -363,7 +377,9 @@ export class ClassicGroup {
     this.phase = 'Stable'
     this.revision++
     for (const member of this.members.all()) {
-      member.assignment = new Uint8Array(byMember.get(member.profile.memberId) ?? EMPTY)
+      const assignment = byMember.get(member.profile.memberId) ?? EMPTY
+      if (!equalBytes(assignment, member.assignment)) this.flaps.onChange()
+      member.assignment = new Uint8Array(assignment)
       this.answerSync(member, now)
     }
   }

@@ -1,4 +1,8 @@
-// Keeps one faulty client from holding a group in endless rebalances.
+// Keeps one faulty client from holding a group in endless rebalances. Frequent rebalances are slowed
+// down, and a member whose rebalances change nothing is removed.
+//
+// Only a static member can be banned. An address and a client id do not identify a consumer: the
+// workers of a host, or the clients behind a NAT, share both.
 
 import { backoffMs } from '../../base/timing.ts'
 import type { MemberProfile } from '../../model/group/kafka-group.ts'
@@ -38,36 +42,27 @@ export class FlapDetector {
     return excess > 0 ? backoffMs(excess, BACKOFF_MS_MIN, BACKOFF_MS_MAX) : 0
   }
 
-  /** Cooperative assignors rejoin after each membership change, which is not flapping. */
-  onMembershipChange(): void {
+  /** The members, their topics or their assignments have changed, so the rejoins had a purpose. */
+  onChange(): void {
     this.rejoins = new History()
   }
 
-  /** A member's rejoin starts a rebalance. Returns true if its client is now banned. */
+  /** A member's rejoin starts a rebalance. Returns true if the member is to be removed. */
   onRejoin(profile: MemberProfile, now: number): boolean {
-    return this.banAtLimit(profile, this.rejoins.add(profile.memberId, now), now)
-  }
-
-  /** Like `onRejoin`, for a departure. Only short-lived members count, unlike a rolling restart. */
-  onDeparture(profile: MemberProfile, addedAt: number, now: number): boolean {
-    return (
-      now - addedAt < WINDOW_MS &&
-      this.banAtLimit(profile, this.departures.add(clientKey(profile), now), now)
-    )
-  }
-
-  isBanned(profile: MemberProfile, now: number): boolean {
-    return this.bans.count(clientKey(profile), now - BAN_MS) > 0
-  }
-
-  private banAtLimit(profile: MemberProfile, flaps: number, now: number): boolean {
-    if (flaps < FLAPS_MAX) return false
-    this.bans.add(clientKey(profile), now)
+    if (this.rejoins.add(profile.memberId, now) < FLAPS_MAX) return false
+    if (profile.groupInstanceId !== null) this.bans.add(profile.groupInstanceId, now)
     return true
   }
-}
 
-/** Identifies a client across member ids. */
-function clientKey({ groupInstanceId, clientHost, clientId }: MemberProfile): string {
-  return groupInstanceId ?? `${clientHost}/${clientId}`
+  /** A departure starts a rebalance. Returns true if the member is now banned. */
+  onDeparture({ groupInstanceId }: MemberProfile, addedAt: number, now: number): boolean {
+    if (groupInstanceId === null || now - addedAt >= WINDOW_MS) return false
+    if (this.departures.add(groupInstanceId, now) < FLAPS_MAX) return false
+    this.bans.add(groupInstanceId, now)
+    return true
+  }
+
+  isBanned({ groupInstanceId }: MemberProfile, now: number): boolean {
+    return groupInstanceId !== null && this.bans.count(groupInstanceId, now - BAN_MS) > 0
+  }
 }

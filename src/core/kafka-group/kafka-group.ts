@@ -46,7 +46,7 @@ export class KafkaGroup {
     this.host = host
     this.form = isConsumerGroup(snapshot)
       ? new GroupState(snapshot, now, host)
-      : new ClassicGroup(snapshot, now, host.onRemoved)
+      : new ClassicGroup(snapshot, now, host)
   }
 
   get revision(): number {
@@ -81,8 +81,7 @@ export class KafkaGroup {
   }
 
   join(request: JoinRequest, newId: string, now: number, reply: Reply<JoinResult>): void {
-    if (this.consumer?.members.size === 0)
-      this.become(new ClassicGroup(NEW_GROUP, now, this.host.onRemoved))
+    if (this.consumer?.members.size === 0) this.become(new ClassicGroup(NEW_GROUP, now, this.host))
     if (this.form instanceof ClassicGroup) return this.form.join(request, newId, now, reply)
     const result = this.classicMembers(this.form).join(request, newId, now)
     this.revertIfClassic(now)
@@ -159,7 +158,7 @@ export class KafkaGroup {
     )
       return
     group.revision++
-    this.become(new ClassicGroup(toClassicGroup(group.snapshot(), host.codec), now, host.onRemoved))
+    this.become(new ClassicGroup(toClassicGroup(group.snapshot(), host.codec), now, host))
   }
 
   private become(form: ClassicGroup | GroupState): void {

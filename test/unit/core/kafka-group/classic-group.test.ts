@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../../../src/base/bytes.ts'
+import { CODEC } from '../../../../src/broker/groups/kafka/loaded-group.ts'
 import { ClassicGroup } from '../../../../src/core/kafka-group/classic-group.ts'
 import {
   type JoinRequest,
@@ -20,9 +21,10 @@ type Result = Partial<
 class Harness {
   now = 0
   readonly removed: string[] = []
-  readonly group = new ClassicGroup(NEW_GROUP, 0, ({ memberId }, reason) =>
-    this.removed.push(`${memberId}: ${reason}`),
-  )
+  readonly group = new ClassicGroup(NEW_GROUP, 0, {
+    codec: CODEC,
+    onRemoved: ({ memberId }, reason) => this.removed.push(`${memberId}: ${reason}`),
+  })
 
   join(id: string, overrides: Partial<JoinRequest> = {}): Result {
     const result = {}
@@ -36,12 +38,12 @@ class Harness {
     return this.join(memberId, { memberId, ...overrides })
   }
 
-  /** The leader assigns each member its own id. */
-  sync(id: string): Result {
+  /** The leader assigns each member its own id, followed by `suffix`. */
+  sync(id: string, suffix: string = ''): Result {
     const result = {}
     const assignments = this.group
       .snapshot()
-      .members.map(({ memberId }) => ({ memberId, assignment: utf8(memberId) }))
+      .members.map(({ memberId }) => ({ memberId, assignment: utf8(memberId + suffix) }))
     this.group.sync(
       { ...this.member(id), protocolType: null, protocolName: null, assignments },
       this.now,
@@ -189,23 +191,98 @@ test('repeated rebalances back off, and a member that keeps rejoining is removed
   h.rejoin('b')
   h.advance(2000)
   h.sync('b')
-  assert.equal(h.join('a').status, 'COORDINATOR_LOAD_IN_PROGRESS')
-  h.advance(28_000, 'b')
   assert.equal(h.join('a', { requiresMemberId: true }).status, 'MEMBER_ID_REQUIRED')
 })
 
-test('a client that keeps joining and leaving a group is refused, but other clients are not', () => {
+/** A subscription of version 0. */
+function subscribed(topics: readonly string[], userData: number = 0): Partial<JoinRequest> {
+  const names = topics.flatMap((topic) => [0, topic.length, ...utf8(topic)])
+  const metadata = Uint8Array.of(0, 0, 0, 0, 0, topics.length, ...names, 0, 0, 0, 1, userData)
+  return { protocols: [{ name: 'range', metadata }] }
+}
+
+/** The members that are removed while `starter` starts twelve rebalances within a minute. */
+function removedByRejoins(
+  starter: 'a' | 'b',
+  request: (round: number) => Partial<JoinRequest>,
+  assignment: (round: number) => string = () => '',
+): string[] {
+  const h = stablePair()
+  for (let round = 0; round < 12 && h.removed.length === 0; round++) {
+    h.rejoin(starter, request(round))
+    h.rejoin(starter === 'a' ? 'b' : 'a')
+    h.advance(2000)
+    h.sync('a', assignment(round))
+    h.sync('b')
+  }
+  return h.removed
+}
+
+test('a member may change its subscription any number of times', () => {
+  assert.deepEqual(
+    removedByRejoins('b', (round) => subscribed([`topic-${round}`])),
+    [],
+  )
+})
+
+test('a leader may rejoin any number of times if the assignment changes', () => {
+  assert.deepEqual(
+    removedByRejoins('a', () => ({}), String),
+    [],
+  )
+})
+
+test('a member that keeps rejoining for the same topics is removed, whatever else it changes', () => {
+  assert.deepEqual(
+    removedByRejoins('b', (round) => subscribed(round % 2 ? ['x', 'y'] : ['y', 'x'], round)),
+    ['b: flapping'],
+  )
+})
+
+test('workers with one address and client id are never refused, however often they restart', () => {
   const h = new Harness()
-  h.join('a')
-  for (let round = 0; round < 10; round++) {
-    const joined = h.join('loop')
+  const shared = { clientId: 'kafkajs' }
+  const workers = Array.from({ length: 10 }, (_, i) => `worker-${i}`)
+  const rebalance = (): void => {
+    for (const id of workers) h.rejoin(id, shared)
+    h.advance(2000)
+    for (const id of workers) h.sync(id)
+  }
+  for (const id of workers) h.join(id, shared)
+  rebalance()
+  for (let restart = 0; restart < 20; restart++) {
+    h.group.leave([h.member(workers.shift() ?? '')], h.now)
+    const joined = h.join(`new-${restart}`, shared)
+    assert.equal(joined.status, undefined, `restart ${restart}`)
+    workers.push(`new-${restart}`)
+    rebalance()
+    assert.equal(h.group.snapshot().members.length, 10)
+  }
+  assert.ok(h.removed.every((entry) => entry.endsWith(': left')))
+})
+
+test('a member that keeps joining and leaving is slowed down, and refused only if it is static', () => {
+  for (const groupInstanceId of [null, 'i']) {
+    const h = new Harness()
+    h.join('a')
+    for (let round = 0; round < 10; round++) {
+      const joined = h.join('loop', { groupInstanceId })
+      h.rejoin('a')
+      if (round > 5) assert.equal(joined.status, undefined)
+      h.advance(2000)
+      assert.equal(joined.status, 'NONE')
+      h.group.leave([h.member('loop', groupInstanceId)], h.now)
+    }
+    const join = (): unknown => h.join('loop', { groupInstanceId }).status
+    assert.equal(join(), groupInstanceId === null ? undefined : 'COORDINATOR_LOAD_IN_PROGRESS')
+    assert.equal(h.join('loop', { requiresMemberId: true }).status, 'MEMBER_ID_REQUIRED')
+    if (groupInstanceId === null) continue
     h.rejoin('a')
     h.advance(2000)
-    assert.equal(joined.status, 'NONE')
-    h.group.leave([h.member('loop')], h.now)
+    h.sync('a')
+    h.advance(28_000, 'a')
+    assert.equal(join(), undefined)
   }
-  assert.equal(h.join('loop').status, 'COORDINATOR_LOAD_IN_PROGRESS')
-  assert.equal(h.join('b', { requiresMemberId: true }).status, 'MEMBER_ID_REQUIRED')
 })
 
 test('a Connect worker may start any number of rebalances', () => {

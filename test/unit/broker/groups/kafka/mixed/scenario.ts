@@ -7,7 +7,7 @@ import { ConsumerMember } from './consumer-member.ts'
 import { type Member, SESSION_MS, type Subscription } from './member.ts'
 import { Run } from './run.ts'
 
-/** Covers the 30 s for which a classic group refuses a flapping client. */
+/** Covers the 30 s for which a classic group refuses a flapping static member. */
 const SETTLE_MS = 90_000
 /** Longer than any lag or delay, and than the time-outs of members that are gone. */
 const QUIET_MS = 22_000
