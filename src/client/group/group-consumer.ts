@@ -144,10 +144,11 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   protected deferTask(): Delivery {
     const owned = this.delivered as OwnedPartition
     const deferred = this.defer()
-    const { previousEnd, seeks } = owned
+    const { position, previousEnd, seeks } = owned
     return {
       deferred,
       isPaused: () => this.host.isPaused(owned),
+      followsUnfinished: () => !deferred.signal.aborted && owned.hasDeferredBefore(position),
       onSkipped: (offset, previous) => {
         if (this.settings.autoCommit || owned.seeks !== seeks) return
         owned.onSkipped(offset, previous === undefined ? previousEnd : previous + 1)
@@ -271,6 +272,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   close(options?: GroupCloseOptions): Promise<void> {
     // The loop itself may be the caller, so its record cannot be waited for.
     this.delivered?.endDelivery()
+    this.tasks?.reportFailure()
     const keepsMembership = options?.leaveGroup === false && this.settings.instanceId !== ''
     return closeWithin(this.cluster, 'closing the consumer', limitsOf(options), {
       close: () => this.shutDown(keepsMembership),

@@ -80,6 +80,12 @@ export class OwnedPartition implements PartitionEpoch {
     return isInTransaction || (deferred?.end ?? Infinity) <= offset
   }
 
+  /** Whether a deferred delivery that ends before `end` is unfinished. */
+  hasDeferredBefore(end: number): boolean {
+    const [first] = this.deferred
+    return first !== undefined && first.end < end
+  }
+
   get hasUncommittedRewind(): boolean {
     return this.rewinds > this.committedRewinds
   }

@@ -10,6 +10,8 @@ import { isDeserializerError } from '../record-conversion.ts'
 export interface Delivery {
   readonly deferred: DeferredRecords
   isPaused(): boolean
+  /** Whether an earlier delivery of the partition is unfinished. */
+  followsUnfinished(): boolean
   /** A failed record needs no more work. `previous` is the offset before it in its batch, if any. */
   onSkipped(offset: number, previous: number | undefined): void
 }
@@ -42,6 +44,13 @@ interface Paused extends Abortable {
   readonly proceed: () => void
 }
 
+/** An error that waits for earlier tasks. */
+interface PendingFailure {
+  readonly error: unknown
+  /** If set, only the earlier tasks of its partition are waited for. */
+  readonly delivery: Delivery | undefined
+}
+
 /** Limits on reading ahead to find work for free slots. */
 const TASKS_MAX = 20_000
 const BYTES_MAX = 32 * 1024 * 1024
@@ -61,8 +70,8 @@ export class KeyedQueue {
   private added = 0
   /** After a failure, the tasks from this serial on are not started. */
   private stopAt = Infinity
-  /** Reported when the queue is empty, or when no task has ended for `failureWaitMs`. */
-  private pendingFailure: unknown
+  /** Reported when the earlier tasks have ended, or when no task has ended for `failureWaitMs`. */
+  private pendingFailure: PendingFailure | undefined
   private failureTimer: Timer | undefined
   private waiters: (() => void)[] = []
 
@@ -119,14 +128,24 @@ export class KeyedQueue {
   }
 
   /**
-   * Reports an unreadable record once the tasks before it have ended, so that the group can resume
+   * Reports a failed record once the tasks before it have ended, so that the group can resume
    * after it without a gap. By default, all queued tasks are before it.
    */
-  failAfterEarlier(error: unknown, serial: number = this.added): void {
+  failAfterEarlier(error: unknown, serial: number = this.added, delivery?: Delivery): void {
     if (serial >= this.stopAt) return
     this.stopAt = serial
-    this.pendingFailure = error
+    this.pendingFailure = { error, delivery }
     this.checkFailure()
+  }
+
+  /** Reports a failure that waits for earlier tasks at once. */
+  reportFailure(): void {
+    const { pendingFailure } = this
+    if (pendingFailure === undefined) return
+    this.stopAt = 0
+    this.pendingFailure = undefined
+    this.failureTimer?.cancel()
+    this.onError(pendingFailure.error)
   }
 
   /** Resolves when the next task ends, or on `wake`. */
@@ -195,16 +214,9 @@ export class KeyedQueue {
   /** An earlier task may retry without limit, and must not hide the failure for that long. */
   private checkFailure(): void {
     this.failureTimer?.cancel()
-    const report = (): void => this.fail(this.pendingFailure)
-    if (this.isEmpty) report()
-    else this.failureTimer = this.clock.after(this.failureWaitMs, report)
-  }
-
-  private fail(error: unknown): void {
-    this.stopAt = 0
-    this.pendingFailure = undefined
-    this.failureTimer?.cancel()
-    this.onError(error)
+    if (this.isEmpty || this.pendingFailure?.delivery?.followsUnfinished() === false)
+      this.reportFailure()
+    else this.failureTimer = this.clock.after(this.failureWaitMs, () => this.reportFailure())
   }
 
   private async attempt(queued: Queued): Promise<void> {
@@ -218,8 +230,7 @@ export class KeyedQueue {
       deferred.abandon()
       // The partition's next owner handles an interrupted record again.
       if (deferred.signal.aborted) return
-      if (isDeserializerError(error)) this.failAfterEarlier(error, serial)
-      else this.fail(error)
+      this.failAfterEarlier(error, serial, isDeserializerError(error) ? undefined : queued.delivery)
     }
   }
 }

@@ -290,3 +290,56 @@ test('a handler that retries without limit does not hide an unreadable record', 
     await assert.rejects(Promise.race([running, c.sleep(7000)]), { code: 'DECODE_FAILED' })
     assert.equal((await c.admin.describeGroup('g')).partitions[0]?.committed, 0)
   }))
+
+test('a failed handler stops its group at that record, so a reset past it skips no other', () =>
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
+    const keys = ['slow', 'slow', 'slow', 'poison', 'endless', 'later']
+    await c.client.producer().sendBatch(keys.map((key) => ({ topic: 't', key, value: key })))
+    const handled: number[] = []
+    const error = new Error('poison')
+    const running = c.client.consumer(GROUP).run({
+      concurrency: 3,
+      eachRecord: async ({ offset }, { signal }) => {
+        if (offset === 4) await new Promise((resolve) => signal.addEventListener('abort', resolve))
+        await c.sleep(offset === 3 ? 10 : 100)
+        if (offset === 3) throw error
+        signal.throwIfAborted()
+        handled.push(offset)
+      },
+    })
+    await assert.rejects(Promise.race([running, c.sleep(5000)]), error)
+    assert.deepEqual(handled, [0, 1, 2])
+    assert.deepEqual(await uncommittedOf(c), ['t:0:3', 't:0:4', 't:0:5'])
+  }))
+
+for (const end of ['releaseTimeoutMs', 'close']) {
+  test(`a failure that waits for an earlier record is reported at ${end}`, () =>
+    simulate(ONE_BROKER, async (c) => {
+      await setUp(c, ['1', '2'])
+      const error = new Error('poison')
+      const consumer = c.client.consumer({ ...GROUP, releaseTimeoutMs: 5000 })
+      const running = consumer.run({
+        concurrency: 2,
+        retry: { attempts: Infinity, isRetriable: (each) => each !== error },
+        eachRecord: ({ offset }) => Promise.reject(offset === 1 ? error : new Error('unavailable')),
+      })
+      if (end === 'close') void c.sleep(2000).then(() => consumer.close())
+      await assert.rejects(Promise.race([running, c.sleep(end === 'close' ? 3000 : 7000)]), error)
+      assert.deepEqual(await uncommittedOf(c), ['t:0:0', 't:0:1'])
+    }))
+}
+
+test('a failed handler does not wait for the records of other partitions', () =>
+  withTopic({ partitions: 2, records: 1 }, async (c) => {
+    const error = new Error('poison')
+    let calls = 0
+    const running = c.client.consumer(GROUP).run({
+      concurrency: 2,
+      eachBatch: (_, { signal }) =>
+        calls++ === 0
+          ? new Promise((resolve) => signal.addEventListener('abort', resolve))
+          : Promise.reject(error),
+    })
+    await assert.rejects(Promise.race([running, c.sleep(3000)]), error)
+  }))
