@@ -5,7 +5,7 @@ import type { Deadline } from '../../base/timing.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
 import { highWatermarks, offsetsAt } from '../offsets/lookup.ts'
-import { ownWrites } from '../transaction/own-writes.ts'
+import { endBefore, ownWrites } from '../transaction/own-writes.ts'
 import type { ConsumerSettings } from './settings.ts'
 
 export interface End {
@@ -21,26 +21,33 @@ export function stopsEarly(topic: string, partition: number, offset: number): st
 export async function endOffsets(
   cluster: Cluster,
   route: TopicRoute,
-  { topic, isolation, onOpenTransaction, endOffsets: given }: ConsumerSettings,
+  settings: ConsumerSettings,
   partitions: readonly number[],
   deadline: Deadline,
 ): Promise<Map<number, End>> {
+  const { topic, isolation, onOpenTransaction, endOffsets: given, startedMs = Infinity } = settings
   const isUncommitted = isolation === 'read-uncommitted'
   const found = await highWatermarks(cluster, route, partitions, deadline, isUncommitted)
   // Asked second: what this client writes from now on lies above the high watermarks.
-  const own = isUncommitted
-    ? undefined
-    : await ownWrites(cluster, topic, onOpenTransaction === 'wait', deadline)
+  const read = { mayWait: onOpenTransaction === 'wait', startedMs }
+  const own = isUncommitted ? undefined : await ownWrites(cluster, topic, read, deadline)
   const stops = !isUncommitted && (onOpenTransaction === 'stop' || own?.isComplete === false)
   const stable = stops ? await offsetsAt(cluster, route, partitions, 'latest', deadline) : []
   const ends = new Map<number, End>()
+  const withoutOwn = new Map<number, End>()
+  let waitsForOwn = false
   let hasWarned = false
-  for (const [i, { partition, offset: highWatermark }] of found.entries()) {
-    const written = own?.partitions.get(partition)
+  for (const [i, { partition, offset: highWatermark, recordsEnd }] of found.entries()) {
+    const runs = own?.runs.get(partition) ?? []
     const wanted = Math.min(highWatermark, given?.[partition] ?? Infinity)
-    const offset = Math.min(wanted, stable[i]?.offset ?? Infinity, written?.firstOffset ?? Infinity)
+    const stop = Math.min(stable[i]?.offset ?? Infinity, own?.stops.get(partition) ?? Infinity)
+    const offset = Math.min(wanted, stop)
+    const othersEnd = (end: number): number => endBefore(runs, Math.min(end, recordsEnd ?? end))
+    const firstOwn = runs[0]?.start ?? Infinity
     ends.set(partition, { offset, highWatermark })
-    if (hasWarned || wanted - offset <= (written?.records ?? 0)) continue
+    withoutOwn.set(partition, { offset: Math.min(offset, firstOwn), highWatermark })
+    waitsForOwn ||= othersEnd(offset) > firstOwn
+    if (hasWarned || othersEnd(wanted) <= offset) continue
     hasWarned = true
     cluster.ports.log.warn(stopsEarly(topic, partition, offset), {
       topic,
@@ -49,5 +56,6 @@ export async function endOffsets(
       highWatermark,
     })
   }
-  return ends
+  // A read that must wait for this client's transactions takes their records in every partition.
+  return waitsForOwn ? ends : withoutOwn
 }

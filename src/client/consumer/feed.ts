@@ -283,7 +283,11 @@ export class Feed implements Abortable {
   private async start(): Promise<void> {
     const { cluster, settings } = this
     const { signal } = this.closeController
-    const { route, starts } = await resolveStart(cluster, settings, this.seeks, signal)
+    const started = {
+      ...settings,
+      startedMs: settings.startedMs ?? cluster.ports.clock.monotonic(),
+    }
+    const { route, starts } = await resolveStart(cluster, started, this.seeks, signal)
     this.add(route, starts)
     if (this.closed) return
     const { stopAtEnd, isolation, onOpenTransaction } = settings

@@ -213,7 +213,7 @@ export class ReadToEnd implements Consumer {
       this.starts.set(partition, consumer.position(partition) ?? 0)
     const from = { offsets: Object.fromEntries(this.starts) }
     const rest = { ...settings, topicId: topic.topicId, partitions: [...ends.keys()], from }
-    this.consumer = new LogConsumer(this.cluster, rest, () => {})
+    this.consumer = new LogConsumer(this.cluster, { ...rest, startedMs: this.startMs }, () => {})
     this.consumer.pause(
       [...ends.keys()].filter((partition) => this.toggled.has(partition) !== this.pausedAll),
     )

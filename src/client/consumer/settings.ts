@@ -28,6 +28,8 @@ export interface ConsumerSettings extends AnyDeserializers {
   /** The partition's start offset has been resolved. */
   readonly onStarted?: (partition: number, position: number) => void
   readonly endOffsets?: Readonly<Record<number, number>> | undefined
+  /** When the read began of which this consumer is a part; by default when it starts itself. */
+  readonly startedMs?: number | undefined
   /** Set by a group consumer. Prefetched batches are merged up to this many records. */
   readonly mergedRecordsMax?: number
   readonly partitions?: readonly number[] | undefined

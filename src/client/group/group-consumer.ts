@@ -65,6 +65,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   /** Exceptions to `pausedAll`, by `nameOf`. They outlast rebalances. */
   private readonly paused = new Map<string, boolean>()
   protected started = false
+  private startedMs: number | undefined
   /** The work of `run`. `stopAtEnd` and `idleTimeoutMs` wait for it. */
   protected tasks: KeyedQueue | undefined
   /** The application is waiting for `next()`. */
@@ -83,6 +84,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
       (this.paused.size === 0 ? undefined : this.paused.get(nameOf(owned))) ?? this.pausedAll,
     prefetchBytes: () => Math.ceil(this.settings.reading.prefetchBytes / this.member.topicCount),
     mergedRecordsMax: () => this.mergedRecordsMax,
+    startedMs: () => this.startedMs,
     onReady: (reader) => {
       this.pollable.add(reader)
       this.wake?.()
@@ -352,6 +354,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     if (!this.started && this.settings.autoCommit && this.tasks === undefined && isCalledByStream())
       this.cluster.ports.log.warn(READ_AHEAD, { group: this.settings.group })
     this.started = true
+    this.startedMs ??= startMs
     this.waiting = true
     if (startMs >= this.yieldAtMs) {
       await nextTurn(clock)

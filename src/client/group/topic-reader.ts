@@ -20,6 +20,8 @@ export interface ReaderHost {
   prefetchBytes(): number
   /** The size up to which batches are merged; 0 while the application reads by record. */
   mergedRecordsMax(): number
+  /** When the application requested its first record. */
+  startedMs(): number | undefined
   /** `poll` may now make progress. */
   onReady(reader: TopicReader): void
   onResetToLatest(owned: OwnedPartition): void
@@ -147,6 +149,7 @@ export class TopicReader {
       },
       prefetchBytes: this.host.prefetchBytes(),
       mergedRecordsMax: this.host.mergedRecordsMax(),
+      startedMs: this.host.startedMs(),
       idleTimeoutMs: Infinity,
       signal: undefined,
       onMoved,

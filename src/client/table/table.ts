@@ -191,7 +191,11 @@ export class TopicTable<K, V> implements Table<K, V> {
   ): Promise<void> {
     this.current()
     const settings = { ...this.pinned(), from: { offsets }, stopAtEnd: true, ...changes }
-    const consumer = new LogConsumer(this.cluster, settings, () => {})
+    const consumer = new LogConsumer(
+      this.cluster,
+      { ...settings, startedMs: this.loadedAtMs },
+      () => {},
+    )
     this.consumer = consumer
     for await (const { records } of consumer.batches()) onRecords(records)
     this.current()

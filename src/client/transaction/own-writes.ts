@@ -1,24 +1,34 @@
-// Where a client's running transactions have written. A read to the end that a transaction's function
-// starts stops there, because the function may be waiting for that read. Any other read first gives
-// the function time to return; it could be waiting too, as for a promise that is shared.
+// Where a client's running transactions have written. A read to the end must not wait for one whose
+// function waits for that read. The transaction decides how a read treats it:
+//
+//   its function started the read     The read stops at it.
+//   it first wrote after the start    It holds back nothing that the read has promised. The read
+//                                     gives the function time to return, and then stops at it.
+//   any other                         The read waits if other records lie behind it.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { type Deadline, within } from '../../base/timing.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { RecordPlace } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 
 /** How long a read waits to learn the offsets of the sends that are in flight. */
 const SETTLE_MS = 2000
-/** How long a read waits for a function that has not started it. */
+/** How long a read waits for the function of a transaction that wrote after its start. */
 const RETURN_MS = 10_000
 
-interface Written {
-  firstOffset: number
-  records: number
+/** Consecutive offsets. */
+interface Run {
+  readonly start: number
+  end: number
 }
 
 export interface OwnWrites {
-  readonly partitions: ReadonlyMap<number, Readonly<Written>>
-  /** False if a send may have been stored at an unknown offset. */
+  /** By partition, the records of all running transactions, in offset order. */
+  readonly runs: ReadonlyMap<number, readonly Readonly<Run>[]>
+  /** By partition, the first offset of the transactions at which the read must stop. */
+  readonly stops: ReadonlyMap<number, number>
+  /** False if one of those may have stored a record at an unknown offset. */
   readonly isComplete: boolean
 }
 
@@ -26,7 +36,9 @@ const RUNNING = new WeakMap<Cluster, Set<TransactionWrites>>()
 
 /** The writes of one transaction, until its function has returned or thrown. */
 export class TransactionWrites {
-  readonly topics: Map<string, Map<number, Written>> = new Map()
+  readonly topics: Map<string, Map<number, Run[]>> = new Map()
+  /** By topic. */
+  readonly firstSentMs: Map<string, number> = new Map()
   /** The topics to which a send may have been stored at an unknown offset. */
   readonly unknown: Set<string> = new Set()
   /** Resolves when the function has returned or thrown. */
@@ -34,11 +46,13 @@ export class TransactionWrites {
   /** Whether the code that asks was started by the function. */
   readonly isCalling: () => boolean
   private onEnded = (): void => {}
+  private readonly clock: Clock
   private readonly running: Set<TransactionWrites>
   private readonly flush: () => Promise<void>
   private readonly sends = new Map<Promise<void>, readonly string[]>()
 
   constructor(cluster: Cluster, flush: () => Promise<void>, isCalling: () => boolean) {
+    this.clock = cluster.ports.clock
     this.flush = flush
     this.isCalling = isCalling
     this.ended = new Promise((resolve) => (this.onEnded = resolve))
@@ -48,6 +62,8 @@ export class TransactionWrites {
 
   /** `topics` has the topic of each record that was sent. */
   track(sent: Promise<RecordPlace | readonly RecordPlace[]>, topics: readonly string[]): void {
+    for (const topic of topics)
+      if (!this.firstSentMs.has(topic)) this.firstSentMs.set(topic, this.clock.monotonic())
     const settled = sent.then(
       (places) => {
         this.sends.delete(settled)
@@ -59,11 +75,6 @@ export class TransactionWrites {
       },
     )
     this.sends.set(settled, topics)
-  }
-
-  hasWritten(topic: string): boolean {
-    if (this.topics.has(topic) || this.unknown.has(topic)) return true
-    return [...this.sends.values()].some((topics) => topics.includes(topic))
   }
 
   /** Resolves once the sends to `topic` so far have been answered. */
@@ -84,62 +95,61 @@ export class TransactionWrites {
       this.unknown.add(topic)
       return
     }
-    let partitions = this.topics.get(topic)
-    if (partitions === undefined) this.topics.set(topic, (partitions = new Map()))
-    include(partitions, partition, offset, 1)
+    const partitions = getOrAdd(this.topics, topic, () => new Map<number, Run[]>())
+    const runs = getOrAdd(partitions, partition, () => [])
+    const last = runs.at(-1)
+    if (last?.end === offset) last.end++
+    else runs.push({ start: offset, end: offset + 1 })
   }
 }
 
-function include(
-  into: Map<number, Written>,
-  partition: number,
-  firstOffset: number,
-  records: number,
-): void {
-  const written = into.get(partition)
-  if (written === undefined) into.set(partition, { firstOffset, records })
-  else {
-    written.firstOffset = Math.min(written.firstOffset, firstOffset)
-    written.records += records
-  }
-}
-
+/** `startedMs` is when the read began. Without `mayWait`, it stops at every transaction. */
 export async function ownWrites(
   cluster: Cluster,
   topic: string,
-  mayWait: boolean,
+  { mayWait, startedMs }: { readonly mayWait: boolean; readonly startedMs: number },
   deadline: Deadline,
 ): Promise<OwnWrites> {
   const { clock } = cluster.ports
-  const partitions = new Map<number, Written>()
+  const runs = new Map<number, Run[]>()
+  const stops = new Map<number, number>()
   const running = RUNNING.get(cluster)
-  if (running === undefined || running.size === 0) return { partitions, isComplete: true }
-  const succeeds = (limitMs: number, work: readonly Promise<void>[]): Promise<boolean> => {
+  if (running === undefined || running.size === 0) return { runs, stops, isComplete: true }
+  const wait = async (limitMs: number, work: readonly Promise<void>[]): Promise<void> => {
     const nowMs = clock.monotonic()
     // Leave time for the lookups that follow.
     const limit = { ...deadline, atMs: nowMs + Math.min(limitMs, (deadline.atMs - nowMs) / 2) }
-    return within(clock, limit, 'transactions', Promise.all(work)).then(
-      () => true,
-      () => false,
-    )
+    await within(clock, limit, 'transactions', Promise.all(work)).catch(() => {})
   }
-  const writers = [...running].filter((each) => each.hasWritten(topic))
+  const writers = [...running].filter((each) => each.firstSentMs.has(topic))
   const others = mayWait ? writers.filter((each) => !each.isCalling()) : []
-  if (others.length > 0)
-    await succeeds(
+  const later = others.filter((each) => (each.firstSentMs.get(topic) ?? 0) > startedMs)
+  if (later.length > 0)
+    await wait(
       RETURN_MS,
-      others.map(({ ended }) => ended),
+      later.map(({ ended }) => ended),
     )
-  const transactions = writers.filter((each) => running.has(each))
-  let isComplete = await succeeds(
+  const unsettled = new Set(writers.filter((each) => running.has(each)))
+  await wait(
     SETTLE_MS,
-    transactions.map((each) => each.settle(topic)),
+    [...unsettled].map((each) => each.settle(topic).then(() => void unsettled.delete(each))),
   )
-  for (const transaction of transactions) {
+  let isComplete = true
+  for (const transaction of writers) {
     if (!running.has(transaction)) continue
-    if (transaction.unknown.has(topic)) isComplete = false
-    for (const [partition, { firstOffset, records }] of transaction.topics.get(topic) ?? [])
-      include(partitions, partition, firstOffset, records)
+    const isStop = !others.includes(transaction) || later.includes(transaction)
+    if (isStop && (unsettled.has(transaction) || transaction.unknown.has(topic))) isComplete = false
+    for (const [partition, written] of transaction.topics.get(topic) ?? [])
+      for (const { start, end } of written) {
+        getOrAdd(runs, partition, () => []).push({ start, end })
+        if (isStop && start < (stops.get(partition) ?? Infinity)) stops.set(partition, start)
+      }
   }
-  return { partitions, isComplete }
+  for (const each of runs.values()) each.sort((a, b) => a.start - b.start)
+  return { runs, stops, isComplete }
+}
+
+/** Moves `end` back over the records of `runs` that precede it without a gap. */
+export function endBefore(runs: readonly Readonly<Run>[], end: number): number {
+  return runs.reduceRight((at, run) => (run.start < at && at <= run.end ? run.start : at), end)
 }

@@ -140,16 +140,62 @@ test("a read inside a transaction's function does not wait for that transaction"
     assert.equal(await count(client), 11)
   }))
 
-test('a read waits for a transaction that other code runs on the same client, for up to 10 s', () =>
+test("a read waits for other producers' records behind a transaction of its own client", () =>
   withTopic({ records: 3 }, async (c) => {
     const open = await openTransaction(c.client, [{ topic: 't', value: 'open' }])
     await writeEach(c, 't', 1, 2)
-    // The function could be waiting for this read.
-    assert.equal(await count(c.client), 3)
-    const read = count(c.client)
-    await c.sleep(9000)
+    await assert.rejects(count(c.client, { openTransactionTimeoutMs: 20_000 }), {
+      code: 'TIMEOUT',
+      message: /open transaction at offset 3/,
+    })
+    const reads = Promise.all([
+      count(c.client),
+      viaRecords(c.client.consumer({ ...ALL, group: 'g' })).then(({ length }) => length),
+    ])
+    // These lie above the end of the first read, and must not be mistaken for the records below it.
+    await c.sleep(100)
+    await open.sendBatch(['a', 'b', 'c'].map((value) => ({ topic: 't', partition: 0, value })))
+    await c.sleep(30_000)
     await open.commit()
-    assert.equal(await read, 6)
+    const [alone, inGroup] = await reads
+    assert.equal(alone, 6)
+    assert.ok(inGroup >= 6)
+  }))
+
+test("a read does not wait for its own client's transactions if they hold back nothing else", () =>
+  withTopic({ partitions: 2, records: 3 }, async (c) => {
+    const warnings: string[] = []
+    const client = connect(c, 'app', warnings)
+    const records = [0, 1].map((partition) => ({ topic: 't', partition, value: 'open' }))
+    const other = await openTransaction(connect(c, 'other'), records, 'other')
+    const first = await openTransaction(client, records, 'first')
+    await openTransaction(client, records, 'second')
+    await first.sendBatch(records)
+    await other.commit()
+    await c.sleep(200)
+    assert.ok((await timed(c, async () => assert.equal(await count(client), 8))) < 1000)
+    assert.deepEqual(warnings, [])
+  }))
+
+test("a transaction's function can wait for a read that began before its first send", () =>
+  withTopic({ records: 3 }, async (c) => {
+    const { client } = c
+    const producer = client.producer({ transactionalId: 'own' })
+    await producer.transaction((tx) => tx.send({ topic: 't', key: 'a', value: '1' }))
+    // Keeps both reads from ending until they look for the end again.
+    const other = await openTransaction(connect(c, 'other'), [{ topic: 't', value: 'other' }])
+    const member = client.consumer({ ...ALL, group: 'g' })
+    const shared = Promise.all([viaTable(client), viaRecords(member)])
+    await c.sleep(2000)
+    const [table, records] = await producer.transaction(async (tx) => {
+      await tx.send({ topic: 't', key: 'b', value: '2' })
+      await writeEach(c, 't', 1, 1)
+      member.pause()
+      member.resume()
+      await other.abort()
+      return await shared
+    })
+    assert.deepEqual([table, records.length], [['a=1'], 4])
   }))
 
 test('a table waits for the half of a transfer that an open transaction holds back', () =>
