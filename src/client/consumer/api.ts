@@ -79,7 +79,8 @@ export interface ConsumerOptions extends TransactionReadOptions {
   readonly unavailableTimeoutMs?: number
   /**
    * Ends the iteration after this long without a record. Rejects if a partition has not been read
-   * to its end. Default: no timeout.
+   * to its end. Without `stopAtEnd`, it waits for committed records behind an open transaction.
+   * Default: no timeout.
    */
   readonly idleTimeoutMs?: number
   /** Ends the iteration with ABORTED. */

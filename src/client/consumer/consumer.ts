@@ -1,7 +1,6 @@
 // The consumer: an async iterable of records or batches over a Feed. `position` advances when a
 // record is delivered to the application, not when it is fetched.
 
-import type { EastGuardError } from '../../base/errors.ts'
 import { recordCount } from '../../model/batch/header.ts'
 import type { Consumer, ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -129,9 +128,9 @@ export class LogConsumer implements Consumer {
     this.feed.applyResets()
   }
 
-  /** An error for the first partition not read to its end; undefined if there is none. */
-  unread(): EastGuardError | undefined {
-    return this.feed.unread()
+  /** See `Feed.idleWaitMs`. */
+  idleWaitMs(): Promise<number> {
+    return this.feed.idleWaitMs()
   }
 
   close(): Promise<void> {

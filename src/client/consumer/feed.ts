@@ -25,9 +25,10 @@ import type { TopicRoute } from '../network/route.ts'
 import { type LogRange, OFFSET_RESET, outOfRange } from '../offsets/lookup.ts'
 import type { ReadPartition } from './fetch-state.ts'
 import { asError, Fetcher } from './fetcher.ts'
-import type { ConsumerSettings } from './settings.ts'
+import { IdleCheck } from './idle-check.ts'
+import { type ConsumerSettings, consumerSettings } from './settings.ts'
 import { addedPartitions, resolveStart, type Start } from './start.ts'
-import { TransactionWait } from './transaction-wait.ts'
+import { type HeldRange, TransactionWait } from './transaction-wait.ts'
 
 export interface FeedPartition extends ReadPartition {
   position: number
@@ -89,6 +90,8 @@ export class Feed implements Abortable {
   private queue: Deque<FetchedBatch> = unbounded()
   private readonly fetcher: Fetcher<FeedPartition>
   private readonly transactionWait: TransactionWait
+  private readonly idleCheck: IdleCheck
+  private route: TopicRoute | undefined
   private starting: Promise<void> | undefined
   private readonly seeks = new Map<number, number>()
   private readonly pauses = new Set<number>()
@@ -103,6 +106,9 @@ export class Feed implements Abortable {
     this.cluster = cluster
     this.settings = settings
     this.transactionWait = new TransactionWait(cluster, settings, this.partitions)
+    this.idleCheck = new IdleCheck(cluster, settings, this.partitions, (range) =>
+      this.readUncommitted(range),
+    )
     this.fetcher = new Fetcher<FeedPartition>(cluster, settings, {
       pushed: (state, data) => this.onData(state, data),
       outOfRange: (state, range) => this.onOutOfRange(state, range),
@@ -123,7 +129,8 @@ export class Feed implements Abortable {
 
   /** The next batch; undefined at the end. Only one caller at a time. */
   async take(): Promise<FetchedBatch | undefined> {
-    const idleAtMs = this.cluster.ports.clock.monotonic() + this.settings.idleTimeoutMs
+    const { clock } = this.cluster.ports
+    let idleAtMs = clock.monotonic() + this.settings.idleTimeoutMs
     if (this.starting === undefined && this.failure === undefined && !this.closed) {
       this.starting = this.start().catch((error: unknown) => this.fail(asError(error)))
     }
@@ -136,7 +143,10 @@ export class Feed implements Abortable {
       }
       if (this.failure !== undefined) throw this.failure
       if (this.closed || this.atEnd()) return undefined
-      await this.waitForChange(idleAtMs)
+      if (await this.waitForChange(idleAtMs)) continue
+      const waitMs = await this.idleWaitMs().catch((error: unknown) => this.fail(asError(error)))
+      if (waitMs === 0) this.close()
+      idleAtMs = clock.monotonic() + (waitMs ?? 0)
     }
   }
 
@@ -177,28 +187,53 @@ export class Feed implements Abortable {
     return true
   }
 
-  /** Waits for a state change. Ends the feed if there is none by `idleAtMs`. */
-  private waitForChange(idleAtMs: number): Promise<void> {
+  /** Waits for a state change. Resolves with false if there is none by `idleAtMs`. */
+  private waitForChange(idleAtMs: number): Promise<boolean> {
     const { clock } = this.cluster.ports
     return new Promise((resolve) => {
       const inMs = Math.max(0, idleAtMs - clock.monotonic())
-      const timer = inMs === Infinity ? undefined : clock.after(inMs, () => this.onIdleTimeout())
+      const timer = inMs === Infinity ? undefined : clock.after(inMs, () => resolve(false))
       this.wake = () => {
         timer?.cancel()
-        resolve()
+        resolve(true)
       }
     })
   }
 
-  /** The idle timeout is an error unless every partition has been read to its end. */
-  private onIdleTimeout(): void {
-    const unread = this.unread()
-    if (unread === undefined) this.close()
-    else this.fail(unread)
+  /**
+   * For when the idle timeout has passed. Resolves with 0 if every partition has been read to its
+   * end, or with the time until the next call if records are expected. Otherwise it rejects.
+   */
+  async idleWaitMs(): Promise<number> {
+    const unread = this.transactionWait.error('idleTimeoutMs') ?? this.fetcher.unread()
+    if (unread !== undefined) throw unread
+    if (this.route === undefined) return 0
+    const waitMs = await this.idleCheck.waitMs(this.route, this.closeController.signal)
+    // Records may have arrived during the check.
+    return this.peek() === undefined ? waitMs : 1
   }
 
-  unread(): EastGuardError | undefined {
-    return this.transactionWait.error('idleTimeoutMs') ?? this.fetcher.unread()
+  private async *readUncommitted(range: HeldRange): AsyncIterable<Uint8Array> {
+    const { topic, partition, offset, highWatermark } = range
+    const settings = consumerSettings({
+      topic,
+      partitions: [partition],
+      from: { offset },
+      stopAtEnd: true,
+      endOffsets: { [partition]: highWatermark },
+      isolation: 'read-uncommitted',
+      prefetchBytes: this.settings.prefetchBytes,
+      signal: this.closeController.signal,
+    })
+    const feed = new Feed(this.cluster, settings)
+    try {
+      for (let taken = await feed.take(); taken !== undefined; taken = await feed.take()) {
+        if (taken.batch !== undefined) yield taken.batch
+        feed.skip(taken, taken.nextOffset)
+      }
+    } finally {
+      feed.close()
+    }
   }
 
   /** Moves the position past a batch that has no records for the application. */
@@ -323,6 +358,7 @@ export class Feed implements Abortable {
       if (isReset) this.settings.onMoved?.(partition, position, true, position)
       return state
     })
+    this.route = route
     if (!this.closed) this.fetcher.add(route, added)
   }
 

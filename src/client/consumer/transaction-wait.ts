@@ -3,15 +3,25 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { deadlineIn, sleep } from '../../base/timing.ts'
-import type { PartitionOffset } from '../api.ts'
+import type { ClientLog, PartitionOffset } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
 import { offsetsAt } from '../offsets/lookup.ts'
 import type { ReadPartition } from './fetch-state.ts'
 import type { ConsumerSettings } from './settings.ts'
 
-const CHECK_MS = 1000
+export const CHECK_MS = 1000
 const CHECK_MS_MIN = 10
+
+type Limit = 'idleTimeoutMs' | 'openTransactionTimeoutMs'
+
+/** The offsets that a read waits for. */
+export interface HeldRange {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+  readonly highWatermark: number
+}
 
 export class TransactionWait {
   private readonly cluster: Cluster
@@ -47,7 +57,7 @@ export class TransactionWait {
       if (at === undefined) wait = undefined
       else if (at.partition !== wait?.at.partition || at.offset !== wait.at.offset) {
         wait = { at, sinceMs: checkedMs }
-        log.warn(`waiting for ${this.describe(at)}`, this.fieldsOf(at))
+        reportWait(log, this.rangeAt(at))
       }
       if (wait !== undefined && clock.monotonic() - wait.sinceMs >= timeoutMs)
         return this.error('openTransactionTimeoutMs')
@@ -56,13 +66,9 @@ export class TransactionWait {
   }
 
   /** The error for a read that gives up now; undefined unless it waits only for transactions. */
-  error(limit: 'idleTimeoutMs' | 'openTransactionTimeoutMs'): EastGuardError | undefined {
+  error(limit: Limit): EastGuardError | undefined {
     const at = this.blockedAt()
-    if (at === undefined) return undefined
-    const message = `the read is incomplete: it timed out waiting for ${this.describe(at)}`
-    const hint = `read again once the transaction has ended or timed out (eg-cli list-transactions shows it), or raise ${limit}`
-    const detail = { ...this.fieldsOf(at), openTransaction: true }
-    return new EastGuardError('TIMEOUT', message, { hint, detail, retriable: false })
+    return at === undefined ? undefined : waitTimedOut(this.rangeAt(at), limit)
   }
 
   /** Returns false on a failure, which the fetcher meets and reports too. */
@@ -102,11 +108,22 @@ export class TransactionWait {
     return this.partitions.get(partition)?.end ?? 0
   }
 
-  private describe({ partition, offset }: PartitionOffset): string {
-    return `the open transaction at offset ${offset} of '${this.settings.topic}', partition ${partition}, to read up to offset ${this.endOf(partition)}`
-  }
-
-  private fieldsOf({ partition, offset }: PartitionOffset): Record<string, string | number> {
+  private rangeAt({ partition, offset }: PartitionOffset): HeldRange {
     return { topic: this.settings.topic, partition, offset, highWatermark: this.endOf(partition) }
   }
+}
+
+export function reportWait(log: Pick<ClientLog, 'warn'>, range: HeldRange): void {
+  log.warn(`waiting for ${describe(range)}`, { ...range })
+}
+
+export function waitTimedOut(range: HeldRange, limit: Limit): EastGuardError {
+  const message = `the read is incomplete: it timed out waiting for ${describe(range)}`
+  const hint = `read again once the transaction has ended or timed out (eg-cli list-transactions shows it), or raise ${limit}`
+  const detail = { ...range, openTransaction: true }
+  return new EastGuardError('TIMEOUT', message, { hint, detail, retriable: false })
+}
+
+function describe({ topic, partition, offset, highWatermark }: HeldRange): string {
+  return `the open transaction at offset ${offset} of '${topic}', partition ${partition}, to read up to offset ${highWatermark}`
 }

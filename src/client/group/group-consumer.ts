@@ -348,7 +348,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     startMs: number,
   ): Promise<Result<T>> {
     const { clock } = this
-    const idleAtMs = startMs + this.settings.reading.idleTimeoutMs
+    let idleAtMs = startMs + this.settings.reading.idleTimeoutMs
+    let isIdle = false
     if (!this.started && this.closing === undefined) this.member.start()
     if (!this.started) this.caughtUpMs = startMs
     if (!this.started && this.settings.autoCommit && this.tasks === undefined && isCalledByStream())
@@ -370,9 +371,13 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
       }
       if (this.tasks?.isEmpty === false && (nowMs >= idleAtMs || this.atEnd()))
         await Promise.race([this.tasks.changed(), this.waitForChange(Infinity)])
-      else if (this.atEnd()) void this.shutDown(false)
-      else if (nowMs >= idleAtMs) this.onIdle(nowMs)
-      else await this.waitForChange(idleAtMs - nowMs)
+      else if (this.atEnd() || isIdle) void this.shutDown(false)
+      else if (nowMs < idleAtMs) await this.waitForChange(idleAtMs - nowMs)
+      else {
+        const waitMs = await this.idleWaitMs(nowMs).catch((error: unknown) => this.fail(error))
+        isIdle = waitMs === 0
+        idleAtMs = clock.monotonic() + (waitMs ?? 0)
+      }
     }
     this.waiting = false
     await this.closing
@@ -412,19 +417,18 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     return [...this.readers.values()].every(({ atEnd }) => atEnd) && rebalancer?.settled === true
   }
 
-  /** The idle timeout is an error unless every assigned partition has been read to its end. */
-  private onIdle(nowMs: number): void {
-    const error =
-      this.member.rebalancer?.settled === true && this.member.hasLease(nowMs)
-        ? [...this.readers.values()]
-            .map((reader) => reader.unread())
-            .find((unread) => unread !== undefined)
-        : new EastGuardError(
-            'TIMEOUT',
-            `waiting for partitions from group '${this.settings.group}' timed out`,
-          )
-    if (error === undefined) void this.shutDown(false)
-    else this.fail(error)
+  /**
+   * The idle timeout is an error unless every assigned partition has been read to its end. Resolves
+   * with the time until the next check, or with 0 if the consumer is idle.
+   */
+  private async idleWaitMs(nowMs: number): Promise<number> {
+    if (this.member.rebalancer?.settled !== true || !this.member.hasLease(nowMs))
+      throw new EastGuardError(
+        'TIMEOUT',
+        `waiting for partitions from group '${this.settings.group}' timed out`,
+      )
+    const waits = await Promise.all([...this.readers.values()].map((each) => each.idleWaitMs()))
+    return waits.reduce((longest, waitMs) => Math.max(longest, waitMs), 0)
   }
 
   private onPartitions(partitions: readonly OwnedPartition[]): void {

@@ -112,8 +112,15 @@ export class TopicReader {
     this.host.onReady(this)
   }
 
-  unread(): EastGuardError | undefined {
-    return this.atEnd ? undefined : this.consumer?.unread()
+  /** See `Feed.idleWaitMs`. */
+  async idleWaitMs(): Promise<number> {
+    const { consumer } = this
+    if (this.atEnd || consumer === undefined) return 0
+    const waitMs = await consumer.idleWaitMs().catch((error: unknown) => {
+      if (this.consumer === consumer) throw error
+    })
+    // The consumer that replaces it has yet to be checked.
+    return this.consumer === consumer ? (waitMs ?? 0) : RETRY_MS
   }
 
   private open(): LogConsumer | undefined {

@@ -198,6 +198,58 @@ test("a transaction's function can wait for a read that began before its first s
     assert.deepEqual([table, records.length], [['a=1'], 4])
   }))
 
+for (const group of [undefined, 'g']) {
+  const who = group === undefined ? 'a consumer' : 'a group consumer'
+  const untilIdle = async (client: Client, options = {}): Promise<number> => {
+    const idle = { topic: 't', idleTimeoutMs: 3000, ...options }
+    const consumer =
+      group === undefined
+        ? client.consumer(idle)
+        : client.consumer({ ...idle, group, autoCommit: false })
+    return (await viaRecords(consumer)).length
+  }
+
+  test(`${who} is not idle while an open transaction holds back committed records`, () =>
+    simulate(ONE_BROKER, async (c) => {
+      const open = await holdBack(c)
+      const warnings: string[] = []
+      const client = connect(c, 'reader', warnings)
+      assert.equal(await untilIdle(client, { onOpenTransaction: 'stop' }), 3)
+      assert.match(warnings.splice(0).join(), /^the read ends at the open transaction at offset 3/)
+      await assert.rejects(untilIdle(client, { openTransactionTimeoutMs: 5000 }), {
+        code: 'TIMEOUT',
+        detail: { topic: 't', partition: 0, offset: 3, highWatermark: 1004, openTransaction: true },
+      })
+      assert.equal(warnings.length, 1)
+      const read = untilIdle(client)
+      await c.sleep(30_000)
+      await open.abort()
+      assert.equal(await read, 1003)
+    }))
+
+  test(`${who} is idle at open transactions until one behind them commits`, () =>
+    withTopic({ records: 3 }, async (c) => {
+      const writer = connect(c, 'writer')
+      const first = await openTransaction(writer, [{ topic: 't', value: 'first' }], 'first')
+      const second = await openTransaction(writer, [{ topic: 't', value: 'second' }], 'second')
+      assert.ok((await timed(c, async () => assert.equal(await untilIdle(c.client), 3))) < 5000)
+      await second.commit()
+      const read = untilIdle(c.client)
+      await c.sleep(10_000)
+      await first.commit()
+      assert.equal(await read, 5)
+    }))
+
+  test(`${who} inside a transaction's function is idle at that transaction`, () =>
+    withTopic({ records: 3 }, (c) =>
+      c.client.producer({ transactionalId: 'own' }).transaction(async (tx) => {
+        await tx.send({ topic: 't', value: 'own' })
+        await writeEach(c, 't', 1, 1)
+        assert.equal(await untilIdle(c.client), 3)
+      }),
+    ))
+}
+
 test('a table waits for the half of a transfer that an open transaction holds back', () =>
   withTopic({ partitions: 2 }, async (c) => {
     const writer = connect(c, 'writer')
