@@ -23,7 +23,7 @@ export const EXACTLY_ONCE_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'route replayed pipeline output to added partitions',
     file: 'src/client/pipeline/pipeline.js',
-    find: 'pinnedId === view.topicId',
+    find: 'pin?.topicId === view.topicId',
     replace: 'false',
     judge: { file: TESTS, test: 'added partitions' },
   },

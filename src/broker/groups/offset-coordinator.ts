@@ -38,6 +38,7 @@ import {
   type TopicPartition,
   withLeaderEpoch,
 } from '../../model/group/offsets.ts'
+import { pinOf } from '../../model/group/output-pin.ts'
 import type { GroupMember } from '../../model/group/summary.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
@@ -115,7 +116,8 @@ export class OffsetCoordinator {
       await this.deps.kafkaGroupSaved(group)
       const version = await this.inactiveVersion(group)
       const others = sender === 'native' ? await this.leftOut(group, offsets) : []
-      await this.append({ ...request, offsets: [...offsets, ...others], type: 'reset', version })
+      const pinned = await this.read(group, (state) => offsets.map((each) => withPin(state, each)))
+      await this.append({ ...request, offsets: [...pinned, ...others], type: 'reset', version })
     }
     await (sender === 'kafka' ? run() : this.runSerially(group, run))
   }
@@ -254,6 +256,15 @@ export class OffsetCoordinator {
   /** A named producer is no member, but reads its registration before each request. */
   async isInUse(state: GroupState): Promise<boolean> {
     return this.checkedNames.has(state) || (await this.membersOf(state.header)).length > 0
+  }
+
+  /** Whether this is a pipeline's group, and its output topic still exists. */
+  async pinsOutput({ positions }: GroupState): Promise<boolean> {
+    const ids = new Set(
+      [...positions.values()].flatMap((each) => pinOf(each.metadata)?.topicId ?? []),
+    )
+    const outputs = Array.from(ids, (topicId) => ({ topicId, partition: 0 }))
+    return (await this.ofDeletedTopics(outputs)).length < outputs.length
   }
 
   lastWriter(group: string): Promise<string | undefined> {
@@ -408,6 +419,12 @@ function checkStable(
   const pending = new Set(unstable.map(positionKey))
   if (pending.size === 0 || !partitions.some((each) => pending.has(positionKey(each)))) return
   throw new EastGuardError('NOT_READY', `an open transaction has offsets of group '${group}'`)
+}
+
+/** A reset keeps a pipeline's pin, unless it sets other metadata. */
+function withPin(state: GroupState | undefined, reset: OffsetCommit): OffsetCommit {
+  const { metadata } = positionOf(state, reset)
+  return reset.metadata === '' && pinOf(metadata) !== undefined ? { ...reset, metadata } : reset
 }
 
 function hasOnlyResets(header: StoredGroup | undefined): boolean {

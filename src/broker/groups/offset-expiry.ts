@@ -26,8 +26,10 @@ export async function expireOffsets(
   const { header, activeAtMs, positions } = state
   const { group, version, kind } = header
   const idleMs = earliestMs - activeAtMs
-  // A cursor lasts as long as its topic.
-  const mayExpire = kind !== 'cursor' || positions.size === 0
+  // A cursor lasts as long as its topic. So does a pipeline's group, since its output topic never
+  // forgets the positions that the pinned partition count belongs to.
+  const mayExpire =
+    kind === 'cursor' ? positions.size === 0 : !(await coordinator.pinsOutput(state))
   // Members may have stayed for one idle period and one check interval after the last mark.
   const limitMs = retentionMs * (1 + 2 * IDLE_SHARE)
   const wasDueAtStart = idleMs - uptimeMs >= limitMs - retentionMs * IDLE_SHARE

@@ -4,6 +4,7 @@
 import * as z from 'zod'
 import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { encodePin, pinOf } from '../../model/group/output-pin.ts'
 import type {
   CallOptions,
   CloseOptions,
@@ -152,20 +153,17 @@ export class ExactlyOncePipeline implements Pipeline {
     return this.close()
   }
 
-  /**
-   * Pins the output's partition count in the commit metadata. Otherwise adding partitions would
-   * send a repeated record to a partition that has not seen it.
-   */
+  /** Returns the commit metadata, which pins the output's partition count. */
   private addSource({ topic, topicId, partition }: OwnedPartition, stored: string): string {
     assert(this.route !== undefined, 'the output topic is looked up before joining')
     const { view } = this.route
-    const [, pinnedId, pinned] = /^output (\S+) ([1-9]\d*)$/.exec(stored) ?? []
-    const outputPartitions = pinnedId === view.topicId ? Number(pinned) : view.policy.partitions
+    const pin = pinOf(stored)
+    const outputPartitions = pin?.topicId === view.topicId ? pin.partitions : view.policy.partitions
     this.sources.set(`${topic}:${partition}`, {
       name: `${topicId}/${partition}/${this.input.group}`,
       outputPartitions,
     })
-    return `output ${view.topicId} ${outputPartitions}`
+    return encodePin({ topicId: view.topicId, partitions: outputPartitions })
   }
 
   /** The records before a failure are stored and finished before the failure is handled. */

@@ -3,14 +3,19 @@ import { test } from 'node:test'
 import type { Client } from '../../../src/client/api.ts'
 import type { Pipeline } from '../../../src/client/pipeline/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { numbers } from '../../support/groups/records.ts'
+import { numbers, readText } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
 import { createFilled, ONE_BROKER, uncommittedOf, values, withTopic, writeEach } from './support.ts'
 
 /** Gives 0 to 2 outputs per input, and commits only when it closes. */
-function pipeline(client: Client, stopAtEnd: boolean, onRecord?: () => unknown): Pipeline {
+function pipeline(
+  client: Client,
+  stopAtEnd: boolean,
+  onRecord?: () => unknown,
+  group = 'g',
+): Pipeline {
   return client.pipeline({
-    input: { group: 'g', topic: 't', stopAtEnd, autoCommitIntervalMs: 600_000 },
+    input: { group, topic: 't', stopAtEnd, autoCommitIntervalMs: 600_000 },
     output: { topic: 'out' },
     transform: async ({ partition, offset }) => {
       await onRecord?.()
@@ -153,4 +158,46 @@ test('a named producer continues in order after a rejected batch', () =>
     const records = ['x'.repeat(2000), 'b', 'c'].map((value) => ({ topic: 't', value }))
     await assert.rejects(producer.sendBatch(records), { code: 'BATCH_TOO_LARGE' })
     assert.deepEqual(await values(c, 't'), ['a', 'b', 'c'])
+  }))
+
+const RETENTION_MS = 16_000
+const SHORT_RETENTION = { settings: { offsetsRetentionMs: RETENTION_MS } }
+
+/** Runs the pipeline to its end, and then adds output partitions. */
+async function runAndGrow(c: Cluster): Promise<void> {
+  await createFilled(c, 't', 2, 30)
+  await createFilled(c, 'out', 2)
+  await pipeline(c.client, true).run()
+  await c.admin.addPartitions('out', 5)
+}
+
+test('a pipeline whose group is reset repeats nothing after output partitions were added', () =>
+  simulate(ONE_BROKER, async (c) => {
+    await runAndGrow(c)
+    for (const to of ['latest', 'earliest', 'earliest'] as const) {
+      await c.admin.resetOffsets('g', to)
+      await pipeline(c.client, true).run()
+      await assertOnce(c, 2, 30)
+    }
+  }))
+
+test("a pipeline's group expires only after its output topic is deleted", () =>
+  simulate(ONE_BROKER, SHORT_RETENTION, async (c) => {
+    await runAndGrow(c)
+    await c.sleep(2 * RETENTION_MS)
+    await pipeline(c.client, true).run()
+    await assertOnce(c, 2, 30)
+    await c.admin.deleteTopic('out')
+    await c.sleep(2 * RETENTION_MS)
+    await assert.rejects(c.admin.describeGroup('g'), { code: 'UNKNOWN_GROUP' })
+  }))
+
+test('a pipeline uses added output partitions under a new group name', () =>
+  simulate(ONE_BROKER, async (c) => {
+    await runAndGrow(c)
+    await c.admin.resetOffsets('next', 'latest', { topic: 't' })
+    await writeEach(c, 't', 2, 30)
+    await pipeline(c.client, true, undefined, 'next').run()
+    await assertOnce(c, 2, 60)
+    assert.equal(new Set((await readText(c.client, 'out')).map((each) => each.partition)).size, 5)
   }))
