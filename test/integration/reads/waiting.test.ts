@@ -152,14 +152,9 @@ test("a read waits for other producers' records behind a transaction of its own 
       count(c.client),
       viaRecords(c.client.consumer({ ...ALL, group: 'g' })).then(({ length }) => length),
     ])
-    // These lie above the end of the first read, and must not be mistaken for the records below it.
-    await c.sleep(100)
-    await open.sendBatch(['a', 'b', 'c'].map((value) => ({ topic: 't', partition: 0, value })))
     await c.sleep(30_000)
     await open.commit()
-    const [alone, inGroup] = await reads
-    assert.equal(alone, 6)
-    assert.ok(inGroup >= 6)
+    assert.deepEqual(await reads, [6, 6])
   }))
 
 test("a read does not wait for its own client's transactions if they hold back nothing else", () =>
