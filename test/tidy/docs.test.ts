@@ -11,7 +11,7 @@ import { ERRORS, type ErrorKind } from '../../src/base/errors.ts'
 import { ALLOWED } from '../system/clients/differential/allowed.ts'
 import { clientsTable, faultsTable, withRecipes } from './clients-reference.ts'
 import { effectiveConfigsTable, ineffectiveConfigsTable } from './kafka-configs-reference.ts'
-import { limitsReference } from './limits-reference.ts'
+import { limitsReference, nativeLimitsTables } from './limits-reference.ts'
 import { levelsTable, nativeProtocolTable, topicsTable } from './policy-reference.ts'
 
 const PAGES: readonly string[] = [
@@ -34,6 +34,15 @@ test('the configuration page matches the key definitions', () => {
 
 test('the limits page matches the constants', () => {
   sameAsMade('docs/reference/limits.md', limitsReference())
+})
+
+test("the native protocol's tables of limits match the constants", () => {
+  const path = 'docs/reference/native-protocol.md'
+  const tables = nativeLimitsTables()
+  const generated = /(?<=<!-- Made from test\/tidy\/limits-reference\.ts .*\n\n)(\|.*\n)+/g
+  const made = readFileSync(path, 'utf8').replace(generated, () => tables.shift() ?? '')
+  assert.deepEqual(tables, [])
+  sameAsMade(path, made)
 })
 
 test('every config key is read in src or documented as used by clustering', () => {

@@ -1,14 +1,19 @@
-// Generates docs/reference/limits.md from the constants that enforce the limits.
+// Generates docs/reference/limits.md and the native protocol's tables of limits from the constants
+// that enforce the limits.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
-import { DECOMPRESSED_BYTES_MAX } from '../../src/base/compression/budget.ts'
+import { DECOMPRESSED_BYTES_MAX, SMALL_OUTPUT_BYTES } from '../../src/base/compression/budget.ts'
 import { MEMBERS_MAX, PROFILE_BYTES_MAX } from '../../src/core/kafka-group/members.ts'
 import { MANUAL_RANGES_MAX } from '../../src/listeners/kafka/replica-assignment.ts'
 import { NATIVE_COSTS } from '../../src/listeners/native/costs.ts'
+import { STREAMED_PARTITIONS_MAX, STREAMS_MAX } from '../../src/listeners/native/settings.ts'
+import { JWT_BYTES_MAX } from '../../src/model/access/oidc.ts'
 import { GRANTS_PER_USER_MAX } from '../../src/model/access/types.ts'
 import { TOKEN_DAYS_MAX } from '../../src/model/access/validate.ts'
 import { RECORD_HEADERS_MAX } from '../../src/model/batch/decode.ts'
+import { CONFIG_ENTRIES_MAX } from '../../src/model/cluster/config.ts'
+import { LOST_BROKERS_MAX } from '../../src/model/cluster/recovery.ts'
 import { SESSION_MS_MAX, SESSION_MS_MIN } from '../../src/model/group/kafka-group.ts'
 import {
   GROUP_MEMBERS_MAX,
@@ -18,12 +23,24 @@ import {
 } from '../../src/model/group/membership.ts'
 import { GROUP_NAME_MAX } from '../../src/model/group/name.ts'
 import { COMMIT_METADATA_BYTES_MAX, GROUP_BYTES_MAX } from '../../src/model/group/offsets.ts'
-import { BATCH_BYTES_MAX, RANGE_PRODUCERS_MAX } from '../../src/model/limits.ts'
+import {
+  BATCH_BYTES_MAX,
+  FRAME_BYTES_MAX,
+  HELLO_BYTES_MAX,
+  PRODUCER_WINDOW,
+  RANGE_PRODUCERS_MAX,
+  REQUEST_PARTITIONS_MAX,
+  REQUESTS_IN_FLIGHT_MAX,
+} from '../../src/model/limits.ts'
 import { SECTION_BYTES_MAX, SYSTEM_PARTITIONS } from '../../src/model/segment/state-section.ts'
 import { MIB } from '../../src/model/topic/policy.ts'
 import { TRANSACTION_PARTITIONS_MAX } from '../../src/model/transaction/types.ts'
 import { REQUEST_BYTES_MAX } from '../../src/model/walrus-frame.ts'
 import { ELEMENTS_MAX } from '../../src/wire/kafka/primitives.ts'
+import { RESTORED_NAMES_MAX } from '../../src/wire/native/backups.ts'
+import { STOPPING_MAX } from '../../src/wire/native/cluster.ts'
+import { DESCRIBE_BYTES_MAX, DESCRIBE_TOPICS_MAX } from '../../src/wire/native/describe-topics.ts'
+import { LIST_TOPICS_MAX } from '../../src/wire/native/topics.ts'
 
 type Row = readonly [what: string, limit: number | string, beyond: string]
 
@@ -49,9 +66,13 @@ function bytesOf(module: string, name: string): string {
   return size(constant(module, name))
 }
 
+function count(value: number): string {
+  return value.toLocaleString('en-US')
+}
+
 function table(rows: readonly Row[]): string {
   const lines = rows.map(([what, limit, beyond]) => {
-    const shown = typeof limit === 'number' ? limit.toLocaleString('en-US') : limit
+    const shown = typeof limit === 'number' ? count(limit) : limit
     return `| ${what} | ${shown} | ${beyond} |`
   })
   return ['| what | at most | beyond it |', '|---|---|---|', ...lines].join('\n')
@@ -265,6 +286,76 @@ const BROKERS: readonly Row[] = [
   ['range snapshots being received', bytesOf(SNAPSHOTS, 'BUDGET_BYTES'), 'the roll is retried'],
   ['the part of that reserved for small ones', bytesOf(SNAPSHOTS, 'SMALL_RESERVE_BYTES'), ''],
 ]
+
+const DECOMPRESSION: readonly Row[] = [
+  [
+    'one batch, decompressed',
+    `${size(DECOMPRESSED_BYTES_MAX)}, or less with [little memory](../operate/sizing.md#memory)`,
+    '`DECODE_FAILED` for a seek, `CORRUPT_BATCH` for a produce',
+  ],
+  [
+    'concurrent decompressions per broker or SDK client',
+    `${constant('base/compression/budget', 'SMALL_CONCURRENCY')} of up to ${size(SMALL_OUTPUT_BYTES)}, and one larger`,
+    'the others wait',
+  ],
+  [
+    `per request, the total of batches that expand beyond ${size(BATCH_BYTES_MAX)}, lack the timestamp their header promises, or serve a repeated seek in one partition`,
+    'as much as one batch',
+    '`DECODE_FAILED` for each partition that needs further decompression',
+  ],
+]
+
+const CLOSED = '`FRAME_TOO_LARGE`, closed'
+const MALFORMED = '`MALFORMED_REQUEST`'
+const OR_LESS = 'or less where the hello says so'
+
+const NATIVE: readonly Row[] = [
+  [
+    'a frame before the hello, or before a required login',
+    `${count(HELLO_BYTES_MAX)} bytes`,
+    CLOSED,
+  ],
+  [
+    'a frame between the hello and that login, where a JWT may log in',
+    `${count(HELLO_BYTES_MAX + JWT_BYTES_MAX)} bytes`,
+    CLOSED,
+  ],
+  ['any other frame', `${count(FRAME_BYTES_MAX)} bytes, ${OR_LESS}`, CLOSED],
+  ['a request other than PRODUCE', '[less, by operation](limits.md#requests)', '`FRAME_TOO_LARGE`'],
+  [
+    'requests in flight on a connection',
+    `${count(REQUESTS_IN_FLIGHT_MAX)}, ${OR_LESS}`,
+    'not read until there are fewer',
+  ],
+  ['streams on a connection', STREAMS_MAX, REFUSED],
+  ['partitions that these stream together', STREAMED_PARTITIONS_MAX, REFUSED],
+  [
+    'partitions in one FETCH, CONSUME, CONSUME_UNCOMMITTED, LIST_OFFSETS, LIST_UNCOMMITTED_OFFSETS, LIST_RECORD_ENDS, RESUME_SEARCH or DELETE_RECORDS',
+    REQUEST_PARTITIONS_MAX,
+    MALFORMED,
+  ],
+  ['slots of one PRODUCE', REQUEST_PARTITIONS_MAX, MALFORMED],
+  ['keys of one policy', constant('wire/native/policy', 'KEYS_MAX'), MALFORMED],
+  ['a batch', '`max_message_bytes` of the topic', '`BATCH_TOO_LARGE`'],
+  ['names in one DESCRIBE_TOPICS', DESCRIBE_TOPICS_MAX, MALFORMED],
+  ['its response with full topics', size(DESCRIBE_BYTES_MAX), 'topics are given in the brief form'],
+  ['topics in one LIST_TOPICS', LIST_TOPICS_MAX, 'fewer are given, `more` is set'],
+  ['brokers in one DESCRIBE_MARGIN', STOPPING_MAX, MALFORMED],
+  ['brokers in one RECOVER_METADATA', LOST_BROKERS_MAX, MALFORMED],
+  ['changes in one ALTER_CONFIG', CONFIG_ENTRIES_MAX, MALFORMED],
+  ['names in one START_RESTORE_JOB', RESTORED_NAMES_MAX, MALFORMED],
+  [
+    'batches of one partition unanswered, per idempotent producer',
+    PRODUCER_WINDOW,
+    'the oldest can no longer be recognised',
+  ],
+  ['a text', '65,535 bytes', 'cannot be encoded'],
+]
+
+/** In the order of docs/reference/native-protocol.md. */
+export function nativeLimitsTables(): string[] {
+  return [DECOMPRESSION, NATIVE].map((rows) => `${table(rows)}\n`)
+}
 
 function share(name: string): string {
   return size(Math.round(constant('model/group/shares', name) * SECTION_BYTES_MAX))

@@ -9,14 +9,9 @@ import { batchesIn, readRecords, type StoredRecord } from '../../../../src/model
 import { batchFault } from '../../../../src/model/batch/header.ts'
 import { FrameReader } from '../../../../src/model/frame-reader.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
-import {
-  FRAME_BYTES_MAX,
-  HELLO_BYTES_MAX,
-  REQUESTS_IN_FLIGHT_MAX,
-} from '../../../../src/model/limits.ts'
+import { FRAME_BYTES_MAX } from '../../../../src/model/limits.ts'
 import { POLICY_KEYS } from '../../../../src/model/topic/policy-keys.ts'
 import { consumeDataHead, readConsumeData } from '../../../../src/wire/native/consume-data.ts'
-import { DESCRIBE_TOPICS_MAX } from '../../../../src/wire/native/describe-topics.ts'
 import type { FetchResponse } from '../../../../src/wire/native/fetch.ts'
 import {
   errorFrame,
@@ -43,7 +38,6 @@ import {
   slotLeastKeyHash,
   slotPartition,
 } from '../../../../src/wire/native/produce.ts'
-import { LIST_TOPICS_MAX } from '../../../../src/wire/native/topics.ts'
 import { MESSAGES } from '../../../support/wire/native/messages.ts'
 
 type Direction = 'request' | 'response' | 'push' | 'error'
@@ -190,13 +184,5 @@ describe('the native protocol reference', () => {
     const [, table = ''] = TEXT.match(/^\| key \| value \|\n([\s\S]*?)\n\n/m) ?? []
     const rows = [...table.matchAll(/^\| `([a-z_]+)` \|/gm)].map(([, key]) => key)
     assert.deepEqual(rows, POLICY_KEYS)
-  })
-
-  it('states the same limits as the code', () => {
-    const said = (limit: number): string => limit.toLocaleString('en-US')
-    const limits = [FRAME_BYTES_MAX, HELLO_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX]
-    for (const limit of [...limits, DESCRIBE_TOPICS_MAX, LIST_TOPICS_MAX]) {
-      assert.ok(TEXT.includes(said(limit)), said(limit))
-    }
   })
 })
