@@ -22,6 +22,13 @@ export const SEPARATE_PAGES: readonly Page[] = [
     before: `eastguard server --data-dir old-data --object-store-url file://$PWD/old
       for topic in orders payments; do eg-cli create-topic $topic; eg-cli publish $topic key "in $topic"; done`,
   },
+  {
+    page: 'docs/operate/wal.md',
+    before: `mkdir -p mnt/wal
+eastguard server --data-dir data
+      eg-cli create-topic orders; eg-cli publish orders key 'before the move'`,
+  },
+  { page: 'docs/operate/console.md' },
   { page: 'docs/operate/object-storage.md' },
   { page: 'docs/operate/security.md' },
   { page: 'docs/operate/oidc.md' },
@@ -225,6 +232,35 @@ export const SPECIAL_CASES: readonly SpecialCase[] = [
     edits: [[/$/, 'eg-cli consume payments; eg-cli consume orders-2']],
     prints: /in payments[^]*in orders/,
   },
+  {
+    page: 'docs/operate/sizing.md',
+    containing: 'perf produce',
+    edits: [['210000', '3500']],
+    prints: /│ +3500 │[^]*p99/,
+  },
+  {
+    page: 'docs/operate/wal.md',
+    containing: '/mnt/wal',
+    stopsServers: true,
+    edits: [
+      [/\/mnt/g, '$PWD/mnt'],
+      ['/var/lib/eastguard', 'data'],
+      [/$/, 'ls mnt/wal/eastguard/wal; eg-cli consume orders'],
+    ],
+    prints: /\.wal\n[^]*before the move/,
+  },
+  {
+    page: 'docs/operate/console.md',
+    containing: 'eastguard server',
+    edits: [[/$/, 'curl -fsS http://127.0.0.1:2924/']],
+    prints: /<title>EastGuard<\/title>/,
+  },
+  {
+    page: 'docs/operate/monitoring.md',
+    containing: '/readyz',
+    prints: /^ready\neastguard_shards_without_leader \d+$/m,
+  },
+  { page: 'docs/operate/partitions.md', containing: '--wait', prints: /\nsettled\n$/ },
   {
     page: 'docs/operate/alerts.md',
     containing: 'prometheus',
