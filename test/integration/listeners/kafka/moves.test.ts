@@ -129,7 +129,8 @@ test('a new leader waits for the batches that the old one has not read yet', () 
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const { world } = cluster
     const { node } = await withTopic(cluster, { ...ROTATING, segmentEntries: 40 })
-    const producer = new PipeliningProducer(cluster, { acks: -1 })
+    // The second 39 batches take longer to arrive than a new leader allows for the network.
+    const producer = new PipeliningProducer(cluster, { acks: -1, valueBytes: 5000 })
     await producer.refresh(node)
     for (let i = 0; i < 40; i++) producer.send(0)
     await cluster.sleep(1000)
