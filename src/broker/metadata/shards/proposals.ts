@@ -47,6 +47,7 @@ export interface ProposalsHost {
   readonly initialId: number
   /** The presumed leader, never from a term below the applied one. */
   leaderOf(shard: number): ShardLeader | undefined
+  isConnected(node: NodeId): boolean
   /** Picks a peer for a leader lookup, round robin. */
   nextPeer(): NodeId | undefined
   /** Returns the response for a local leader; undefined if the offer was sent to a peer. */
@@ -143,6 +144,15 @@ export class Proposals {
     if (over) return this.refuse(pending, 'the term of the proposing leader has ended')
     if (leader === undefined) {
       pending.dueMs = now + ASK_MS
+      this.lookUpLeader(pending)
+      return
+    }
+    // An offer to a leader that is down could only end with an unknown outcome.
+    if (offered === undefined && !host.isConnected(leader.node)) {
+      pending.lastRefusal = 'its last known leader cannot be reached'
+      pending.dueMs = now + RETRY_MS
+      // Opens the connection if the leader is up.
+      host.offer(leader.node, this.offerOf(pending, 0, EMPTY))
       this.lookUpLeader(pending)
       return
     }

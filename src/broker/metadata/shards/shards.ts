@@ -98,6 +98,7 @@ export class Shards {
     this.proposals = new Proposals({
       ...common,
       proposer: this.proposer,
+      isConnected: (node) => node === options.nodeId || options.isConnected?.(node) !== false,
       offer: (to, offer) => this.offer(to, offer),
     })
     this.reads = new ReadBarriers({
