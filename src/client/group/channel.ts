@@ -7,7 +7,7 @@ import { redirectIn } from '../../model/topic/redirect.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { Message } from '../../wire/native/message.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { mostInformative, retriesTimedOut } from '../network/failures.ts'
+import { FailedAttempts } from '../network/failures.ts'
 import { addressName } from '../network/route.ts'
 import type { GroupSettings } from './settings.ts'
 
@@ -42,7 +42,7 @@ export class GroupChannel {
   ): Promise<{ readonly response: Response; readonly sentMs: number }> {
     const { clock, random } = this.cluster.ports
     const backoff = new Backoff(random, BACKOFF_MS, BACKOFF_MS_MAX)
-    let last: EastGuardError | undefined
+    const failed = new FailedAttempts(message.operation)
     for (;;) {
       const { target } = this
       const connection = this.cluster.connectionFor(message.operation, target)
@@ -59,10 +59,10 @@ export class GroupChannel {
         if (!(error instanceof EastGuardError)) throw error
         if (!error.retriable && error.code !== 'CLUSTER_MISMATCH') throw error
         if (this.target === target) this.target = this.nextTarget(connection.name, error)
-        const isFirst = last === undefined
-        last = mostInformative(last, error)
+        const isFirst = failed.isEmpty
+        failed.add(error, connection.ready)
         if (clock.monotonic() >= deadline.atMs)
-          throw retriesTimedOut(`reaching group '${this.group}'`, last)
+          throw failed.timedOut(`reaching group '${this.group}'`)
         if (!isFirst) await sleep(clock, backoff.next(), deadline.signal)
       }
     }

@@ -19,7 +19,7 @@ import type { ClientPorts } from '../ports.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
 import { CallOptionsReader } from '../validation/call-options.ts'
 import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
-import { mostInformative, retriesTimedOut } from './failures.ts'
+import { FailedAttempts, mostInformative, retriesTimedOut } from './failures.ts'
 import { LookupBatcher } from './lookup-batcher.ts'
 import { addressName, brokerTable, routeOf, type TopicRoute } from './route.ts'
 import { type Membership, SeedCheck } from './seed-check.ts'
@@ -202,7 +202,7 @@ export class Cluster {
     const { clock, random } = this.ports
     const backoff = new Backoff(random, this.settings.backoffMs, this.settings.backoffMaxMs)
     let to = address
-    let last: EastGuardError | undefined
+    const failed = new FailedAttempts(message.operation)
     let mismatches = 0
     const isOrdered = ORDERED_CHANGES.has(message.operation)
     const settle = (): Promise<void> =>
@@ -244,9 +244,9 @@ export class Cluster {
           to = undefined
         }
         onRetry?.(error)
-        last = mostInformative(last, error)
+        failed.add(error, connection.ready)
         const restMs = backoff.next()
-        if (clock.monotonic() + restMs >= deadline.atMs) throw retriesTimedOut(what, last)
+        if (clock.monotonic() + restMs >= deadline.atMs) throw failed.timedOut(what)
         await sleep(clock, restMs, deadline.signal)
       }
     }
@@ -279,7 +279,7 @@ export class Cluster {
       return await within(this.ports.clock, deadline, what, lookup.found)
     } catch (error) {
       const late = error instanceof EastGuardError && error.code === 'TIMEOUT'
-      const last = lookup.lastError
+      const last = this.errorOf(lookup)
       throw late && last !== undefined ? retriesTimedOut(what, last) : error
     }
   }
@@ -303,7 +303,13 @@ export class Cluster {
 
   /** The most informative failure of the topic's pending lookup. */
   lookupError(topic: string): EastGuardError | undefined {
-    return this.lookups.get(topic)?.lastError
+    return this.errorOf(this.lookups.get(topic))
+  }
+
+  /** A broker that cannot be reached is not the cause once the lookup has reached another. */
+  private errorOf(lookup: Lookup | undefined): EastGuardError | undefined {
+    const error = lookup?.lastError
+    return error?.code === 'CONNECTION_FAILED' && this.at(undefined).ready ? undefined : error
   }
 
   /** The cached route, unless it is stale or expired. */

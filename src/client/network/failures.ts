@@ -3,8 +3,10 @@
 //
 //   cluster-wide error  >  redirect  >  error of one broker  >  timeout
 
+import { assert } from '../../base/assert.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { redirects } from '../../model/topic/redirect.ts'
+import { CHANGES } from '../../wire/native/operations.ts'
 
 /** Errors that may be specific to one broker. */
 const SINGLE_BROKER_CODES: ReadonlySet<ErrorCode> = new Set([
@@ -21,8 +23,9 @@ export function mostInformative(
   return before !== undefined && weight(before) > weight(now) ? before : now
 }
 
-function weight({ code }: EastGuardError): number {
-  if (code === 'TIMEOUT') return 0
+function weight({ code, detail }: EastGuardError): number {
+  // A broker's own TIMEOUT names the metadata shard that did not commit.
+  if (code === 'TIMEOUT') return 'shard' in detail ? 3 : 0
   if (SINGLE_BROKER_CODES.has(code)) return 1
   return redirects(code) ? 2 : 3
 }
@@ -35,6 +38,51 @@ export function retriesTimedOut(what: string, last: EastGuardError): EastGuardEr
   // The caller cannot act on a redirect, so report that no leader was reached.
   if (redirects(code)) return new EastGuardError('METADATA_UNAVAILABLE', message, { cause: last })
   return new EastGuardError(code, message, { cause: last, hint, detail, retriable })
+}
+
+const UNKNOWN_OUTCOME = 'may or may not have been applied'
+
+/** The failed attempts of one request that any broker can take or redirect. */
+export class FailedAttempts {
+  private readonly isChange: boolean
+  private best: EastGuardError | undefined
+  /** The latest attempt that may have reached a broker, and whose outcome is unknown. */
+  private unanswered: EastGuardError | undefined
+
+  constructor(operation: number) {
+    this.isChange = CHANGES.has(operation)
+  }
+
+  get isEmpty(): boolean {
+    return this.best === undefined
+  }
+
+  /** Without `isConnected`, a TIMEOUT means that the request was never sent. */
+  add(error: EastGuardError, isConnected: boolean): void {
+    this.best = mostInformative(this.best, error)
+    const wasSent = error.code === 'TIMEOUT' && isConnected
+    if (wasSent || (this.isChange && error.code === 'CONNECTION_LOST')) this.unanswered = error
+  }
+
+  /** The error to report at the deadline. */
+  timedOut(what: string): EastGuardError {
+    const { best, unanswered } = this
+    assert(best !== undefined, 'an attempt has failed')
+    if (unanswered === undefined) return retriesTimedOut(what, best)
+    // CONNECTION_FAILED would say that no broker got the request.
+    const error =
+      best.code === 'CONNECTION_FAILED'
+        ? new EastGuardError(
+            unanswered.code,
+            `${what} timed out: ${unanswered.message}; ${best.message}`,
+            { cause: unanswered, hint: 'describe-cluster shows which brokers are missing' },
+          )
+        : retriesTimedOut(what, best)
+    if (!this.isChange || error.message.includes(UNKNOWN_OUTCOME)) return error
+    const { code, message, cause, hint, detail, retriable } = error
+    const options = { cause, hint, detail, retriable }
+    return new EastGuardError(code, `${message}; the change ${UNKNOWN_OUTCOME}`, options)
+  }
 }
 
 /** The error for a peer that accepts the connection but does not complete the handshake. */

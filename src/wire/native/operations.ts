@@ -119,6 +119,26 @@ export const ORDERED_CHANGES: ReadonlySet<number> = new Set([
   OPERATION.SET_BROKER_ROLE,
 ])
 
+/** If one of these gets no answer, its caller must be told that it may have been applied. */
+export const CHANGES: ReadonlySet<number> = new Set([
+  ...ORDERED_CHANGES,
+  OPERATION.ABORT_HANGING_TRANSACTION,
+  OPERATION.ABORT_TRANSACTION,
+  OPERATION.ADD_PARTITIONS,
+  OPERATION.CANCEL_BACKUP_JOB,
+  OPERATION.COMMIT_OFFSETS,
+  OPERATION.DELETE_BACKUP,
+  OPERATION.DELETE_RECORDS,
+  OPERATION.FINALIZE_UPGRADE,
+  OPERATION.FORCE_END,
+  OPERATION.RECOVER_METADATA,
+  OPERATION.RESIZE_RANGES,
+  OPERATION.RESUME_COLLECTION,
+  OPERATION.START_BACKUP,
+  OPERATION.START_RESTORE,
+  OPERATION.START_RESTORE_JOB,
+])
+
 /** Validates a request header after HELLO. An error does not close the connection. */
 export function requestFault(
   operation: number,

@@ -17,6 +17,7 @@ const SETUP: TestSetup = {
 }
 /** The time-out of eg-cli. */
 const CALL = { timeoutMs: 5000 }
+const UNKNOWN_OUTCOME = /may or may not have been applied/
 
 async function failureOf(call: Promise<unknown>): Promise<EastGuardError> {
   const error = await call.then(
@@ -60,3 +61,72 @@ for (const fault of ['killed', 'powered off'] as const) {
       }
     }))
 }
+
+test('a change that a leader took as it lost its majority is reported as uncertain', () =>
+  simulate(SETUP, async (cluster) => {
+    killMajority(cluster)
+    const callers = [[0], [0, 1, 2]].flatMap((seeds) =>
+      [5000, 20_000].flatMap((timeoutMs) =>
+        Array.from('abcdefgh', (letter) => ({
+          name: `${letter}-${seeds.length}-${timeoutMs}`,
+          seeds,
+          timeoutMs,
+        })),
+      ),
+    )
+    const errors = await Promise.all(
+      callers.map(({ name, seeds, timeoutMs }) =>
+        failureOf(adminOf(cluster, seeds).createTopic(name, { timeoutMs })),
+      ),
+    )
+    await cluster.start(1)
+    await cluster.sleep(10_000)
+    const created = await adminOf(cluster, [0]).listTopics()
+    assert.ok(created.length > 0)
+    for (const [i, { code, message }] of errors.entries()) {
+      assert.match(code, /^(TIMEOUT|METADATA_UNAVAILABLE)$/, message)
+      if (created.includes(callers[i]?.name ?? '')) assert.match(message, UNKNOWN_OUTCOME)
+    }
+  }))
+
+test('a change whose connection was lost is not reported as a failure to connect', () =>
+  simulate(SETUP, { brokers: 1 }, async (cluster) => {
+    await cluster.admin.createTopic('t')
+    cluster.machine(0).pause(1000, false)
+    const failure = failureOf(cluster.admin.createTopic('u', CALL))
+    await cluster.sleep(500)
+    cluster.kill(0)
+    const { code, message } = await failure
+    assert.equal(code, 'CONNECTION_LOST')
+    assert.match(message, UNKNOWN_OUTCOME)
+    assert.match(message, /no connection to/)
+    const unsent = await failureOf(cluster.admin.createTopic('v', CALL))
+    assert.equal(unsent.code, 'CONNECTION_FAILED')
+    assert.doesNotMatch(unsent.message, UNKNOWN_OUTCOME)
+  }))
+
+test('a dead seed is not blamed when the time ends while a live one has the request', () =>
+  simulate(SETUP, async (cluster) => {
+    await cluster.admin.createTopic('t')
+    killMajority(cluster)
+    await cluster.sleep(7000)
+    const seeds = [1, 0].map((broker) => cluster.machine(broker).host)
+    const short = { timeoutMs: 1500 }
+    for (const call of [
+      (admin: Admin) => admin.createTopic('u', short),
+      (admin: Admin) => admin.describeTopic('t', short),
+      (admin: Admin) => admin.listOffsets('unknown', 'latest', short),
+    ]) {
+      const { code, message } = await failureOf(call(adminOf(cluster, [1, 0])))
+      assert.equal(code, 'TIMEOUT', message)
+    }
+    const send = (deliveryTimeoutMs: number): Promise<EastGuardError> =>
+      failureOf(
+        cluster
+          .connect({ seeds })
+          .producer({ deliveryTimeoutMs })
+          .send({ topic: 'unknown', value: 'v' }),
+      )
+    assert.doesNotMatch((await send(1500)).message, /CONNECTION_FAILED/)
+    assert.match((await send(5000)).message, /METADATA_UNAVAILABLE/)
+  }))
