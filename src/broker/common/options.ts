@@ -33,6 +33,8 @@ export interface BrokerPorts {
 interface ShardMembers {
   readonly members: readonly NodeId[]
   readonly leader: NodeId | undefined
+  /** The previous leader, during an orderly change of leader. */
+  readonly outgoingLeader?: NodeId | undefined
 }
 
 /** Another broker of the cluster. */

@@ -113,7 +113,9 @@ export function countShards(options: BrokerOptions, registry: ClusterView): Shar
   const heldBy = new Map<NodeId, number>()
   const ledBy = new Map<NodeId, number>()
   const led: number[] = []
-  for (const [shard, { members, leader }] of shards.entries()) {
+  for (const [shard, { members, leader: current, outgoingLeader }] of shards.entries()) {
+    // A transfer of leadership is not an outage.
+    const leader = current ?? outgoingLeader
     const kept = keptOf(members)
     for (const node of members) {
       if (node === leader || !kept.includes(node)) heldBy.set(node, (heldBy.get(node) ?? 0) + 1)

@@ -45,6 +45,8 @@ export interface RaftLeaderHost {
   commitTo(index: number): void
   answerRead(answer: ReadAnswer): void
   stepDown(): void
+  /** Notes that the election of the next leader has begun. */
+  beginSuccession(): void
 }
 
 /** Takes a periodic heartbeat in place of the outbox, so that the driver can coalesce it. */
@@ -399,6 +401,7 @@ export class RaftLeader {
     if (transfer === undefined) return
     if ((this.peers.get(transfer.to)?.match ?? 0) < log.lastIndex) return
     this.host.send({ kind: 'timeout-now', from: options.id, to: transfer.to, term })
+    this.host.beginSuccession()
     // The target may now win an election, so the lease is no longer valid.
     this.host.stepDown()
   }

@@ -73,6 +73,7 @@ export class Raft implements RaftLeaderHost {
   leaderContactAt: number
   /** The last term that was seen to have a leader, or the term at start-up. */
   private lastLedTerm: number
+  private successionAt = Number.NEGATIVE_INFINITY
   private yieldedTerm = -1
   private votes = new Map<NodeId, boolean>()
   private incoming: PartialSnapshot | undefined
@@ -281,11 +282,25 @@ export class Raft implements RaftLeaderHost {
     this.becomeFollower(this.term, undefined)
   }
 
+  beginSuccession(): void {
+    this.successionAt = this.now
+  }
+
+  /**
+   * Whether the first election after a leader is under way and on time. Only a transfer or a quorum
+   * of pre-votes starts one, so the loss of a quorum does not.
+   */
+  isInSuccession(now: number): boolean {
+    if (this.leader !== undefined || this.term > this.lastLedTerm + 1) return false
+    return now - this.successionAt < this.options.electionTimeoutMs
+  }
+
   // Roles and terms.
 
   private becomeFollower(term: number, leader: NodeId | undefined): void {
     if (term > this.term) {
       this.term = term
+      this.beginSuccession()
       this.vote = undefined
       this.outbox.changeHardState()
     }
@@ -331,6 +346,7 @@ export class Raft implements RaftLeaderHost {
     this.votes = new Map([[this.id, true]])
     if (role === 'candidate') {
       this.term++
+      this.beginSuccession()
       this.vote = this.id
       this.outbox.changeHardState()
     }

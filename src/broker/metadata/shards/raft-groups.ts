@@ -190,6 +190,10 @@ export class RaftGroups {
     return view === undefined && full.appliedTerm === raft.term ? raft.term : undefined
   }
 
+  isInSuccession(shard: number): boolean {
+    return this.replicas.get(shard)?.raft.isInSuccession(this.now) ?? false
+  }
+
   status(shard: number): RaftStatus | undefined {
     const raft = this.replicas.get(shard)?.raft
     return raft && raftStatus(raft, this.now)

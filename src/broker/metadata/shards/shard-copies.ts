@@ -183,9 +183,10 @@ export class ShardCopies {
     }
     this.feedFollower.stop(shard)
     this.viewSources.endAll(shard)
+    const totals = this.totalsSource(shard)
     const view = copy.startView(this.watches.pinnedIn(shard))
     this.viewCount++
     this.watches.onCovered(view.hashes())
-    this.viewFollower.follow(view)
+    this.viewFollower.follow(view, totals)
   }
 }

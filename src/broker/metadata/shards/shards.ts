@@ -279,11 +279,23 @@ export class Shards {
   memberships(): readonly {
     readonly members: readonly NodeId[]
     readonly leader: NodeId | undefined
+    readonly outgoingLeader: NodeId | undefined
   }[] {
     return this.copies.all.map(({ current: { shard, members } }) => ({
       members: members?.voters ?? [],
       leader: this.leaderOf(shard)?.node,
+      outgoingLeader: this.outgoingLeaderOf(shard),
     }))
+  }
+
+  /** The last known leader, while its successor is being elected or is not yet known here. */
+  private outgoingLeaderOf(shard: number): NodeId | undefined {
+    const { members } = this.copies.of(shard).current
+    // A non-member can learn of a term before it learns of that term's leader.
+    const isOutside = members !== undefined && !isMember(members, this.options.nodeId)
+    return isOutside || this.groups.isInSuccession(shard)
+      ? this.leaders.get(shard)?.node
+      : undefined
   }
 
   /**

@@ -70,7 +70,8 @@ export class ViewFollower {
     this.lastId = host.initialId % FIRST_ID_MAX
   }
 
-  follow(view: PartialView): void {
+  /** `totals` are those of the full copy that the view replaces. They serve until a source answers. */
+  follow(view: PartialView, totals: Uint8Array | undefined): void {
     const feed: Feed = {
       view,
       subscription: undefined,
@@ -80,8 +81,8 @@ export class ViewFollower {
       unsent: [],
       avoided: undefined,
       attempts: 0,
-      totals: undefined,
-      confirmedMs: Number.NEGATIVE_INFINITY,
+      totals,
+      confirmedMs: totals === undefined ? Number.NEGATIVE_INFINITY : this.now,
     }
     this.feeds.set(view.shard, feed)
     this.askSoon(feed)
