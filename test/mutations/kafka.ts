@@ -60,11 +60,11 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
     judge: { file: MOVE_TESTS, test: 'has not read yet' },
   },
   {
-    name: 'an earlier wait for the network counts for a later move',
+    name: 'an earlier wait for the network counts for a later refresh',
     file: `${ORDERED}/drain-barrier.js`,
-    find: '< switchedMs - NETWORK_DELAY_MS',
-    replace: '< Infinity',
-    judge: { file: LATE_TESTS, test: 'after the next move' },
+    find: 'startMs - usedMs < CONSECUTIVE_MS',
+    replace: 'true',
+    judge: { file: LATE_TESTS, test: 'in a later refresh' },
   },
   {
     name: 'a broker of release 0.2.0 is not drained',

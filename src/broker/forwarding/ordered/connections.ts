@@ -29,7 +29,7 @@ export class Connections {
       deliveries: new Deliveries(),
       handovers: new WeakMap(),
       heldUp: undefined,
-      switchedMs: Number.NEGATIVE_INFINITY,
+      networkWait: { sinceMs: -Infinity, usedMs: -Infinity },
       hasProduced: false,
       isRedirected: false,
       queueCount: 0,

@@ -14,7 +14,6 @@ import type { NodeId } from '../../../model/ids.ts'
 import { toEastGuardError } from '../../common/errors.ts'
 import type { LeadershipTerm } from '../../range/leadership-terms.ts'
 import { DRAIN, DRAIN_AND_REPORT, type DrainedPartition } from '../record-methods.ts'
-import { RECENT_MS } from './drain-handler.ts'
 import type { OrderedDeps, ProducerConnection } from './types.ts'
 
 /** How late a batch may reach a former leader. TCP sends a lost packet again after 200 to 300 ms. */
@@ -79,7 +78,7 @@ export class DrainBarrier {
     const endMs = startMs + limitMs
     let outcome = await this.askAll(connection, request, endMs)
     if (outcome.isComplete && outcome.hasRecentWrite && !request.isSequenced) {
-      const arrivedMs = timeOfSwitch(connection, request.term, startMs) + NETWORK_DELAY_MS
+      const arrivedMs = endOfNetworkWait(connection, request.term, startMs)
       if (arrivedMs > startMs) {
         const nowMs = clock.monotonic()
         await sleep(clock, Math.max(0, Math.min(arrivedMs - nowMs, (endMs - nowMs) / 2)))
@@ -188,13 +187,20 @@ export class DrainBarrier {
 }
 
 /**
- * When the client learnt of the move, at the latest. One refresh of its metadata brings all earlier
- * moves, so they share one wait. Otherwise a producer that awaits each send would wait for each topic.
+ * When every batch that the client sent before it learnt of the move has had the time to arrive.
+ * Consecutive drains for earlier moves share one wait, because one refresh of the client's metadata
+ * brought them all. Otherwise a producer that awaits each send would wait for each topic.
  */
-function timeOfSwitch(connection: ProducerConnection, term: LeadershipTerm, nowMs: number): number {
-  const { switchedMs } = connection
-  const wasKnown =
-    nowMs - switchedMs < RECENT_MS && (term.movedAtMs ?? 0) < switchedMs - NETWORK_DELAY_MS
-  if (!wasKnown) connection.switchedMs = Math.max(switchedMs, nowMs)
-  return connection.switchedMs
+function endOfNetworkWait(
+  connection: ProducerConnection,
+  term: LeadershipTerm,
+  startMs: number,
+): number {
+  const { sinceMs, usedMs } = connection.networkWait
+  const isShared =
+    startMs - usedMs < CONSECUTIVE_MS && (term.movedAtMs ?? 0) < sinceMs - NETWORK_DELAY_MS
+  const fromMs = isShared ? sinceMs : Math.max(sinceMs, startMs)
+  const endMs = fromMs + NETWORK_DELAY_MS
+  connection.networkWait = { sinceMs: fromMs, usedMs: Math.max(usedMs, startMs, endMs) }
+  return endMs
 }

@@ -19,7 +19,7 @@ import type { OrderedDeps, ProducerConnection } from './types.ts'
 
 const POLL_MS = 25
 /** A connection that has written to the topic this recently may have more batches on their way. */
-export const RECENT_MS = 60_000
+const RECENT_MS = 60_000
 /** One that keeps sending has been read to its end often enough after this many polls. */
 const CAUGHT_UP_POLLS = 8
 /** More than the socket buffers of both ends hold. It ends the wait for one that is always behind. */

@@ -60,8 +60,8 @@ export interface ProducerConnection<Queue = Unanswered> {
   readonly awaited: Set<AwaitedDrain>
   /** The drains that held up its unread requests one after another, on the monotonic clock. */
   heldUp: { readonly totalMs: number; readonly untilMs: number } | undefined
-  /** When its client was last seen to change over from a former leader, on the monotonic clock. */
-  switchedMs: number
+  /** When its latest wait for the network began and was last relied on, on the monotonic clock. */
+  networkWait: { readonly sinceMs: number; readonly usedMs: number }
   /** Whether a batch has reached the broker, with a producer id or without. */
   hasProduced: boolean
   /** Whether all its new batches are refused, because this broker is stopping. */

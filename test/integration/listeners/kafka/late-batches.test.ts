@@ -5,7 +5,14 @@ import { test } from 'node:test'
 import { DRAIN_AND_REPORT } from '../../../../src/broker/forwarding/record-methods.ts'
 import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { batchAt, poll, send, timestampsIn, withTopic } from '../../../support/kafka/partition.ts'
+import {
+  batchAt,
+  first,
+  poll,
+  send,
+  timestampsIn,
+  withTopic,
+} from '../../../support/kafka/partition.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
@@ -84,6 +91,37 @@ test('a producer waits for the network again after the next move', () =>
     await assertStored(cluster, producer)
   }))
 
+test('a producer waits for the network again when it learns of an earlier move in a later refresh', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { node, other } = await withTopic(cluster, {
+      partitions: 6,
+      ranges: 6,
+      rangeMode: 'fixed',
+      leaderRotation: 'round-robin',
+      segmentEntries: 2,
+      retentionMs: -1,
+    })
+    const producer = new PipeliningProducer(cluster, { acks: -1 })
+    await producer.refresh(node)
+    const later = first([1, 2, 3, 4, 5].filter((each) => producer.leaderOf(each) === node.host))
+    const move = async (partition: number) => {
+      for (let i = 0; i < 2; i++) producer.send(partition)
+      await cluster.sleep(2000)
+    }
+    await move(0)
+    await producer.refresh(other)
+    await move(later)
+    await cluster.admin.alterTopic('t', { segmentEntries: 100_000 })
+    producer.send(0)
+    await cluster.sleep(3000)
+    delayed(cluster, node.host, 300, () => producer.send(later))
+    await producer.refresh(other)
+    assert.equal(producer.leaderOf(later), producer.leaderOf(0))
+    producer.send(later)
+    await producer.flush()
+    assert.deepEqual(producer.problems, [])
+  }))
+
 test('a new producer does not wait for the network once the others have left the former leader', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, leaderHost } = await afterMove(cluster)
@@ -128,7 +166,7 @@ test('an idempotent producer does not wait for the network when no batch is miss
   }))
 
 test('a former leader of release 0.2.0 is still drained', (t) => {
-  const { register } = PeerCalls.prototype
+  const register = Reflect.get(PeerCalls.prototype, 'register')
   t.mock.method(
     PeerCalls.prototype,
     'register',
