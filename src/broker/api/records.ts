@@ -64,6 +64,12 @@ export interface ClientInput {
   finishFetch(): void
 }
 
+export interface FetchLimits {
+  /** The positions for which the fetch must return no records. */
+  readonly held: ReadonlySet<ReadPosition>
+  readonly waitMsMax: number
+}
+
 export interface RecordsApi {
   /**
    * Appends one batch without a promise; `append` is the convenient form. The request's sink is
@@ -79,13 +85,10 @@ export interface RecordsApi {
    */
   keepOrder(context: RequestContext, input: ClientInput): void
   /**
-   * For a caller of `keepOrder` with `hidesMoves`. Resolves with the positions for which the
-   * fetch must return no records, because another broker may be delivering them to the same client.
+   * For a caller of `keepOrder` with `hidesMoves`. Limits a fetch whose records another broker
+   * may be delivering to the same client.
    */
-  beginFetch(
-    context: RequestContext,
-    positions: readonly ReadPosition[],
-  ): Promise<ReadonlySet<ReadPosition>>
+  beginFetch(context: RequestContext, positions: readonly ReadPosition[]): Promise<FetchLimits>
   endFetch(context: RequestContext, spans: readonly ReadSpan[]): void
   /**
    * Whether many batches are waiting to be appended. A full queue does not refuse those of

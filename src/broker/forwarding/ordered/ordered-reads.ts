@@ -6,7 +6,7 @@
 // So a new leader returns no records the first time that a connection goes back to an earlier offset.
 
 import { waitAtMost } from '../../../base/timing.ts'
-import type { ReadPosition, ReadSpan } from '../../api/records.ts'
+import type { FetchLimits, ReadPosition, ReadSpan } from '../../api/records.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
 import { DELIVERING, type DeliveryReport, type PossibleDelivery } from '../record-methods.ts'
 import type { Connections } from './connections.ts'
@@ -14,6 +14,8 @@ import { afterSocketReads } from './drain-handler.ts'
 import { mustWait, pendingHandover } from './handover.ts'
 import type { ConsumerConnection, Handover, OrderedDeps } from './types.ts'
 
+/** The longest wait of a fetch with a partition that another broker may still be delivering. */
+const HELD_WAIT_MS = 100
 const CALL_MS = 2000
 const CATCH_UP_MS_MAX = 500
 /** How long after a move a fetch that failed at the former leader may be retried here. */
@@ -75,11 +77,12 @@ export class OrderedReads {
   }
 
   /** See RecordsApi.beginFetch. */
-  async begin(id: object, positions: readonly ReadPosition[]): Promise<ReadonlySet<ReadPosition>> {
+  async begin(id: object, positions: readonly ReadPosition[]): Promise<FetchLimits> {
     const { clock, runtimes } = this.deps
     const held = new Set<ReadPosition>()
+    const limits = (): FetchLimits => ({ held, waitMsMax: held.size > 0 ? HELD_WAIT_MS : Infinity })
     const connection = this.connections.get(id)
-    if (connection === undefined) return held
+    if (connection === undefined) return limits()
     const { deliveries, input } = connection
     const asked: Asked[] = []
     const unled: Omit<Asked, 'handover'>[] = []
@@ -102,7 +105,7 @@ export class OrderedReads {
     }
     if (unled.length > 0) await this.catchUp(unled.map(({ position }) => position))
     for (const { runtime, position } of unled) needsAsking(runtime, position)
-    if (asked.length === 0) return held
+    if (asked.length === 0) return limits()
     const reports = await this.ask(
       input.client(),
       asked.map(({ position }) => position),
@@ -112,17 +115,20 @@ export class OrderedReads {
       this.rebalancedAgoMs(input.client()) ?? Infinity,
       ...reports.map((report) => report.rebalancedAgoMs ?? Infinity),
     )
+    let isGuess = false
     for (const [i, { runtime, position, handover }] of asked.entries()) {
-      handover.isServed = !reports.some(
-        ({ deliveries: { [i]: delivery } }) =>
-          delivery !== undefined && mustWait(handover, delivery, rebalancedAgoMs, nowMs),
-      )
-      if (handover.isServed) {
-        handover.sinceMs = nowMs
-        deliveries.add(runtime, position)
-      } else held.add(position)
+      const others = reports.flatMap((report) => report.deliveries[i] ?? [])
+      handover.isServed = !others.some((other) => mustWait(handover, other, rebalancedAgoMs, nowMs))
+      if (!handover.isServed) {
+        held.add(position)
+        continue
+      }
+      isGuess ||= others.length > 0
+      handover.sinceMs = nowMs
+      deliveries.add(runtime, position)
     }
-    return held
+    // If the consumer is still busy, it must not finish while this fetch waits for more bytes.
+    return isGuess ? { held, waitMsMax: 0 } : limits()
   }
 
   end(id: object, spans: readonly ReadSpan[]): void {

@@ -27,8 +27,6 @@ type Request = RequestOf<typeof FETCH>
 
 const ZSTD_VERSION = 10
 const KAFKAJS_VERSION = 11
-/** The longest wait of a fetch with a partition that another broker may still be delivering. */
-const HELD_WAIT_MS = 100
 
 const rotationOf = perSession(() => ({ fetches: 0 }))
 
@@ -116,8 +114,9 @@ async function poll(
   maxWaitMs: number,
 ): Promise<readonly FetchedPartition[]> {
   const { broker, context, ports } = session
-  const held =
+  const limits =
     context.hidesMoves === true ? await broker.records.beginFetch(context, reads) : undefined
+  const held = limits?.held
   if (held !== undefined) for (const read of reads) read.isHeld = held.has(read)
   const holdsSome = held !== undefined && held.size > 0
   const pending = startFetch(broker.records, context, ports.clock, {
@@ -126,7 +125,7 @@ async function poll(
       : reads,
     minBytes,
     maxBytes: Math.max(1, maxBytes),
-    maxWaitMs: holdsSome ? Math.min(maxWaitMs, HELD_WAIT_MS) : maxWaitMs,
+    maxWaitMs: Math.min(maxWaitMs, limits?.waitMsMax ?? Infinity),
     // Kafka has no error for lost records.
     skipsGaps: true,
     isRotated: true,

@@ -17,7 +17,7 @@ import {
 import type { RawClient } from '../../../support/kafka/raw-client.ts'
 import { coordinatorFor } from '../../../support/kafka/raw-consumer.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
-import { simulate } from '../../../support/simulate.ts'
+import { simulate, timed } from '../../../support/simulate.ts'
 import { afterMove, assertError } from './support.ts'
 
 const hostsOf = ({ brokers }: Cluster): string[] => brokers.map(({ client }) => client.host)
@@ -84,7 +84,7 @@ for (const [where, offset] of [
     simulate(KAFKA_CLUSTER, async (cluster) => {
       const { leader } = await withResponse(cluster, 10)
       const times = await timesServed(cluster, leader, offset, 1300)
-      assert.ok(times.length === 1 && times.every((ms) => ms > 900), `served at ${times}`)
+      assert.ok(times.length === 1 && times.every((ms) => ms > 900), `served at ${times.join()}`)
     }))
 }
 
@@ -112,8 +112,20 @@ test('a consumer that is much slower than before is offered its records ever mor
     assert.deepEqual(
       times.map((ms) => Math.floor(ms / 1000)),
       [1, 3, 7],
-      `served at ${times}`,
+      `served at ${times.join()}`,
     )
+  }))
+
+test('a fetch that is served although the consumer may be busy does not wait for more bytes', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { leader } = await withResponse(cluster, 10)
+    await poll(leader, 1)
+    await cluster.sleep(1500)
+    const tookMs = await timed(cluster, async () => {
+      const fetched = await poll(leader, 1, { maxWaitMs: 5000, minBytes: 2 ** 20 })
+      assert.deepEqual(timestampsIn(fetched), [1, 2])
+    })
+    assert.ok(tookMs < 20, `${tookMs} ms`)
   }))
 
 test("a consumer's first response is waited for during 6 s", () =>
