@@ -26,6 +26,7 @@ import { type LogRange, OFFSET_RESET, outOfRange } from '../offsets/lookup.ts'
 import type { ReadPartition } from './fetch-state.ts'
 import { asError, Fetcher } from './fetcher.ts'
 import { IdleCheck } from './idle-check.ts'
+import { IdleTimer } from './idle-timer.ts'
 import { type ConsumerSettings, consumerSettings } from './settings.ts'
 import { addedPartitions, resolveStart, type Start } from './start.ts'
 import { type HeldRange, TransactionWait } from './transaction-wait.ts'
@@ -92,6 +93,7 @@ export class Feed implements Abortable {
   private readonly transactionWait: TransactionWait
   private readonly idleCheck: IdleCheck
   private route: TopicRoute | undefined
+  private startedMs = 0
   private starting: Promise<void> | undefined
   private readonly seeks = new Map<number, number>()
   private readonly pauses = new Set<number>()
@@ -130,7 +132,7 @@ export class Feed implements Abortable {
   /** The next batch; undefined at the end. Only one caller at a time. */
   async take(): Promise<FetchedBatch | undefined> {
     const { clock } = this.cluster.ports
-    let idleAtMs = clock.monotonic() + this.settings.idleTimeoutMs
+    const idle = new IdleTimer(this.cluster, this.settings.idleTimeoutMs, clock.monotonic())
     if (this.starting === undefined && this.failure === undefined && !this.closed) {
       this.starting = this.start().catch((error: unknown) => this.fail(asError(error)))
     }
@@ -143,10 +145,11 @@ export class Feed implements Abortable {
       }
       if (this.failure !== undefined) throw this.failure
       if (this.closed || this.atEnd()) return undefined
-      if (await this.waitForChange(idleAtMs)) continue
-      const waitMs = await this.idleWaitMs().catch((error: unknown) => this.fail(asError(error)))
-      if (waitMs === 0) this.close()
-      idleAtMs = clock.monotonic() + (waitMs ?? 0)
+      if (await this.waitForChange(idle.checkAtMs)) continue
+      const isIdle = await idle
+        .isIdle(this.idleWaitMs())
+        .catch((error: unknown) => this.fail(asError(error)))
+      if (isIdle === true) this.close()
     }
   }
 
@@ -208,7 +211,11 @@ export class Feed implements Abortable {
     const unread = this.transactionWait.error('idleTimeoutMs') ?? this.fetcher.unread()
     if (unread !== undefined) throw unread
     if (this.route === undefined) return 0
-    const waitMs = await this.idleCheck.waitMs(this.route, this.closeController.signal)
+    const waitMs = await this.idleCheck.waitMs(
+      this.route,
+      this.startedMs,
+      this.closeController.signal,
+    )
     // Records may have arrived during the check.
     return this.peek() === undefined ? waitMs : 1
   }
@@ -318,10 +325,8 @@ export class Feed implements Abortable {
   private async start(): Promise<void> {
     const { cluster, settings } = this
     const { signal } = this.closeController
-    const started = {
-      ...settings,
-      startedMs: settings.startedMs ?? cluster.ports.clock.monotonic(),
-    }
+    this.startedMs = settings.startedMs ?? cluster.ports.clock.monotonic()
+    const started = { ...settings, startedMs: this.startedMs }
     const { route, starts } = await resolveStart(cluster, started, this.seeks, signal)
     this.add(route, starts)
     if (this.closed) return

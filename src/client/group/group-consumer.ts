@@ -8,6 +8,7 @@ import type { TopicId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { CallOptions, CloseOptions, ConsumerBatch, ConsumerRecord } from '../api.ts'
 import { closeWithin } from '../closing.ts'
+import { IdleTimer } from '../consumer/idle-timer.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { Delivery, KeyedQueue } from '../run/keyed-queue.ts'
 import type { InputConsumer } from '../transaction/consumed-records.ts'
@@ -348,7 +349,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     startMs: number,
   ): Promise<Result<T>> {
     const { clock } = this
-    let idleAtMs = startMs + this.settings.reading.idleTimeoutMs
+    const idle = new IdleTimer(this.cluster, this.settings.reading.idleTimeoutMs, startMs)
     let isIdle = false
     if (!this.started && this.closing === undefined) this.member.start()
     if (!this.started) this.caughtUpMs = startMs
@@ -369,14 +370,13 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
         this.delivered = ready.owned
         return { done: false, value: take(ready) }
       }
-      if (this.tasks?.isEmpty === false && (nowMs >= idleAtMs || this.atEnd()))
+      if (this.tasks?.isEmpty === false && (nowMs >= idle.checkAtMs || this.atEnd()))
         await Promise.race([this.tasks.changed(), this.waitForChange(Infinity)])
       else if (this.atEnd() || isIdle) void this.shutDown(false)
-      else if (nowMs < idleAtMs) await this.waitForChange(idleAtMs - nowMs)
+      else if (nowMs < idle.checkAtMs) await this.waitForChange(idle.checkAtMs - nowMs)
       else {
-        const waitMs = await this.idleWaitMs(nowMs).catch((error: unknown) => this.fail(error))
-        isIdle = waitMs === 0
-        idleAtMs = clock.monotonic() + (waitMs ?? 0)
+        const checked = idle.isIdle(this.idleWaitMs(nowMs))
+        isIdle = (await checked.catch((error: unknown) => this.fail(error))) === true
       }
     }
     this.waiting = false

@@ -235,6 +235,37 @@ for (const group of [undefined, 'g']) {
       assert.equal(await read, 5)
     }))
 
+  test(`${who} waits behind an open transaction through the crash of any broker`, async () => {
+    for (const broker of [0, 1, 2]) {
+      await simulate({ warmUpMs: 20_000, settings: { defaultReplicationFactor: 3 } }, async (c) => {
+        await c.admin.createTopic('t', { policy: { partitions: 1, replicationFactor: 3 } })
+        await writeEach(c, 't', 1, 3)
+        const open = await openTransaction(c.connect(), [{ topic: 't', value: 'open' }])
+        await writeEach(c, 't', 1, 1)
+        const read = untilIdle(c.connect())
+        await c.sleep(6000)
+        c.machines[broker]?.kill()
+        await Promise.race([read, c.sleep(15_000)])
+        await open.commit()
+        assert.equal(await read, 5)
+      })
+    }
+  })
+
+  test(`a transaction's function can wait until ${who} that began before its first send is idle`, () =>
+    withTopic({ records: 3 }, async (c) => {
+      const read = untilIdle(c.client)
+      await c.sleep(500)
+      const records = await c.client
+        .producer({ transactionalId: 'own' })
+        .transaction(async (tx) => {
+          await tx.send({ topic: 't', value: 'own' })
+          await writeEach(c, 't', 1, 1)
+          return await read
+        })
+      assert.equal(records, 3)
+    }))
+
   test(`${who} inside a transaction's function is idle at that transaction`, () =>
     withTopic({ records: 3 }, (c) =>
       c.client.producer({ transactionalId: 'own' }).transaction(async (tx) => {
@@ -244,6 +275,17 @@ for (const group of [undefined, 'g']) {
       }),
     ))
 }
+
+test('a group member waits behind an open transaction while another one goes idle and leaves', () =>
+  withTopic({ partitions: 2, records: 3 }, async (c) => {
+    const open = await openTransaction(c.connect(), [{ topic: 't', partition: 0, value: 'open' }])
+    await c.client.producer().send({ topic: 't', partition: 0, value: 'behind' })
+    const options = { topic: 't', group: 'g', idleTimeoutMs: 5000, onAssigned: () => c.sleep(1200) }
+    const reads = Promise.all([1, 2].map(() => viaRecords(c.connect().consumer(options))))
+    await Promise.race([reads, c.sleep(30_000)])
+    await open.commit()
+    assert.equal((await reads).flat().length, 8)
+  }))
 
 test('a table waits for the half of a transfer that an open transaction holds back', () =>
   withTopic({ partitions: 2 }, async (c) => {
