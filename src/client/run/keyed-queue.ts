@@ -70,7 +70,7 @@ export class KeyedQueue {
   private added = 0
   /** After a failure, the tasks from this serial on are not started. */
   private stopAt = Infinity
-  /** Reported when the earlier tasks have ended, or when no task has ended for `failureWaitMs`. */
+  /** Reported when the earlier tasks have ended, or after `failureWaitMs`; see `checkFailure`. */
   private pendingFailure: PendingFailure | undefined
   private failureTimer: Timer | undefined
   private waiters: (() => void)[] = []
@@ -213,10 +213,12 @@ export class KeyedQueue {
 
   /** An earlier task may retry without limit, and must not hide the failure for that long. */
   private checkFailure(): void {
+    const delivery = this.pendingFailure?.delivery
+    if (this.isEmpty || delivery?.followsUnfinished() === false) return this.reportFailure()
+    // A long queue of one key must not hide a handler's error either, so its wait is not extended.
+    if (delivery !== undefined && this.failureTimer !== undefined) return
     this.failureTimer?.cancel()
-    if (this.isEmpty || this.pendingFailure?.delivery?.followsUnfinished() === false)
-      this.reportFailure()
-    else this.failureTimer = this.clock.after(this.failureWaitMs, () => this.reportFailure())
+    this.failureTimer = this.clock.after(this.failureWaitMs, () => this.reportFailure())
   }
 
   private async attempt(queued: Queued): Promise<void> {

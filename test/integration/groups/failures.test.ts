@@ -330,6 +330,19 @@ for (const end of ['releaseTimeoutMs', 'close']) {
     }))
 }
 
+test('a failed handler waits for a long queue of earlier records only for releaseTimeoutMs', () =>
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
+    const keys = [...Array.from({ length: 100 }, () => 'busy'), 'poison']
+    await c.client.producer().sendBatch(keys.map((key) => ({ topic: 't', key, value: key })))
+    const error = new Error('poison')
+    const running = c.client.consumer({ ...GROUP, releaseTimeoutMs: 5000 }).run({
+      concurrency: 2,
+      eachRecord: ({ offset }) => (offset === 100 ? Promise.reject(error) : c.sleep(1000)),
+    })
+    await assert.rejects(Promise.race([running, c.sleep(9000)]), error)
+  }))
+
 test('a failed handler does not wait for the records of other partitions', () =>
   withTopic({ partitions: 2, records: 1 }, async (c) => {
     const error = new Error('poison')
