@@ -24,7 +24,7 @@ async function failureOf(call: Promise<unknown>): Promise<EastGuardError> {
     () => undefined,
     (thrown: unknown) => thrown,
   )
-  assert.ok(error instanceof EastGuardError, `the call ended with ${error}`)
+  assert.ok(error instanceof EastGuardError, `the call ended with ${String(error)}`)
   return error
 }
 
