@@ -2,7 +2,8 @@
 
 import type { NodeId, TopicId } from '../model/ids.ts'
 import type { DataMessage } from '../wire/data/messages.ts'
-import type { BrokerApi } from './api.ts'
+import type { RecordsApi } from './api/records.ts'
+import { type BrokerApi, requestContext } from './api.ts'
 import { AuditLog } from './auth/audit.ts'
 import { JwtVerifier } from './auth/oidc/jwt-verifier.ts'
 import type { BrokerOptions } from './common/options.ts'
@@ -127,7 +128,7 @@ export class Broker {
     const creator = new TopicCreator(options, { ...parts, storeConnection }, this.control)
     const systemTopics = new SystemTopics(context, runtimes, creator)
     this.groups = new GroupService(systemTopics, parts.ports)
-    const offsets = this.makeOffsetCoordinator(systemTopics)
+    const offsets = this.makeOffsetCoordinator(systemTopics, (): RecordsApi => records)
     this.offsets = offsets
     this.kafkaGroups = new KafkaGroupCoordinator(ports, offsets, systemTopics, metadata, topicList)
     this.systemMaintenance = new SystemMaintenance({ ...parts, options, systemTopics, offsets })
@@ -191,13 +192,18 @@ export class Broker {
     })
   }
 
-  private makeOffsetCoordinator(systemTopics: SystemTopics): OffsetCoordinator {
+  private makeOffsetCoordinator(
+    systemTopics: SystemTopics,
+    records: () => RecordsApi,
+  ): OffsetCoordinator {
     return new OffsetCoordinator({
       ...this.parts,
       systemTopics,
       nativeMembers: nativeMembers({ systemTopics, calls: this.data.calls }, (group) =>
         this.groups.liveMembers(group),
       ),
+      findOffsets: (queries) =>
+        records().findOffsets({ ...requestContext(), routing: 'remote-reads' }, queries),
       kafkaGroupSaved: (group) => this.kafkaGroups.whenSaved(group),
     })
   }

@@ -38,7 +38,6 @@ import {
   type TopicPartition,
   withLeaderEpoch,
 } from '../../model/group/offsets.ts'
-import { pinOf } from '../../model/group/output-pin.ts'
 import type { GroupMember } from '../../model/group/summary.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
@@ -49,11 +48,14 @@ import type { MetadataLog } from '../metadata/types.ts'
 import type { SystemTopics, TransactionalAppend } from '../system/system-topics.ts'
 import { topicsInUse } from './kafka/record.ts'
 import { forNative, fromKafka } from './negative-offsets.ts'
+import { type FindOffsets, pinnedOutputs, withPins } from './pipeline-pins.ts'
 
 interface Dependencies {
   readonly systemTopics: SystemTopics
   readonly metadata: MetadataLog
   readonly wallClocks: Pick<WallClocks, 'latest'>
+  /** On any broker. */
+  readonly findOffsets: FindOffsets
   /** The native members whose sessions have not expired. */
   nativeMembers(group: string): Promise<readonly GroupMember[]>
   /** Until then, a Kafka member whose session has expired is still stored. */
@@ -116,7 +118,8 @@ export class OffsetCoordinator {
       await this.deps.kafkaGroupSaved(group)
       const version = await this.inactiveVersion(group)
       const others = sender === 'native' ? await this.leftOut(group, offsets) : []
-      const pinned = await this.read(group, (state) => offsets.map((each) => withPin(state, each)))
+      const state = await this.read(group, (each) => each)
+      const pinned = await withPins(state, offsets, this.deps.findOffsets)
       await this.append({ ...request, offsets: [...pinned, ...others], type: 'reset', version })
     }
     await (sender === 'kafka' ? run() : this.runSerially(group, run))
@@ -259,11 +262,8 @@ export class OffsetCoordinator {
   }
 
   /** Whether this is a pipeline's group, and its output topic still exists. */
-  async pinsOutput({ positions }: GroupState): Promise<boolean> {
-    const ids = new Set(
-      [...positions.values()].flatMap((each) => pinOf(each.metadata)?.topicId ?? []),
-    )
-    const outputs = Array.from(ids, (topicId) => ({ topicId, partition: 0 }))
+  async pinsOutput(state: GroupState): Promise<boolean> {
+    const outputs = pinnedOutputs(state).map((topicId) => ({ topicId, partition: 0 }))
     return (await this.ofDeletedTopics(outputs)).length < outputs.length
   }
 
@@ -419,12 +419,6 @@ function checkStable(
   const pending = new Set(unstable.map(positionKey))
   if (pending.size === 0 || !partitions.some((each) => pending.has(positionKey(each)))) return
   throw new EastGuardError('NOT_READY', `an open transaction has offsets of group '${group}'`)
-}
-
-/** A reset keeps a pipeline's pin, unless it sets other metadata. */
-function withPin(state: GroupState | undefined, reset: OffsetCommit): OffsetCommit {
-  const { metadata } = positionOf(state, reset)
-  return reset.metadata === '' && pinOf(metadata) !== undefined ? { ...reset, metadata } : reset
 }
 
 function hasOnlyResets(header: StoredGroup | undefined): boolean {

@@ -8,14 +8,9 @@ import { simulate } from '../../support/simulate.ts'
 import { createFilled, ONE_BROKER, uncommittedOf, values, withTopic, writeEach } from './support.ts'
 
 /** Gives 0 to 2 outputs per input, and commits only when it closes. */
-function pipeline(
-  client: Client,
-  stopAtEnd: boolean,
-  onRecord?: () => unknown,
-  group = 'g',
-): Pipeline {
+function pipeline(client: Client, stopAtEnd: boolean, onRecord?: () => unknown): Pipeline {
   return client.pipeline({
-    input: { group, topic: 't', stopAtEnd, autoCommitIntervalMs: 600_000 },
+    input: { group: 'g', topic: 't', stopAtEnd, autoCommitIntervalMs: 600_000 },
     output: { topic: 'out' },
     transform: async ({ partition, offset }) => {
       await onRecord?.()
@@ -174,8 +169,12 @@ async function runAndGrow(c: Cluster): Promise<void> {
 test('a pipeline whose group is reset repeats nothing after output partitions were added', () =>
   simulate(ONE_BROKER, async (c) => {
     await runAndGrow(c)
-    for (const to of ['latest', 'earliest', 'earliest'] as const) {
-      await c.admin.resetOffsets('g', to)
+    for (const resets of [
+      ['earliest'],
+      ['earliest', 'earliest'],
+      ['earliest', 'latest', 'earliest'],
+    ] as const) {
+      for (const to of resets) await c.admin.resetOffsets('g', to)
       await pipeline(c.client, true).run()
       await assertOnce(c, 2, 30)
     }
@@ -192,12 +191,26 @@ test("a pipeline's group expires only after its output topic is deleted", () =>
     await assert.rejects(c.admin.describeGroup('g'), { code: 'UNKNOWN_GROUP' })
   }))
 
-test('a pipeline uses added output partitions under a new group name', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await runAndGrow(c)
-    await c.admin.resetOffsets('next', 'latest', { topic: 't' })
-    await writeEach(c, 't', 2, 30)
-    await pipeline(c.client, true, undefined, 'next').run()
-    await assertOnce(c, 2, 60)
-    assert.equal(new Set((await readText(c.client, 'out')).map((each) => each.partition)).size, 5)
+test('a pipeline uses added output partitions once it has caught up and is reset to latest', () =>
+  simulate({ brokers: 5 }, async (c) => {
+    await c.admin.createTopic('t', { policy: { partitions: 5, ranges: 5, replicationFactor: 1 } })
+    await createFilled(c, 'out', 2)
+    // One input partition stays empty, and the others end with a transaction's marker.
+    const write = () =>
+      c.client
+        .producer({ transactionalId: 'input' })
+        .transaction((tx) =>
+          tx.sendBatch(numbers(80).map((i) => ({ topic: 't', partition: i % 4, value: 'v' }))),
+        )
+    await write()
+    await pipeline(c.client, true).run()
+    const before = (await readText(c.client, 'out')).length
+    await c.admin.addPartitions('out', 5)
+    await c.admin.resetOffsets('g', 'latest')
+    await write()
+    await pipeline(c.client, true).run()
+    const outputs = await readText(c.client, 'out')
+    assert.ok(outputs.length > before)
+    assert.equal(new Set(outputs.map((each) => each.value)).size, outputs.length)
+    assert.equal(new Set(outputs.map((each) => each.partition)).size, 5)
   }))
