@@ -41,10 +41,19 @@ export class FailedRecords {
 
   /** Resolves when the group may move past the record. */
   async handle(record: ConsumerRecord, err: unknown, signal: AbortSignal): Promise<void> {
-    if (this.areFatal || signal.aborted) throw err
+    if (signal.aborted) throw err
+    if (this.areFatal) this.stopAt(record, 1, err)
     const { telemetry } = this.cluster.settings
     if (telemetry === undefined) await this.dispose(record, err)
     else await telemetry.withFailed(this.group, record, err, () => this.dispose(record, err))
+  }
+
+  /** Ends the run. The application's error does not say which records failed, so the log does. */
+  stopAt({ topic, partition, offset }: ConsumerRecord, records: number, err: unknown): never {
+    const what = records === 1 ? 'a record' : 'a batch'
+    const fields = { group: this.group, topic, partition, offset, records, err }
+    this.cluster.ports.log.warn(`stopping at ${what} that failed`, fields)
+    throw err
   }
 
   private async dispose(record: ConsumerRecord, err: unknown): Promise<void> {

@@ -110,8 +110,10 @@ export class HandlerTasks {
     const { records } = batch
     const { deferred } = work.task.delivery
     const half = records.length >> 1
+    const [first] = records
     const middle = records[half]
-    if (middle === undefined || this.failures.areFatal || deferred.signal.aborted) throw error
+    if (first === undefined || middle === undefined || deferred.signal.aborted) throw error
+    if (this.failures.areFatal) this.failures.stopAt(first, records.length, error)
     if (half === 0) return this.onFailure(middle, error, work)
     await this.handleBatch(
       { ...batch, records: records.slice(0, half), nextOffset: middle.offset },

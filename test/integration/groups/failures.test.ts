@@ -356,3 +356,28 @@ test('a failed handler does not wait for the records of other partitions', () =>
     })
     await assert.rejects(Promise.race([running, c.sleep(3000)]), error)
   }))
+
+for (const [handler, message, offset, records] of [
+  ['eachRecord', 'stopping at a record that failed', 3, 1],
+  ['eachBatch', 'stopping at a batch that failed', 0, 5],
+] as const) {
+  test(`the log says where ${handler} has stopped its group`, () =>
+    simulate(ONE_BROKER, async (c) => {
+      await setUp(c)
+      const lines: unknown[] = []
+      const { ports } = c.world.process('app', undefined, (line) => {
+        if (line.level === 'warn') lines.push([line.message, line.fields])
+      })
+      const err = new Error('poison')
+      const fail = ({ offset: at }: Partial<ConsumerRecord>) =>
+        at === undefined || at === 3 ? Promise.reject(err) : undefined
+      const running = c
+        .connect({}, ports)
+        .consumer(GROUP)
+        .run(handler === 'eachRecord' ? { eachRecord: fail } : { eachBatch: () => fail({}) })
+      await assert.rejects(running, err)
+      assert.deepEqual(lines, [
+        [message, { group: 'g', topic: 't', partition: 0, offset, records, err }],
+      ])
+    }))
+}
