@@ -133,7 +133,10 @@ function explain(error: unknown): Explained {
   return {
     code: usage ? 'USAGE' : 'FAILED',
     message: text.replace(/^error: /, ''),
-    hint: usage ? "'help' lists the commands, 'help <command>' explains one" : '',
+    hint:
+      usage && !contexts.has(error)
+        ? "'help' lists the commands, 'help <command>' explains one"
+        : '',
     retriable: false,
     detail: {},
   }
