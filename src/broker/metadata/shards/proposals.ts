@@ -25,6 +25,7 @@ const RETRY_MS = 50
 /** Interval between leader lookups while no leader is known. */
 const ASK_MS = 200
 const PROPOSALS_MAX = 10_000
+const UNREACHABLE = 'its last known leader cannot be reached'
 
 export interface Offer {
   readonly shard: number
@@ -149,11 +150,12 @@ export class Proposals {
     }
     // An offer to a leader that is down could only end with an unknown outcome.
     if (offered === undefined && !host.isConnected(leader.node)) {
-      pending.lastRefusal = 'its last known leader cannot be reached'
-      pending.dueMs = now + RETRY_MS
+      const isFirst = pending.lastRefusal !== UNREACHABLE
+      pending.lastRefusal = UNREACHABLE
+      pending.dueMs = now + (isFirst ? RETRY_MS : ASK_MS)
       // Opens the connection if the leader is up.
       host.offer(leader.node, this.offerOf(pending, 0, EMPTY))
-      this.lookUpLeader(pending)
+      if (!isFirst) this.lookUpLeader(pending)
       return
     }
     pending.dueMs = now + RESEND_MS
