@@ -3,7 +3,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { type GroupState, positionOf } from '../../core/offsets/rules.ts'
 import type { OffsetCommit } from '../../model/group/offsets.ts'
-import { pinOf } from '../../model/group/output-pin.ts'
+import { encodePin, type OutputPin, pinOf } from '../../model/group/output-pin.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { OffsetQuery } from '../api/records.ts'
 
@@ -23,24 +23,29 @@ export function pinnedOutputs({ positions }: GroupState): TopicId[] {
 
 /**
  * A reset keeps the pins, unless it sets other metadata. Resetting a group that has caught up to
- * `latest` drops them: that is how a pipeline starts to use added partitions.
+ * `latest` erases their counts: that is how a pipeline starts to use added partitions.
  */
 export async function withPins(
   state: GroupState | undefined,
   resets: readonly OffsetCommit[],
   findOffsets: FindOffsets,
 ): Promise<readonly OffsetCommit[]> {
-  const pinned = new Map<OffsetCommit, string>()
+  const pins = new Map<OffsetCommit, OutputPin>()
   let isMoved = false
   for (const reset of resets) {
     const { offset, metadata } = positionOf(state, reset)
-    if (reset.metadata !== '' || pinOf(metadata) === undefined) continue
-    pinned.set(reset, metadata)
+    const pin = reset.metadata === '' ? pinOf(metadata) : undefined
+    if (pin === undefined) continue
+    pins.set(reset, pin)
     isMoved ||= offset !== reset.offset
   }
-  if (pinned.size === 0 || (!isMoved && (await areAtEnd([...pinned.keys()], findOffsets))))
-    return resets
-  return resets.map((reset) => ({ ...reset, metadata: pinned.get(reset) ?? reset.metadata }))
+  if (pins.size === 0) return resets
+  const keepsCount = isMoved || !(await areAtEnd([...pins.keys()], findOffsets))
+  return resets.map((reset) => {
+    const pin = pins.get(reset)
+    if (pin === undefined) return reset
+    return { ...reset, metadata: encodePin(keepsCount ? pin : { ...pin, partitions: 0 }) }
+  })
 }
 
 async function areAtEnd(
@@ -51,7 +56,12 @@ async function areAtEnd(
     resets.map(({ topicId, partition }) => ({ topicId, partition, at: 'latest' })),
   )
   return ends.every((end, i) => {
-    if (end instanceof EastGuardError) throw end
-    return end.offset <= (resets[i] as OffsetCommit).offset
+    const { partition, offset } = resets[i] as OffsetCommit
+    if (!(end instanceof EastGuardError)) return end.offset <= offset
+    // Its own code could be taken for the coordinator's.
+    throw new EastGuardError(
+      'NOT_READY',
+      `the end of the pipeline's input partition ${partition} is unknown: ${end.message}`,
+    )
   })
 }

@@ -158,7 +158,8 @@ export class ExactlyOncePipeline implements Pipeline {
     assert(this.route !== undefined, 'the output topic is looked up before joining')
     const { view } = this.route
     const pin = pinOf(stored)
-    const outputPartitions = pin?.topicId === view.topicId ? pin.partitions : view.policy.partitions
+    const outputPartitions =
+      pin?.topicId === view.topicId && pin.partitions > 0 ? pin.partitions : view.policy.partitions
     this.sources.set(`${topic}:${partition}`, {
       name: `${topicId}/${partition}/${this.input.group}`,
       outputPartitions,

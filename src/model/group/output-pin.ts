@@ -3,10 +3,11 @@
 
 import { type TopicId, topicId } from '../ids.ts'
 
-const PIN = /^output ([0-9a-f]{32}) ([1-9]\d*)$/
+const PIN = /^output ([0-9a-f]{32}) (0|[1-9]\d*)$/
 
 export interface OutputPin {
   readonly topicId: TopicId
+  /** 0 if the pipeline's next start sets the count. Released SDKs read that as no pin. */
   readonly partitions: number
 }
 

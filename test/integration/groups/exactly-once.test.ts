@@ -191,6 +191,15 @@ test("a pipeline's group expires only after its output topic is deleted", () =>
     await assert.rejects(c.admin.describeGroup('g'), { code: 'UNKNOWN_GROUP' })
   }))
 
+test("a pipeline's group does not expire after a reset has erased its count", () =>
+  simulate(ONE_BROKER, SHORT_RETENTION, async (c) => {
+    await runAndGrow(c)
+    await c.admin.resetOffsets('g', 'latest')
+    await c.sleep(2 * RETENTION_MS)
+    await pipeline(c.client, true).run()
+    await assertOnce(c, 2, 30)
+  }))
+
 test('a pipeline uses added output partitions once it has caught up and is reset to latest', () =>
   simulate({ brokers: 5 }, async (c) => {
     await c.admin.createTopic('t', { policy: { partitions: 5, ranges: 5, replicationFactor: 1 } })
