@@ -93,7 +93,6 @@ export class Feed implements Abortable {
   private readonly transactionWait: TransactionWait
   private readonly idleCheck: IdleCheck
   private route: TopicRoute | undefined
-  private startedMs = 0
   private starting: Promise<void> | undefined
   private readonly seeks = new Map<number, number>()
   private readonly pauses = new Set<number>()
@@ -211,11 +210,7 @@ export class Feed implements Abortable {
     const unread = this.transactionWait.error('idleTimeoutMs') ?? this.fetcher.unread()
     if (unread !== undefined) throw unread
     if (this.route === undefined) return 0
-    const waitMs = await this.idleCheck.waitMs(
-      this.route,
-      this.startedMs,
-      this.closeController.signal,
-    )
+    const waitMs = await this.idleCheck.waitMs(this.route, this.closeController.signal)
     // Records may have arrived during the check.
     return this.peek() === undefined ? waitMs : 1
   }
@@ -325,8 +320,8 @@ export class Feed implements Abortable {
   private async start(): Promise<void> {
     const { cluster, settings } = this
     const { signal } = this.closeController
-    this.startedMs = settings.startedMs ?? cluster.ports.clock.monotonic()
-    const started = { ...settings, startedMs: this.startedMs }
+    const startedMs = settings.startedMs ?? cluster.ports.clock.monotonic()
+    const started = { ...settings, startedMs }
     const { route, starts } = await resolveStart(cluster, started, this.seeks, signal)
     this.add(route, starts)
     if (this.closed) return

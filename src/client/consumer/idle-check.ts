@@ -45,10 +45,10 @@ export class IdleCheck {
   }
 
   /** Resolves with 0 if the consumer is idle, or else with the time until the next check. */
-  async waitMs(route: TopicRoute, startedMs: number, signal: AbortSignal): Promise<number> {
+  async waitMs(route: TopicRoute, signal: AbortSignal): Promise<number> {
     const { stopAtEnd, isolation, openTransactionTimeoutMs, topic } = this.settings
     if (stopAtEnd || isolation !== 'read-committed') return 0
-    if (!this.isStillWaiting()) this.wait = await this.findWait(route, startedMs, signal)
+    if (!this.isStillWaiting()) this.wait = await this.findWait(route, signal)
     if (this.wait === undefined) return 0
     const { range, isBlocked, sinceMs } = this.wait
     const limitMs = isBlocked ? openTransactionTimeoutMs : this.cluster.settings.requestTimeoutMs
@@ -66,11 +66,7 @@ export class IdleCheck {
     return state?.paused === false && state.position === offset
   }
 
-  private async findWait(
-    first: TopicRoute,
-    startedMs: number,
-    signal: AbortSignal,
-  ): Promise<Wait | undefined> {
+  private async findWait(first: TopicRoute, signal: AbortSignal): Promise<Wait | undefined> {
     const { cluster, settings } = this
     const { clock, log } = cluster.ports
     const { topic } = settings
@@ -79,7 +75,9 @@ export class IdleCheck {
     const known = cluster.routeIfKnown(topic)
     const route = known?.view.topicId === first.view.topicId ? known : first
     const partitions = active.map(({ partition }) => partition)
-    const ends = await endOffsets(cluster, route, { ...settings, startedMs }, partitions, deadline)
+    // A consumer may have run for days, so its end is that of a read that starts now.
+    const now = { ...settings, startedMs: undefined }
+    const ends = await endOffsets(cluster, route, now, partitions, deadline)
     const behind = active
       .map(({ partition, position }) => {
         return {

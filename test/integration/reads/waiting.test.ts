@@ -252,18 +252,15 @@ for (const group of [undefined, 'g']) {
     }
   })
 
-  test(`a transaction's function can wait until ${who} that began before its first send is idle`, () =>
+  test(`${who} is not idle while a later transaction of its own client holds back records`, () =>
     withTopic({ records: 3 }, async (c) => {
       const read = untilIdle(c.client)
       await c.sleep(500)
-      const records = await c.client
-        .producer({ transactionalId: 'own' })
-        .transaction(async (tx) => {
-          await tx.send({ topic: 't', value: 'own' })
-          await writeEach(c, 't', 1, 1)
-          return await read
-        })
-      assert.equal(records, 3)
+      const open = await openTransaction(c.client, [{ topic: 't', value: 'own' }])
+      await writeEach(c, 't', 1, 2)
+      await c.sleep(20_000)
+      await open.commit()
+      assert.equal(await read, 6)
     }))
 
   test(`${who} inside a transaction's function is idle at that transaction`, () =>
