@@ -1,4 +1,5 @@
-// What resets and expiry do with the pin in a pipeline's commit metadata; see model/group/output-pin.ts.
+// Preserves a pipeline's output partition count through offset resets and group expiry. The count is
+// stored in the commit metadata; see model/group/output-pin.ts.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { type GroupState, positionOf } from '../../core/offsets/rules.ts'

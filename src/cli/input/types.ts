@@ -31,7 +31,7 @@ export interface InputRecord {
   readonly partition?: number | undefined
 }
 
-/** What a position counts, from 1: lines, or the elements of a JSON array. */
+/** The unit of an input position: a line number, or an index into a JSON array. Both start at 1. */
 export type PositionUnit = 'line' | 'element'
 
 interface RecordChunk {

@@ -33,7 +33,7 @@ const RESEND_FOR_MS = 1.5 * DRAIN_MS_MAX
 /** A broker that is down, or is of release 0.1.0, has nothing to forward. */
 const NOTHING_HELD: ReadonlySet<ErrorCode> = new Set(['CONNECTION_FAILED', 'UNKNOWN_OPERATION'])
 
-/** What a connection's first batch for a partition waits for. */
+/** The parameters of one partition's drain. */
 interface Drain {
   readonly partition: DrainedPartition
   readonly term: LeadershipTerm
