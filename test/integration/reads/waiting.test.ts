@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { Client, ConsumerOptions } from '../../../src/client/api.ts'
 import type { ApiRecordPage } from '../../../src/model/http-api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { addUser, REQUIRED, topicGrant } from '../../support/access.ts'
+import { addUser, groupGrant, REQUIRED, topicGrant } from '../../support/access.ts'
 import { simulate, timed } from '../../support/simulate.ts'
 import { type OpenTransaction, openTransaction } from '../client/open-transactions.ts'
 import { createFilled, ONE_BROKER, withTopic, writeEach } from '../groups/support.ts'
@@ -251,6 +251,35 @@ for (const group of [undefined, 'g']) {
       })
     }
   })
+
+  test(`${who} with only its grants is not idle through a split and a trim of a compacted topic`, () =>
+    simulate(withListeners(5, {}, REQUIRED), async (c) => {
+      const policy = {
+        partitions: 2,
+        replicationFactor: 3,
+        cleanupPolicy: 'compact,delete',
+      } as const
+      await c.admin.createTopic('t', { policy })
+      const record = (key: string) => ({ topic: 't', partition: 0, key, value: 'v' })
+      await c.client.producer().send(record('before'))
+      const transact = { ...topicGrant('produce', 'open'), resource: 'transactional-id' } as const
+      const writer = await addUser(c, 'writer', topicGrant('produce', 't'), transact)
+      const open = await openTransaction(writer, [record('open')])
+      await c.client.producer().send(record('behind'))
+      const reader = await addUser(
+        c,
+        'reader',
+        topicGrant('consume', 't'),
+        groupGrant('consume', 'g'),
+      )
+      const read = untilIdle(reader)
+      await Promise.race([read, c.sleep(8000)])
+      await c.admin.splitRange('t', 0)
+      await c.admin.deleteRecords('t', 1, { partitions: [0] })
+      await Promise.race([read, c.sleep(8000)])
+      await open.commit()
+      assert.equal(await read, 3)
+    }))
 
   test(`${who} is not idle while a later transaction of its own client holds back records`, () =>
     withTopic({ records: 3 }, async (c) => {
