@@ -48,14 +48,12 @@ import type { MetadataLog } from '../metadata/types.ts'
 import type { SystemTopics, TransactionalAppend } from '../system/system-topics.ts'
 import { topicsInUse } from './kafka/record.ts'
 import { forNative, fromKafka } from './negative-offsets.ts'
-import { type FindOffsets, pinnedOutputs, withPins } from './pipeline-pins.ts'
+import { type PinDependencies, pinnedOutputs, withPins } from './pipeline-pins.ts'
 
-interface Dependencies {
+interface Dependencies extends PinDependencies {
   readonly systemTopics: SystemTopics
   readonly metadata: MetadataLog
   readonly wallClocks: Pick<WallClocks, 'latest'>
-  /** On any broker. */
-  readonly findOffsets: FindOffsets
   /** The native members whose sessions have not expired. */
   nativeMembers(group: string): Promise<readonly GroupMember[]>
   /** Until then, a Kafka member whose session has expired is still stored. */
@@ -119,7 +117,7 @@ export class OffsetCoordinator {
       const version = await this.inactiveVersion(group)
       const others = sender === 'native' ? await this.leftOut(group, offsets) : []
       const state = await this.read(group, (each) => each)
-      const pinned = await withPins(state, offsets, this.deps.findOffsets)
+      const pinned = await withPins(state, offsets, this.deps)
       await this.append({ ...request, offsets: [...pinned, ...others], type: 'reset', version })
     }
     await (sender === 'kafka' ? run() : this.runSerially(group, run))

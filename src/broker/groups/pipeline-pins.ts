@@ -2,18 +2,26 @@
 // stored in the commit metadata; see model/group/output-pin.ts.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { deadlineIn, within } from '../../base/timing.ts'
 import { type GroupState, positionOf } from '../../core/offsets/rules.ts'
 import type { OffsetCommit } from '../../model/group/offsets.ts'
 import { encodePin, type OutputPin, pinOf } from '../../model/group/output-pin.ts'
 import type { TopicId } from '../../model/ids.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { OffsetQuery } from '../api/records.ts'
 
 /** A pipeline has one output at a time. Any client can commit pins, and each topic costs a lookup. */
 const OUTPUTS_MAX = 8
+/** Shorter than a forwarded call, whose time-out would blame the coordinator. */
+const LOOKUP_MS = 3000
 
-export type FindOffsets = (
-  queries: readonly OffsetQuery[],
-) => Promise<readonly ({ readonly offset: number } | EastGuardError)[]>
+export interface PinDependencies {
+  readonly ports: { readonly clock: Clock }
+  /** On any broker. */
+  findOffsets(
+    queries: readonly OffsetQuery[],
+  ): Promise<readonly ({ readonly offset: number } | EastGuardError)[]>
+}
 
 export function pinnedOutputs({ positions }: GroupState): TopicId[] {
   const ids = new Set(
@@ -29,7 +37,7 @@ export function pinnedOutputs({ positions }: GroupState): TopicId[] {
 export async function withPins(
   state: GroupState | undefined,
   resets: readonly OffsetCommit[],
-  findOffsets: FindOffsets,
+  deps: PinDependencies,
 ): Promise<readonly OffsetCommit[]> {
   const pins = new Map<OffsetCommit, OutputPin>()
   let isMoved = false
@@ -41,7 +49,7 @@ export async function withPins(
     isMoved ||= offset !== reset.offset
   }
   if (pins.size === 0) return resets
-  const keepsCount = isMoved || !(await areAtEnd([...pins.keys()], findOffsets))
+  const keepsCount = isMoved || !(await areAtEnd([...pins.keys()], deps))
   return resets.map((reset) => {
     const pin = pins.get(reset)
     if (pin === undefined) return reset
@@ -49,20 +57,23 @@ export async function withPins(
   })
 }
 
-async function areAtEnd(
-  resets: readonly OffsetCommit[],
-  findOffsets: FindOffsets,
-): Promise<boolean> {
-  const ends = await findOffsets(
-    resets.map(({ topicId, partition }) => ({ topicId, partition, at: 'latest' })),
+async function areAtEnd(resets: readonly OffsetCommit[], deps: PinDependencies): Promise<boolean> {
+  const { clock } = deps.ports
+  // The high watermark, because a pipeline may read uncommitted records.
+  const query = { at: 'latest', isolation: 'uncommitted' } as const
+  const lookup = deps.findOffsets(
+    resets.map(({ topicId, partition }) => ({ topicId, partition, ...query })),
+  )
+  const ends = await within(clock, deadlineIn(clock, LOOKUP_MS), 'the lookup', lookup, () =>
+    unknownEnd('a leader does not answer'),
   )
   return ends.every((end, i) => {
-    const { partition, offset } = resets[i] as OffsetCommit
-    if (!(end instanceof EastGuardError)) return end.offset <= offset
-    // Its own code could be taken for the coordinator's.
-    throw new EastGuardError(
-      'NOT_READY',
-      `the end of the pipeline's input partition ${partition} is unknown: ${end.message}`,
-    )
+    if (end instanceof EastGuardError) throw unknownEnd(end.message)
+    return end.offset <= (resets[i] as OffsetCommit).offset
   })
+}
+
+/** The lookup's own code could be taken for the coordinator's. */
+function unknownEnd(why: string): EastGuardError {
+  return new EastGuardError('NOT_READY', `the end of the pipeline's input is unknown: ${why}`)
 }

@@ -1,34 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Client } from '../../../src/client/api.ts'
-import type { Pipeline } from '../../../src/client/pipeline/api.ts'
-import type { Cluster } from '../../../src/sim/cluster.ts'
-import { numbers, readText } from '../../support/groups/records.ts'
+import { numbers } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
+import { assertOnce, outputsOf, pipeline } from './pipelines.ts'
 import { createFilled, ONE_BROKER, uncommittedOf, values, withTopic, writeEach } from './support.ts'
-
-/** Gives 0 to 2 outputs per input, and commits only when it closes. */
-function pipeline(client: Client, stopAtEnd: boolean, onRecord?: () => unknown): Pipeline {
-  return client.pipeline({
-    input: { group: 'g', topic: 't', stopAtEnd, autoCommitIntervalMs: 600_000 },
-    output: { topic: 'out' },
-    transform: async ({ partition, offset }) => {
-      await onRecord?.()
-      return outputsOf(partition, offset).map((value) => ({ key: value, value }))
-    },
-  })
-}
-
-function outputsOf(partition: number, offset: number): string[] {
-  return numbers(offset % 3).map((index) => `${partition}:${offset}:${index}`)
-}
-
-async function assertOnce(c: Cluster, partitions: number, records: number): Promise<void> {
-  const expected = numbers(partitions).flatMap((p) =>
-    numbers(records).flatMap((offset) => outputsOf(p, offset)),
-  )
-  assert.deepEqual((await values(c, 'out')).sort(), expected.sort())
-}
 
 test('a pipeline outputs each record once across crashes, rolls, a split and added partitions [long]', () =>
   simulate(ONE_BROKER, async (c) => {
@@ -153,73 +128,4 @@ test('a named producer continues in order after a rejected batch', () =>
     const records = ['x'.repeat(2000), 'b', 'c'].map((value) => ({ topic: 't', value }))
     await assert.rejects(producer.sendBatch(records), { code: 'BATCH_TOO_LARGE' })
     assert.deepEqual(await values(c, 't'), ['a', 'b', 'c'])
-  }))
-
-const RETENTION_MS = 16_000
-const SHORT_RETENTION = { settings: { offsetsRetentionMs: RETENTION_MS } }
-
-/** Runs the pipeline to its end, and then adds output partitions. */
-async function runAndGrow(c: Cluster): Promise<void> {
-  await createFilled(c, 't', 2, 30)
-  await createFilled(c, 'out', 2)
-  await pipeline(c.client, true).run()
-  await c.admin.addPartitions('out', 5)
-}
-
-test('a pipeline whose group is reset repeats nothing after output partitions were added', () =>
-  simulate(ONE_BROKER, async (c) => {
-    await runAndGrow(c)
-    for (const resets of [
-      ['earliest'],
-      ['earliest', 'earliest'],
-      ['earliest', 'latest', 'earliest'],
-    ] as const) {
-      for (const to of resets) await c.admin.resetOffsets('g', to)
-      await pipeline(c.client, true).run()
-      await assertOnce(c, 2, 30)
-    }
-  }))
-
-test("a pipeline's group expires only after its output topic is deleted", () =>
-  simulate(ONE_BROKER, SHORT_RETENTION, async (c) => {
-    await runAndGrow(c)
-    await c.sleep(2 * RETENTION_MS)
-    await pipeline(c.client, true).run()
-    await assertOnce(c, 2, 30)
-    await c.admin.deleteTopic('out')
-    await c.sleep(2 * RETENTION_MS)
-    await assert.rejects(c.admin.describeGroup('g'), { code: 'UNKNOWN_GROUP' })
-  }))
-
-test("a pipeline's group does not expire after a reset has erased its count", () =>
-  simulate(ONE_BROKER, SHORT_RETENTION, async (c) => {
-    await runAndGrow(c)
-    await c.admin.resetOffsets('g', 'latest')
-    await c.sleep(2 * RETENTION_MS)
-    await pipeline(c.client, true).run()
-    await assertOnce(c, 2, 30)
-  }))
-
-test('a pipeline uses added output partitions once it has caught up and is reset to latest', () =>
-  simulate({ brokers: 5 }, async (c) => {
-    await c.admin.createTopic('t', { policy: { partitions: 5, ranges: 5, replicationFactor: 1 } })
-    await createFilled(c, 'out', 2)
-    // One input partition stays empty, and the others end with a transaction's marker.
-    const write = () =>
-      c.client
-        .producer({ transactionalId: 'input' })
-        .transaction((tx) =>
-          tx.sendBatch(numbers(80).map((i) => ({ topic: 't', partition: i % 4, value: 'v' }))),
-        )
-    await write()
-    await pipeline(c.client, true).run()
-    const before = (await readText(c.client, 'out')).length
-    await c.admin.addPartitions('out', 5)
-    await c.admin.resetOffsets('g', 'latest')
-    await write()
-    await pipeline(c.client, true).run()
-    const outputs = await readText(c.client, 'out')
-    assert.ok(outputs.length > before)
-    assert.equal(new Set(outputs.map((each) => each.value)).size, outputs.length)
-    assert.equal(new Set(outputs.map((each) => each.partition)).size, 5)
   }))
