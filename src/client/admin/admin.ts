@@ -597,9 +597,9 @@ async function compactAndWait(
     if (clock.monotonic() >= idle.atMs) {
       throw new EastGuardError(
         'TIMEOUT',
-        `${what} has not started: it may be waiting for a replica, a restarted broker or another topic's compaction`,
+        `${what} has not started: it may be waiting for an open transaction, a replica, a restarted broker or another topic's compaction`,
         {
-          hint: 'it continues in the background; describe-cluster shows brokers that are down',
+          hint: 'it continues in the background; list-transactions shows open transactions, and describe-cluster brokers that are down',
         },
       )
     }

@@ -207,7 +207,7 @@ async function compact(topic: ApiTopic, progress: Progress): Promise<string> {
     progress.show(
       phase === 'compacting'
         ? `Compacting: read ${bytes(bytesRead)} of at most ${bytes(bytesTotal)}.`
-        : 'Waiting for a roll, a replica or another compaction.',
+        : 'Waiting for a roll, an open transaction, a replica or another compaction.',
     )
   }
   return `The compaction of ${name} continues in the background.`

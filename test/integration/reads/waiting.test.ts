@@ -252,16 +252,18 @@ for (const group of [undefined, 'g']) {
     }
   })
 
-  test(`${who} with only its grants is not idle through a split and a trim of a compacted topic`, () =>
+  test(`${who} with only its grants is not idle through a split, a trim and compaction`, () =>
     simulate(withListeners(5, {}, REQUIRED), async (c) => {
       const policy = {
         partitions: 2,
         replicationFactor: 3,
         cleanupPolicy: 'compact,delete',
+        segmentEntries: 1,
+        minCompactionLagMs: 3_600_000,
       } as const
       await c.admin.createTopic('t', { policy })
       const record = (key: string) => ({ topic: 't', partition: 0, key, value: 'v' })
-      await c.client.producer().send(record('before'))
+      await c.client.producer().sendBatch(['trimmed', 'twice', 'twice'].map(record))
       const transact = { ...topicGrant('produce', 'open'), resource: 'transactional-id' } as const
       const writer = await addUser(c, 'writer', topicGrant('produce', 't'), transact)
       const open = await openTransaction(writer, [record('open')])
@@ -276,9 +278,28 @@ for (const group of [undefined, 'g']) {
       await Promise.race([read, c.sleep(8000)])
       await c.admin.splitRange('t', 0)
       await c.admin.deleteRecords('t', 1, { partitions: [0] })
-      await Promise.race([read, c.sleep(8000)])
+      await c.admin.alterTopic('t', { minCompactionLagMs: 0 })
+      await c.admin.compactTopic('t')
+      const left = c.client.consumer({ ...ALL, onOpenTransaction: 'stop' })
+      assert.equal((await viaRecords(left)).length, 1)
       await open.commit()
-      assert.equal(await read, 3)
+      assert.equal(await read, 5)
+    }))
+
+  test(`${who} is not idle when retention removes the records before an open transaction`, () =>
+    simulate(withListeners(1), async (c) => {
+      await c.admin.createTopic('t', {
+        policy: { partitions: 1, segmentMs: 1000, retentionMs: 40_000 },
+      })
+      await writeEach(c, 't', 1, 3)
+      await c.sleep(30_000)
+      const open = await openTransaction(c.connect(), [{ topic: 't', value: 'open' }])
+      await writeEach(c, 't', 1, 1)
+      const read = untilIdle(c.client)
+      await Promise.race([read, c.sleep(20_000)])
+      assert.deepEqual((await c.admin.describeTopic('t')).logStartOffsets, [3])
+      await open.commit()
+      assert.equal(await read, 5)
     }))
 
   test(`${who} is not idle while a later transaction of its own client holds back records`, () =>
@@ -301,6 +322,22 @@ for (const group of [undefined, 'g']) {
       }),
     ))
 }
+
+test('a compaction on request names the open transaction that it may wait for', () =>
+  simulate(ONE_BROKER, async (c) => {
+    await c.admin.createTopic('t', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
+    const record = { topic: 't', key: 'k', value: 'v' }
+    await c.client.producer().send(record)
+    const open = await openTransaction(c.connect(), [record])
+    await assert.rejects(c.admin.compactTopic('t'), {
+      code: 'TIMEOUT',
+      message: /open transaction/,
+    })
+    await open.commit()
+    await c.sleep(1000)
+    await c.admin.compactTopic('t')
+    assert.equal(await count(c.client), 1)
+  }))
 
 test('a group member waits behind an open transaction while another one goes idle and leaves', () =>
   withTopic({ partitions: 2, records: 3 }, async (c) => {
