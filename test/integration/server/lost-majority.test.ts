@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import type { Admin } from '../../../src/client/api.ts'
+import { OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { simulate, type TestSetup } from '../../support/simulate.ts'
 
@@ -129,4 +130,22 @@ test('a dead seed is not blamed when the time ends while a live one has the requ
       )
     assert.doesNotMatch((await send(1500)).message, /CONNECTION_FAILED/)
     assert.match((await send(5000)).message, /METADATA_UNAVAILABLE/)
+  }))
+
+test("a dead broker is not blamed for a group's request that a live one has not answered", () =>
+  simulate(SETUP, async (cluster) => {
+    await cluster.admin.createTopic('t')
+    await cluster.client.producer().send({ topic: 't', value: 'v' })
+    const options = { topic: 't', group: 'g', unavailableTimeoutMs: 20_000 }
+    const records = cluster.connect().consumer(options)[Symbol.asyncIterator]()
+    await records.next()
+    const [range] = (await cluster.admin.describeTopic(OFFSETS_TOPIC)).ranges
+    const leader = cluster.indexOf(range?.segments.at(-1)?.replicas[0])
+    for (const broker of [0, 1, 2]) {
+      if (broker === leader) cluster.machine(broker).pause(120_000, false)
+      else cluster.kill(broker)
+    }
+    const { code, message } = await failureOf(records.next())
+    assert.equal(code, 'TIMEOUT', message)
+    assert.match(message, /^reaching group 'g'/)
   }))
