@@ -9,6 +9,12 @@ import { type BrokerProcess, spawnBroker } from '../support/broker-process.ts'
 
 export type Sdk = typeof sdk
 
+/** The releases from which an upgrade is a rolling restart. */
+export const ROLLING_RELEASES = [
+  { version: '0.1.0', commit: '8a8702ba', level: 1 },
+  { version: '0.2.0', commit: '8f802ab1', level: 2 },
+] as const
+
 export interface Output {
   readonly status: number | null
   readonly stdout: string

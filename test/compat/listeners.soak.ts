@@ -6,14 +6,11 @@ import { test } from 'node:test'
 import { freePort } from '../support/broker-process.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { within } from '../support/time.ts'
-import { buildCommit, load, type Sdk } from './checkout.ts'
+import { buildCommit, load, ROLLING_RELEASES, type Sdk } from './checkout.ts'
 
 const HOSTS = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
 
-for (const [version, commit] of [
-  ['0.1.0', '8a8702ba'],
-  ['0.2.0', '8f802ab1'],
-] as const) {
+for (const { version, commit } of ROLLING_RELEASES) {
   test(`a named listener works beside ${version}, and a rollback withdraws its address`, async (t) => {
     const release = buildCommit(commit)
     const previous = join(release, 'build/bin/eastguard.js')

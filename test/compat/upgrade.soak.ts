@@ -10,15 +10,11 @@ import { EastGuard } from '../../src/index.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { pause, within } from '../support/time.ts'
 import { retry } from '../system/clients/matrix/recipes/kafkajs.ts'
-import { buildCommit, load as loadModule, type Sdk } from './checkout.ts'
+import { buildCommit, load as loadModule, ROLLING_RELEASES, type Sdk } from './checkout.ts'
 import { ExactlyOnceWriter } from './exactly-once-writer.ts'
 import { MovingWriter } from './moving-writer.ts'
 import { COMPACTED, LIMIT_BYTES, LIMITED, Load } from './upgrade-load.ts'
 
-const RELEASES = [
-  { version: '0.1.0', commit: '8a8702ba', oldLevel: 1, isHeld: true },
-  { version: '0.2.0', commit: '8f802ab1', oldLevel: 2, isHeld: false },
-] as const
 const FLAGS = [SMALL_WAL, '--metadata-shards=8', '--retention-check-ms=1s']
 /** The older release stops at the feature level, or at the first command that it cannot read. */
 const REFUSAL = /supports only level \d|metadata shard \d+ cannot be read/
@@ -28,14 +24,16 @@ async function featureLevelAt({ httpPort }: LocalBroker): Promise<number> {
   return Number(/^eastguard_feature_level(?:\{.*\})? (\d+)/m.exec(text)?.[1])
 }
 
-for (const release of RELEASES)
+for (const release of ROLLING_RELEASES)
   test(`a rolling upgrade from ${release.version} with a rollback loses and skips no record`, (t) =>
     upgrade(t, release))
 
 async function upgrade(
   t: TestContext,
-  { version, commit, oldLevel, isHeld }: (typeof RELEASES)[number],
+  { version, commit, level: oldLevel }: (typeof ROLLING_RELEASES)[number],
 ): Promise<void> {
+  // One upgrade is finalized by an operator, and the other by itself.
+  const isHeld = oldLevel === 1
   // Unlike a flag, the variable is ignored by a release that does not know it.
   process.env['EASTGUARD_UPGRADE_FINALIZATION'] = isHeld ? 'manual' : 'auto'
   const release = buildCommit(commit)
