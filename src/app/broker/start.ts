@@ -177,6 +177,7 @@ export function settingsOf(
     },
     scrub: { intervalMs: config.scrubIntervalMs, bytesPerSecond: config.scrubBytesPerSecond },
     repairBytesPerSecond: config.repairBytesPerSecond,
+    catchUpMinBytesPerSecond: config.catchUpMinBytesPerSecond,
     objectStore: objectStoreSettings(config),
     producerIdExpiryMs: config.producerIdExpiryMs,
     drainTimeoutMs: config.drainTimeoutMs,

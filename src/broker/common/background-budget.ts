@@ -3,6 +3,7 @@
 
 import { WORK_KINDS, type WorkCaps, type WorkKind } from '../../core/budget/kinds.ts'
 import { WINDOW_MS, WorkBudget } from '../../core/budget/work-budget.ts'
+import { CATCH_UP_MIN_DEFAULT } from '../../model/cluster/config.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { StoreBudget } from '../../storage/types.ts'
@@ -19,6 +20,8 @@ interface WaitingStep {
 }
 
 export class BackgroundBudget implements StoreBudget {
+  /** Bytes per second that each connection of a lagging consumer may read, whatever the budget. */
+  catchUpMinRate: number = CATCH_UP_MIN_DEFAULT
   private readonly clock: Clock
   private readonly core = new WorkBudget<WaitingStep>()
   private sampler: Timer | undefined

@@ -89,6 +89,8 @@ export interface ReloadableOptions {
   readonly scrub?: { readonly intervalMs: number; readonly bytesPerSecond: number } | undefined
   /** Absent: no limit. */
   readonly repairBytesPerSecond?: number | undefined
+  /** Absent: the key's default. */
+  readonly catchUpMinBytesPerSecond?: number | undefined
   /** Absent: a small key map and no rate limit. */
   readonly compaction?:
     | { readonly memoryBytes: number; readonly bytesPerSecond: number }

@@ -3,6 +3,7 @@
 import type { WorkCaps } from '../../core/budget/kinds.ts'
 import { NO_QUOTA, type Quota } from '../../model/access/types.ts'
 import {
+  CATCH_UP_MIN_DEFAULT,
   type ClusterConfigEntry,
   type ConfigSource,
   DYNAMIC_KEY_NAMES,
@@ -70,6 +71,7 @@ export class DynamicConfig {
     this.values = effectiveValues(this.own, this.stored ?? [])
     const number = (key: DynamicKey): number => Number(this.values.get(key)?.value ?? 0)
     budget.setCaps(capsOf(number))
+    budget.catchUpMinRate = number('catch_up_min_bytes_per_second')
     this.defaultQuota = {
       produceBytesPerSecond: number('default_quota_produce_bytes_per_second'),
       consumeBytesPerSecond: number('default_quota_consume_bytes_per_second'),
@@ -111,6 +113,7 @@ function ownValues(options: ReloadableOptions): Record<DynamicKey, DynamicValue 
     repair_bytes_per_second: options.repairBytesPerSecond,
     scrub_bytes_per_second: options.scrub?.bytesPerSecond,
     compaction_bytes_per_second: options.compaction?.bytesPerSecond,
+    catch_up_min_bytes_per_second: options.catchUpMinBytesPerSecond ?? CATCH_UP_MIN_DEFAULT,
     object_store_upload_bytes_per_second: objectStore?.uploadBytesPerSecond,
     object_store_scrub_bytes_per_second: objectStore?.scrub?.bytesPerSecond,
     object_store_restore_bytes_per_second: objectStore?.restoreBytesPerSecond,

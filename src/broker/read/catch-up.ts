@@ -7,7 +7,6 @@
 import { activeRange } from '../../core/metadata/lookup.ts'
 import type { Range } from '../../core/metadata/types.ts'
 import type { Entry } from '../../model/segment/entry.ts'
-import { MIB } from '../../model/topic/policy.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
@@ -16,7 +15,6 @@ import type { ReadAccount } from './file-reads.ts'
 /** A read this close to the end of its partition is a tail read, even if it misses the cache. */
 const TAIL_RECORDS = 1000
 const SEGMENTS_SEARCHED = 8
-const BYTES_PER_SECOND_MIN = 4 * MIB
 const PRODUCER_RATE_FACTOR = 2
 /** Time that a connection spent on other things is credited up to this. */
 const CREDIT_MS_MAX = 1000
@@ -41,7 +39,7 @@ export function onCatchUpRead(
       ? estimatedWriteRate(activeRange(runtime.topic, partition), clock.wall())
       : 0
   const rate = PRODUCER_RATE_FACTOR * Math.max(budget.appendRate, producerRate)
-  const costMs = (1000 * bytes) / Math.max(BYTES_PER_SECOND_MIN, rate)
+  const costMs = (1000 * bytes) / Math.max(budget.catchUpMinRate, rate)
   const nowMs = clock.monotonic()
   account.dueMs = Math.min(nowMs, Math.max(account.dueMs, nowMs - CREDIT_MS_MAX)) + costMs
   const turn = budget.spend('catch_up', bytes, account.dueMs - nowMs)

@@ -17,12 +17,14 @@ export type DynamicKey =
   | 'log_level'
   | 'auto_balance'
   | `${'repair' | 'scrub' | 'compaction'}_bytes_per_second`
+  | 'catch_up_min_bytes_per_second'
   | `object_store_${'upload' | 'scrub' | 'restore'}_bytes_per_second`
   | `default_quota_${'produce' | 'consume'}_bytes_per_second`
   | 'default_quota_connections'
 export type DynamicValue = number | string
 
 export const RATE_MAX: number = 2 ** 40
+export const CATCH_UP_MIN_DEFAULT: number = 4 * 2 ** 20
 const rate = (least: number): DynamicKeySpec => ({ kind: 'size', least, most: RATE_MAX })
 
 /** A test compares these limits with those of the configuration file. */
@@ -36,6 +38,7 @@ export const DYNAMIC_KEYS: Readonly<Record<DynamicKey, DynamicKeySpec>> = {
   repair_bytes_per_second: rate(1_048_576),
   scrub_bytes_per_second: rate(1024),
   compaction_bytes_per_second: rate(1024),
+  catch_up_min_bytes_per_second: rate(1_048_576),
   object_store_upload_bytes_per_second: rate(1024),
   object_store_scrub_bytes_per_second: rate(0),
   object_store_restore_bytes_per_second: rate(1024),

@@ -161,6 +161,7 @@ function brokerOptions(
     compaction: settings.compaction,
     scrub: settings.scrub,
     repairBytesPerSecond: settings.repairBytesPerSecond,
+    catchUpMinBytesPerSecond: settings.catchUpMinBytesPerSecond,
     objectStore: settings.objectStore,
     producerIdExpiryMs: settings.producerIdExpiryMs,
     queuedProduceBytesMax: Math.min(settings.unflushedBytesMax, memory.limits.queuedProduceBytes),

@@ -10,6 +10,7 @@ import { DESCRIBE_CLIENT_QUOTAS } from '../../../src/wire/kafka/messages/describ
 import { whoami } from '../../../src/wire/native/access.ts'
 import { alterConfig } from '../../../src/wire/native/config.ts'
 import { addUser, connectionOf, login, outcomeOf, topicGrant } from '../../support/access.ts'
+import { readAll } from '../../support/client/read.ts'
 import { secured } from '../../support/setups.ts'
 import { simulate, timed } from '../../support/simulate.ts'
 import { loggedIn, securedKafka } from '../auth/kafka-support.ts'
@@ -102,6 +103,32 @@ test('a new rate applies to a scrub that is running', () =>
     await cluster.sleep(20_000)
     await admin.alterConfig({ scrub_bytes_per_second: '100MiB' })
     assert.equal(Math.floor((await tookMs) / 5000), 4)
+  }))
+
+test('a higher catch_up_min_bytes_per_second ends a replay sooner on a busy broker', () =>
+  simulate(secured(1, { cacheBytes: 64 * 1024 }), async (cluster) => {
+    const { admin, client } = cluster
+    for (const topic of ['old', 'busy'])
+      await admin.createTopic(topic, { policy: { partitions: 1 } })
+    const producer = client.producer({ codec: 'none' })
+    const batch = Array.from({ length: 500 }, () => ({ topic: 'old', value: new Uint8Array(1000) }))
+    for (let i = 0; i < 20; i++) await producer.sendBatch(batch)
+    const replayMs = async (): Promise<number> => {
+      await cluster.sleep(10_000)
+      let isDone = false
+      const writing = (async () => {
+        for (; !isDone; await cluster.sleep(20)) await producer.send({ topic: 'busy', value: 'v' })
+      })()
+      await cluster.sleep(500)
+      const ms = await timed(cluster, () => readAll(client, 'old'))
+      isDone = true
+      await writing
+      return ms
+    }
+    const slowedMs = await replayMs()
+    await admin.alterConfig({ catch_up_min_bytes_per_second: '1024GiB' })
+    const fastMs = await replayMs()
+    assert.ok(slowedMs > 3 * fastMs, `${slowedMs} ms, then ${fastMs} ms`)
   }))
 
 test('default quotas limit the users without their own, on connections that are open', () =>

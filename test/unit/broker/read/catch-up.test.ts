@@ -20,12 +20,15 @@ interface Load {
   readonly appended: number
   readonly elsewhere?: number
   readonly readMs?: number
+  readonly minRate?: number
 }
 
 /** The slowest consumer's MiB/s on a broker whose syncs become ever slower. */
-async function slowestRate({ consumers, appended, elsewhere, readMs = 1 }: Load): Promise<number> {
+async function slowestRate(load: Load): Promise<number> {
+  const { consumers, appended, elsewhere, readMs = 1, minRate } = load
   const clock = new SimClock()
   const budget = new BackgroundBudget({ clock, metrics: simMetrics() })
+  if (minRate !== undefined) budget.catchUpMinRate = minRate * MIB
   const endMs = clock.monotonic() + WARM_UP_MS + MEASURED_MS
   const segments = [
     { bytes: (elsewhere ?? 0) * MIB * 600, openedAtMs: clock.wall() - 1_000_000 },
@@ -62,6 +65,13 @@ async function slowestRate({ consumers, appended, elsewhere, readMs = 1 }: Load)
 test('a consumer that is behind yields down to its guaranteed rate', async () => {
   const rate = await slowestRate({ consumers: 1, appended: 1 })
   assert.ok(rate > 7.5 && rate < 9, `${rate}`)
+})
+
+test('a higher minimum rate slows a consumer less, or not at all', async () => {
+  const load = { consumers: 2, appended: 1, readMs: 10 }
+  const rate = await slowestRate({ ...load, minRate: 32 })
+  assert.ok(rate > 31 && rate < 40, `${rate}`)
+  assert.equal(await slowestRate({ ...load, minRate: 2 ** 20 }), 100)
 })
 
 test('each of many consumers that are behind reads faster than the producers write [long]', async () => {
