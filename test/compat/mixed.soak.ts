@@ -7,8 +7,8 @@ import { test } from 'node:test'
 import type { Client } from '../../src/client/api.ts'
 import { EastGuard } from '../../src/index.ts'
 import { OFFSETS_TOPIC } from '../../src/model/topic/system-topics.ts'
-import { openTransaction } from '../integration/client/open-transactions.ts'
 import { Rig } from '../support/cli/rig.ts'
+import { openTransaction } from '../support/client/open-transactions.ts'
 import { numbers, readText } from '../support/groups/records.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { pause, within } from '../support/time.ts'
@@ -17,8 +17,8 @@ import { buildCommit, load, ROLLING_RELEASES, type Sdk } from './checkout.ts'
 const FLAGS = [SMALL_WAL, '--metadata-shards=8', '--auto-balance=false']
 /** Only upgraded brokers get it. */
 const SHORT_EXPIRY = '--offsets-retention-ms=1m'
-/** Each broker leads one partition, whichever brokers have restarted. */
 const SPREAD = { partitions: 3, ranges: 3, replicationFactor: 1, rangeMode: 'fixed' } as const
+const SPREAD_TOPICS = 6
 
 let names = 0
 
@@ -58,7 +58,7 @@ async function resumeProduce(client: Client, seeds: readonly string[]): Promise<
   rig.connect = () => new EastGuard({ seeds })
   const good = (value: string): object => ({ key: value, value })
   for (const bad of [{ key: 'c', value: 'c'.repeat(1_100_000) }, { value: 'c' }]) {
-    const topic = await newTopic(client, { ...SPREAD, cleanupPolicy: 'compact' })
+    const topic = await newTopic(client, { partitions: 3, cleanupPolicy: 'compact' })
     const produce = (third: object, ...flags: string[]) => {
       const lines = [good('a'), good('b'), third, good('d')].map((each) => JSON.stringify(each))
       const input = Readable.from([Buffer.from(lines.join('\n'))])
@@ -76,11 +76,10 @@ async function resumeProduce(client: Client, seeds: readonly string[]): Promise<
 async function readUntilIdle(
   client: Client,
   writer: Client,
+  topic: string,
   level: number,
   upgraded: number,
 ): Promise<void> {
-  const topic = await newTopic(client, SPREAD)
-  assert.equal(new Set(await leadersOf(client, topic)).size, 3)
   await writeEach(client, topic, 2)
   const readBoth = () =>
     Promise.all(
@@ -98,8 +97,7 @@ async function readUntilIdle(
 }
 
 /** A pipeline that has caught up, and whose output has then grown from two partitions to five. */
-async function grownPipeline(client: Client, sdk: Client) {
-  const input = await newTopic(client, SPREAD)
+async function grownPipeline(client: Client, sdk: Client, input: string) {
   const output = await newTopic(client, { partitions: 2 })
   const group = `g${names++}`
   const run = (by: Client): Promise<void> =>
@@ -116,7 +114,6 @@ async function grownPipeline(client: Client, sdk: Client) {
     assert.equal(new Set(stored.map(({ key }) => String(key))).size, records)
     assert.equal(new Set(stored.map(({ partition }) => partition)).size, partitions)
   }
-  assert.equal(new Set(await leadersOf(client, input)).size, 3)
   await writeEach(client, input, 20)
   await run(sdk)
   await client.admin().addPartitions(output, 5)
@@ -151,12 +148,22 @@ for (const { version, commit, level } of ROLLING_RELEASES) {
       await cluster.until('the cluster settles', 120_000)
     }
 
+    // Made first, because new ranges avoid a broker that has just restarted.
+    const spread: string[] = []
+    while (spread.length < SPREAD_TOPICS) spread.push(await newTopic(client, SPREAD))
+    /** An unused topic of which each broker leads one partition. */
+    const spreadTopic = async (): Promise<string> => {
+      const topic = spread.pop() ?? assert.fail()
+      assert.equal(new Set(await leadersOf(client, topic)).size, 3)
+      return topic
+    }
+
     for (const [upgraded, next] of [a, b].entries()) {
       await t.test(`produce stops and resumes at a line, with ${upgraded} upgraded`, () =>
         resumeProduce(client, cluster.seeds),
       )
-      await t.test(`an idle time-out ends a read, with ${upgraded} upgraded`, () =>
-        readUntilIdle(client, oldClient, level, upgraded),
+      await t.test(`an idle time-out ends a read, with ${upgraded} upgraded`, async () =>
+        readUntilIdle(client, oldClient, await spreadTopic(), level, upgraded),
       )
       if (upgraded === 1) {
         await t.test('an upgraded broker reports a lost majority, and recovers', async () => {
@@ -185,7 +192,11 @@ for (const { version, commit, level } of ROLLING_RELEASES) {
 
     for (const [name, sdk] of Object.entries({ released: oldClient, current: client })) {
       await t.test(`resets keep and erase the count of a pipeline of the ${name} SDK`, async () => {
-        const { input, group, run, assertOutput } = await grownPipeline(client, sdk)
+        const { input, group, run, assertOutput } = await grownPipeline(
+          client,
+          sdk,
+          await spreadTopic(),
+        )
         await sdk.admin().resetOffsets(group, 'earliest')
         await run(sdk)
         await assertOutput(60, 2)
@@ -197,8 +208,8 @@ for (const { version, commit, level } of ROLLING_RELEASES) {
     }
 
     await t.test("a pipeline's group outlasts another, and a rollback", async () => {
-      const kept = await grownPipeline(client, oldClient)
-      const erased = await grownPipeline(client, client)
+      const kept = await grownPipeline(client, oldClient, await spreadTopic())
+      const erased = await grownPipeline(client, client, await spreadTopic())
       await client.admin().resetOffsets(erased.group, 'latest')
       await countUntilIdle(client, { topic: kept.input, group: 'plain' })
       await within(180_000, 'the other group expires', async () =>

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ListOffsetsOptions } from '../../../src/client/api.ts'
+import { openTransaction } from '../../support/client/open-transactions.ts'
 import { readText } from '../../support/groups/records.ts'
 import { createFilled, withTopic, writeEach } from '../groups/support.ts'
-import { openTransaction } from './open-transactions.ts'
 
 const UNCOMMITTED = { isolation: 'read-uncommitted' } as const
 

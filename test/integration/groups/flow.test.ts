@@ -6,8 +6,8 @@ import { test } from 'node:test'
 import { promisify } from 'node:util'
 import type { ProducerOptions } from '../../../src/client/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { openTransaction } from '../../support/client/open-transactions.ts'
 import { numbers } from '../../support/groups/records.ts'
-import { openTransaction } from '../client/open-transactions.ts'
 import { uncommittedOf, withTopic, writeEach, writeUndecodable } from './support.ts'
 
 const GROUP = { group: 'g', topic: 't' }

@@ -13,10 +13,10 @@ import {
   REQUIRED,
   topicGrant,
 } from '../../support/access.ts'
+import { openTransaction } from '../../support/client/open-transactions.ts'
 import { numbers, readText } from '../../support/groups/records.ts'
 import { connectKafka } from '../../support/kafka/raw-client.ts'
 import { simulate } from '../../support/simulate.ts'
-import { openTransaction } from '../client/open-transactions.ts'
 import { withListeners } from '../tiering/read-support.ts'
 import { assertOnce, pipeline } from './pipelines.ts'
 import { createFilled, ONE_BROKER, values, writeEach } from './support.ts'

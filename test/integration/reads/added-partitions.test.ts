@@ -6,10 +6,10 @@ import type { Consumer } from '../../../src/client/api.ts'
 import type { ApiRecordPage } from '../../../src/model/http-api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { addUser, topicGrant } from '../../support/access.ts'
+import { openTransaction } from '../../support/client/open-transactions.ts'
 import { atLevel, secured, unsecured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { idGrant } from '../auth/transaction-support.ts'
-import { openTransaction } from '../client/open-transactions.ts'
 import { HttpClient, nextEvent } from '../listeners/http/client.ts'
 
 async function write({ client }: Cluster, partition: number, value: string): Promise<void> {

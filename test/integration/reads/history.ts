@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import type { Producer } from '../../../src/client/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { openTransaction } from '../../support/client/open-transactions.ts'
 import { numbers } from '../../support/groups/records.ts'
-import { openTransaction } from '../client/open-transactions.ts'
 
 /** A record as a reader returns it. A null value is a tombstone. */
 export interface Row {

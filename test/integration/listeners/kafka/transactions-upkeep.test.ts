@@ -8,6 +8,7 @@ import { brokerHost } from '../../../../src/sim/settings.ts'
 import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { addUser, topicGrant } from '../../../support/access.ts'
+import { openTransaction } from '../../../support/client/open-transactions.ts'
 import {
   batchAt,
   first,
@@ -25,7 +26,6 @@ import {
 import { KAFKA_CLUSTER, setDiskFull, WITH_RESERVE } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
 import { connectAnew, loggedIn, securedKafka, singleBroker } from '../../auth/kafka-support.ts'
-import { openTransaction } from '../../client/open-transactions.ts'
 
 const FRESH = { producerId: -1, producerEpoch: -1 }
 const TIMEOUT_MS = 30_000
