@@ -61,7 +61,20 @@ export interface SpecialCase extends Page {
   readonly prints?: RegExp
 }
 
+/** A broker of the cluster that docs/operate/cluster.md forms. */
+function startBroker(n: number): string {
+  const seeds = [1, 2, 3].map((seed) => `127.0.1.${seed}:2922`).join()
+  return `eastguard server --host 127.0.1.${n} --join-seed-nodes ${seeds} --data-dir data-${n}`
+}
+
+function endBroker(n: number, signal: string): string {
+  const pid = `$(cat data-${n}.pid)`
+  return `kill -${signal} ${pid}; while kill -0 ${pid}; do sleep 0.2; done 2>/dev/null`
+}
+
 export const SPECIAL_CASES: readonly SpecialCase[] = [
+  { page: 'docs/kafka/clients.md', containing: 'fetchTopicMetadata', prints: /partition: \d+/ },
+  { page: 'docs/kafka/clients.md', containing: 'eachMessage', until: /from kafkajs/ },
   { page: 'docs/kafka/clients.md', containing: 'export', skip: 'the client matrix runs it' },
   {
     page: 'README.md',
@@ -166,19 +179,20 @@ export const SPECIAL_CASES: readonly SpecialCase[] = [
   {
     page: 'docs/operate/cluster.md',
     containing: 'systemctl',
-    before: 'bash run_cluster.sh',
-    edits: [[/systemctl.*/, 'bash run_cluster.sh stop 2; bash run_cluster.sh start 2']],
+    edits: [[/systemctl.*/, `${endBroker(2, 'TERM')}\n${startBroker(2)}`]],
   },
   {
     page: 'docs/operate/cluster.md',
     containing: 'remove-broker 3',
-    before: 'bash run_cluster.sh add; bash run_cluster.sh kill 3',
+    before: `${endBroker(3, 'KILL')}
+${startBroker(4)}
+      until eg-cli describe-cluster | grep dead; do sleep 1; done`,
     edits: [['broker 3', 'broker 3 --yes']],
   },
   {
     page: 'docs/operate/cluster.md',
     containing: 'drain-broker 4',
-    before: 'bash run_cluster.sh add',
+    before: startBroker(5),
     edits: [['remove-broker 4', 'remove-broker 4 --yes']],
   },
   {
@@ -201,10 +215,13 @@ export const SPECIAL_CASES: readonly SpecialCase[] = [
   {
     page: 'docs/operate/recover-metadata.md',
     containing: 'survivor:',
-    edits: [
-      ['survivor', '127.0.0.1'],
-      ['# asks first', '--yes'],
-    ],
+    edits: [['survivor', '127.0.0.1']],
+    prints: /lost brokers: 2 /,
+  },
+  {
+    page: 'docs/operate/recover-metadata.md',
+    containing: 'asks first',
+    edits: [['# asks first', '--yes']],
     prints: /lost brokers: 2 /,
   },
   {

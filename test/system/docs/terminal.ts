@@ -121,10 +121,12 @@ export class Terminal {
     rmSync(this.dir, { recursive: true })
   }
 
+  /** The process id of a broker with the data directory `data-N` is written to `data-N.pid`. */
   private startServer(command: string): void {
-    this.starting.push(
-      this.start(`${command.startsWith('eastguard') ? SERVER_PORTS : ''} exec ${command}`),
-    )
+    const [, dataDir] = /--data-dir (data-\d)/.exec(command) ?? []
+    const savePid = dataDir === undefined ? '' : `echo $$ > ${dataDir}.pid`
+    const ports = command.startsWith('eastguard') ? SERVER_PORTS : ''
+    this.starting.push(this.start(`${savePid}\n${ports} exec ${command}`))
   }
 
   /** Brokers that form a cluster become ready only together. */
