@@ -27,7 +27,8 @@ export const ERRORS = {
   UNSUPPORTED_VERSION: {
     number: 3,
     retriable: false,
-    meaning: 'the client and the broker have no protocol version in common',
+    meaning:
+      "the client and the broker have no protocol version in common, or the cluster's feature level is too low for the request",
     hint: 'upgrade the older side',
   },
   UNKNOWN_OPERATION: {

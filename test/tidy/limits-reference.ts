@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { DECOMPRESSED_BYTES_MAX, SMALL_OUTPUT_BYTES } from '../../src/base/compression/budget.ts'
+import { CONTROL_TRANSPORT_SETTINGS } from '../../src/broker/transport/control/settings.ts'
 import { MEMBERS_MAX, PROFILE_BYTES_MAX } from '../../src/core/kafka-group/members.ts'
 import { MANUAL_RANGES_MAX } from '../../src/listeners/kafka/replica-assignment.ts'
 import { NATIVE_COSTS } from '../../src/listeners/native/costs.ts'
@@ -85,6 +86,7 @@ const RECORDS: readonly Row[] = [
     size(DECOMPRESSED_BYTES_MAX),
     'a write that the broker [checks](native-protocol.md#decompression) is refused; a read gets `DECODE_FAILED`',
   ],
+  ['a decompressed batch of a Kafka producer', size(BATCH_BYTES_MAX), '`MESSAGE_TOO_LARGE`'],
   ['headers of a record', RECORD_HEADERS_MAX, 'refused, except in an unchecked compressed batch'],
   [
     'headers that the SDK decodes',
@@ -200,7 +202,7 @@ const REQUESTS: readonly Row[] = [
   ],
   [
     'decompressed bytes of a Kafka Produce',
-    `${constant('listeners/kafka/batch-validation', 'REQUEST_DECOMPRESSIONS')} times a batch's limit`,
+    `${size(constant('listeners/kafka/batch-validation', 'REQUEST_DECOMPRESSIONS') * DECOMPRESSED_BYTES_MAX)}, or less with little memory`,
     '`REQUEST_TIMED_OUT` for the remaining batches, which clients retry',
   ],
   [
@@ -269,6 +271,8 @@ const SECURITY: readonly Row[] = [
 
 const SNAPSHOTS = 'broker/staging/snapshot-memory-budget'
 const REFUSED = '`TOO_MANY_REQUESTS`'
+const DROPPED = 'messages are dropped, and sent again'
+const { outboxBytesMax, dialBytesMax } = CONTROL_TRANSPORT_SETTINGS
 
 const BROKERS: readonly Row[] = [
   [
@@ -276,6 +280,8 @@ const BROKERS: readonly Row[] = [
     bytesOf('model/limits', 'IN_FLIGHT_BYTES_MAX'),
     'batches wait',
   ],
+  ['the send queue of a cluster port link', size(outboxBytesMax), DROPPED],
+  ['the same while it connects', size(dialBytesMax), DROPPED],
   ['calls in flight to one peer', constant('broker/rpc/call-server', 'CALLS_MAX'), REFUSED],
   ['their bytes', bytesOf('broker/rpc/call-server', 'CALL_BYTES_MAX'), REFUSED],
   [
