@@ -18,7 +18,6 @@ const FLAGS = [SMALL_WAL, '--metadata-shards=8', '--auto-balance=false']
 /** Only upgraded brokers get it. */
 const SHORT_EXPIRY = '--offsets-retention-ms=1m'
 const SPREAD = { partitions: 3, ranges: 3, replicationFactor: 1, rangeMode: 'fixed' } as const
-const SPREAD_TOPICS = 6
 
 let names = 0
 
@@ -42,6 +41,17 @@ async function leadersOf(client: Client, topic: string): Promise<(string | undef
   return ranges
     .map(({ segments }) => segments.at(-1)?.replicas[0])
     .map((leader) => brokers.find(({ nodeId }) => nodeId === leader)?.displayName)
+}
+
+/** A new topic of which each broker leads one partition. New ranges avoid a broker after its restart. */
+function spreadTopic(client: Client): Promise<string> {
+  return within(180_000, 'every broker gets a range', async () => {
+    const topic = await newTopic(client, SPREAD)
+    if (new Set(await leadersOf(client, topic)).size === 3) return topic
+    await client.admin().deleteTopic(topic)
+    await pause(2000)
+    return false
+  })
 }
 
 async function countUntilIdle(
@@ -76,10 +86,10 @@ async function resumeProduce(client: Client, seeds: readonly string[]): Promise<
 async function readUntilIdle(
   client: Client,
   writer: Client,
-  topic: string,
   level: number,
   upgraded: number,
 ): Promise<void> {
+  const topic = await spreadTopic(client)
   await writeEach(client, topic, 2)
   const readBoth = () =>
     Promise.all(
@@ -97,7 +107,8 @@ async function readUntilIdle(
 }
 
 /** A pipeline that has caught up, and whose output has then grown from two partitions to five. */
-async function grownPipeline(client: Client, sdk: Client, input: string) {
+async function grownPipeline(client: Client, sdk: Client) {
+  const input = await spreadTopic(client)
   const output = await newTopic(client, { partitions: 2 })
   const group = `g${names++}`
   const run = (by: Client): Promise<void> =>
@@ -148,22 +159,12 @@ for (const { version, commit, level } of ROLLING_RELEASES) {
       await cluster.until('the cluster settles', 120_000)
     }
 
-    // Made first, because new ranges avoid a broker that has just restarted.
-    const spread: string[] = []
-    while (spread.length < SPREAD_TOPICS) spread.push(await newTopic(client, SPREAD))
-    /** An unused topic of which each broker leads one partition. */
-    const spreadTopic = async (): Promise<string> => {
-      const topic = spread.pop() ?? assert.fail()
-      assert.equal(new Set(await leadersOf(client, topic)).size, 3)
-      return topic
-    }
-
     for (const [upgraded, next] of [a, b].entries()) {
       await t.test(`produce stops and resumes at a line, with ${upgraded} upgraded`, () =>
         resumeProduce(client, cluster.seeds),
       )
-      await t.test(`an idle time-out ends a read, with ${upgraded} upgraded`, async () =>
-        readUntilIdle(client, oldClient, await spreadTopic(), level, upgraded),
+      await t.test(`an idle time-out ends a read, with ${upgraded} upgraded`, () =>
+        readUntilIdle(client, oldClient, level, upgraded),
       )
       if (upgraded === 1) {
         await t.test('an upgraded broker reports a lost majority, and recovers', async () => {
@@ -192,11 +193,7 @@ for (const { version, commit, level } of ROLLING_RELEASES) {
 
     for (const [name, sdk] of Object.entries({ released: oldClient, current: client })) {
       await t.test(`resets keep and erase the count of a pipeline of the ${name} SDK`, async () => {
-        const { input, group, run, assertOutput } = await grownPipeline(
-          client,
-          sdk,
-          await spreadTopic(),
-        )
+        const { input, group, run, assertOutput } = await grownPipeline(client, sdk)
         await sdk.admin().resetOffsets(group, 'earliest')
         await run(sdk)
         await assertOutput(60, 2)
@@ -208,8 +205,8 @@ for (const { version, commit, level } of ROLLING_RELEASES) {
     }
 
     await t.test("a pipeline's group outlasts another, and a rollback", async () => {
-      const kept = await grownPipeline(client, oldClient, await spreadTopic())
-      const erased = await grownPipeline(client, client, await spreadTopic())
+      const kept = await grownPipeline(client, oldClient)
+      const erased = await grownPipeline(client, client)
       await client.admin().resetOffsets(erased.group, 'latest')
       await countUntilIdle(client, { topic: kept.input, group: 'plain' })
       await within(180_000, 'the other group expires', async () =>
