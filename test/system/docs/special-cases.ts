@@ -61,10 +61,15 @@ export interface SpecialCase extends Page {
   readonly prints?: RegExp
 }
 
+/** The name asks for the broker number, which the page's commands use. */
+function identity(n: number): string {
+  return `--data-dir data-${n} --display-name broker-${n}`
+}
+
 /** A broker of the cluster that docs/operate/cluster.md forms. */
 function startBroker(n: number): string {
   const seeds = [1, 2, 3].map((seed) => `127.0.1.${seed}:2922`).join()
-  return `eastguard server --host 127.0.1.${n} --join-seed-nodes ${seeds} --data-dir data-${n}`
+  return `eastguard server --host 127.0.1.${n} --join-seed-nodes ${seeds} ${identity(n)}`
 }
 
 function endBroker(n: number, signal: string): string {
@@ -170,7 +175,7 @@ export const SPECIAL_CASES: readonly SpecialCase[] = [
     edits: [
       [
         /^eastguard server([^]*?)10\.0\.0\.1([^]*?)#.*/,
-        [1, 2, 3].map((n) => `eastguard server$1 10.0.0.${n}$2 --data-dir data-${n}`).join('\n'),
+        [1, 2, 3].map((n) => `eastguard server$1 10.0.0.${n}$2 ${identity(n)}`).join('\n'),
       ],
       [/10\.0\.0\./g, '127.0.1.'],
       [/--data-dir \/var\S+/g, ''],
