@@ -34,6 +34,7 @@ import { OnDemandWorker } from './on-demand-worker.ts'
 import {
   hasPendingWork,
   inputsOf,
+  isBehind,
   isDirty,
   openReplicasOf,
   type Plan,
@@ -231,11 +232,14 @@ export class Compactor {
     const isPaused = this.pauses.has(topicId)
     const topic = this.topic(topicId)
     const isLeader = topic?.active.some((range) => this.leads(topic, range)) === true
+    // A job that has stopped at a full key map has not yet met the lag.
+    const hasWork = (plan: Plan): boolean =>
+      isPaused
+        ? compactionLagLimit(plan.topic.policy) !== Infinity && isBehind(plan, requested)
+        : isDirty(plan) || hasPendingWork(plan, requested)
     const isDue = (plan: Plan): boolean =>
       this.leads(plan.topic, plan) &&
-      ((isDirty(plan) && !isPaused) ||
-        hasPendingWork(plan, requested) ||
-        lagDeadline(plan.topic, plan.ranges, plan.now).dueInMs <= 0)
+      (hasWork(plan) || lagDeadline(plan.topic, plan.ranges, plan.now).dueInMs <= 0)
     let due = (isLeader ? this.plans(topic) : []).filter(isDue)
     if (due.length > 0 && this.deps.metadata.topicNamed(TRANSACTIONS_TOPIC) !== 'absent') {
       const stableOffsets = await this.stableOffsets(due)
@@ -352,6 +356,7 @@ export class Compactor {
       )
       return { phase: isClean ? 'done' : 'deferred', ...idle }
     }
+    this.pauses.end(topicId)
     if (this.job?.plan.topic.topicId !== topicId) return { phase: 'waiting', ...idle }
     return { phase: 'compacting', bytesRead: this.job.bytesRead, bytesTotal: this.job.bytesTotal }
   }

@@ -265,16 +265,25 @@ export function outputCount({ ranges }: Plan): number {
  * small outputs.
  */
 export function hasPendingWork(plan: Plan, requested: readonly number[]): boolean {
-  const { topic } = plan
+  if (isBehind(plan, requested)) return true
   return plan.ranges.some(({ range, inputs, outputs }) => {
-    const last = outputs.at(-1)
-    if (last === undefined) return false
+    if (outputs.length === 0) return false
     if (inputs.filter(({ generation }) => generation !== undefined).length >= 2 * outputs.length)
       return true
     return partitionsOf(range).some((partition) => {
-      const checkpoint = checkpointOf(topic, partition)
+      const checkpoint = checkpointOf(plan.topic, partition)
       if (tombstoneHorizon(plan, checkpoint) > 0) return true
-      if (checkpoint.tombstoneOffset > 0 && !hasTombstoneDeadline(plan, checkpoint)) return true
+      return checkpoint.tombstoneOffset > 0 && !hasTombstoneDeadline(plan, checkpoint)
+    })
+  })
+}
+
+/** Whether the job is needed to reach the `requested` offsets, or because the key map was full. */
+export function isBehind({ topic, ranges }: Plan, requested: readonly number[]): boolean {
+  return ranges.some(({ range, outputs }) => {
+    const last = outputs.at(-1)
+    if (last === undefined) return false
+    return partitionsOf(range).some((partition) => {
       const chain = segmentsOf(topic, partition)
       const rewritten = chain.find(({ segment }) => segment.generation === undefined)?.firstOffset
       const target = Math.max(rewritten ?? 0, requested[partition] ?? 0)

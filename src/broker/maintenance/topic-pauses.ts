@@ -30,6 +30,11 @@ export class TopicPauses {
     })
   }
 
+  /** Until the backup renews the pause. */
+  end(topicId: TopicId): void {
+    this.untilMs.delete(topicId)
+  }
+
   has(topicId: TopicId): boolean {
     for (const [each, untilMs] of this.untilMs) {
       if (untilMs > this.clock.monotonic()) break
