@@ -151,7 +151,7 @@ export class Backup {
       const listed = await job.retry(() => chooser.list())
       for (const topic of listed) this.pauseCompaction(topic)
       try {
-        return await this.storeCut(await chooser.consistent(listed))
+        return await this.storeCut(await chooser.consistent(listed), listed)
       } catch (error) {
         if (!(error instanceof FailedCut)) throw error
         why = error.message
@@ -168,7 +168,7 @@ export class Backup {
   }
 
   /** Rejects with FailedCut if compaction or retention has removed records that the cut needs. */
-  private async storeCut(cut: Cut): Promise<Attempt> {
+  private async storeCut(cut: Cut, listed: readonly TopicSummary[] = []): Promise<Attempt> {
     const { job } = this
     const unread = new Map(
       Array.from(offsetsByTopic(cut.isConsistent ? cut.groups : []), ([topicId, groups]) => {
@@ -182,6 +182,11 @@ export class Backup {
         return [topicId, offsets]
       }),
     )
+    const pauseRetention = (topic: TopicSummary): void => {
+      if ((unread.get(topic.topicId)?.length ?? 0) > 0) this.retention.pause(topic)
+    }
+    // With many topics, a topic's turn to be rolled can come after several retention checks.
+    for (const topic of listed) pauseRetention(topic)
     const attempt = { cut, unread, topics: [], gaps: [] }
     const targets = Array.from(
       cut.topics,
@@ -190,7 +195,7 @@ export class Backup {
         ends,
         onTopic: (topic) => {
           this.pauseCompaction(topic)
-          if ((unread.get(topicId)?.length ?? 0) > 0) this.retention.pause(topic)
+          pauseRetention(topic)
         },
       }),
     )

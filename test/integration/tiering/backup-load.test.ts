@@ -2,12 +2,15 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { forEachConcurrently } from '../../../src/base/concurrently.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { simulate } from '../../support/simulate.ts'
 import { allowTransactions, repeating } from './backup-support.ts'
 import { valuesOf, withStore } from './support.ts'
 
 const ONE = { policy: { partitions: 1 } }
+const names = (prefix: string, count: number): string[] =>
+  Array.from({ length: count }, (_, i) => `${prefix}${i}`)
 
 async function backUpAtFirstAttempt(c: Cluster): Promise<void> {
   const { isConsistent, warnings } = await c.admin.backup()
@@ -43,3 +46,26 @@ test('expired tombstones wait for a backup, which has whole transactions [long]'
     assert.equal(table.at(-1), (await valuesOf(c.client, 'log-copy')).at(-1))
     await c.until('the tombstones go', async () => (await valuesOf(c.client, 'table')).length === 1)
   }))
+
+test('retention waits for a group from the cut on, also while other topics are being rolled [long]', () =>
+  simulate(
+    withStore({}, { retentionCheckMs: 200 }),
+    { network: { latencyMs: [10, 20] } },
+    async (c) => {
+      const producer = c.client.producer({ codec: 'none' })
+      await forEachConcurrently(names('other', 320), 32, async (topic) => {
+        await c.admin.createTopic(topic, ONE)
+        await producer.send({ topic, value: 'v' })
+      })
+      await c.admin.createTopic('queue', { policy: { partitions: 1, segmentBytes: 65_536 } })
+      // As Kafka Streams does with a repartition topic.
+      const stop = repeating(async (round) => {
+        await producer.send({ topic: 'queue', key: ''.padEnd(70_000), value: `${round}` })
+        await c.admin.resetOffsets('g', { offset: round }, { topic: 'queue' })
+        await c.admin.deleteRecords('queue', round)
+      })
+      await c.sleep(2000)
+      await backUpAtFirstAttempt(c)
+      await stop()
+    },
+  ))
