@@ -1,5 +1,6 @@
 // The calls of backups and restores to the coordinators of groups and transactions. They need feature level 3.
 
+import { forEachConcurrently } from '../../base/concurrently.ts'
 import * as s from '../../base/schema.ts'
 import { isProducerGroup } from '../../model/group/name.ts'
 import { RESET_REQUEST, type ResetRequest } from '../../model/group/offsets.ts'
@@ -26,6 +27,8 @@ const READ_OFFSETS = {
 }
 const RESTORE_OFFSETS = { name: 'backup.restoreOffsets', request: GROUP, response: s.empty }
 
+/** A group with offsets of a deleted topic waits for a read barrier, which concurrent reads share. */
+const GROUPS_AT_ONCE = 256
 const PARTITIONS = Array.from({ length: SYSTEM_PARTITIONS }, (_, partition) => partition)
 
 export interface CoordinatorsDeps extends LeaderCallDeps {
@@ -90,11 +93,15 @@ export function coordinators(deps: CoordinatorsDeps): Coordinators {
 
 async function offsetsIn(offsets: OffsetCoordinator, partition: number): Promise<ResetRequest[]> {
   const groups: ResetRequest[] = []
-  for (const { header } of await offsets.groupsIn(partition)) {
-    const stored = isProducerGroup(header.group) ? undefined : await offsets.fetch(header.group)
-    const found = stored && (await offsets.nativeView(stored))
-    if (found !== undefined && found.offsets.length > 0)
-      groups.push({ group: found.group, kind: found.kind, offsets: found.offsets })
-  }
+  await forEachConcurrently(
+    await offsets.groupsIn(partition),
+    GROUPS_AT_ONCE,
+    async ({ header }) => {
+      const stored = isProducerGroup(header.group) ? undefined : await offsets.fetch(header.group)
+      const found = stored && (await offsets.nativeView(stored))
+      if (found !== undefined && found.offsets.length > 0)
+        groups.push({ group: found.group, kind: found.kind, offsets: found.offsets })
+    },
+  )
   return groups
 }

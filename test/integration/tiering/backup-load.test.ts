@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { forEachConcurrently } from '../../../src/base/concurrently.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { simulate } from '../../support/simulate.ts'
+import { simulate, timed } from '../../support/simulate.ts'
 import { allowTransactions, repeating } from './backup-support.ts'
 import { valuesOf, withStore } from './support.ts'
 
@@ -69,3 +69,23 @@ test('retention waits for a group from the cut on, also while other topics are b
       await stop()
     },
   ))
+
+test('groups with offsets of a deleted topic do not prolong the wait of commits [long]', () =>
+  simulate(withStore(), { network: { latencyMs: [10, 20] } }, async (c) => {
+    await allowTransactions(c)
+    for (const topic of ['deleted', 'log']) await c.admin.createTopic(topic, ONE)
+    await forEachConcurrently(names('g', 1000), 100, async (group) => {
+      await c.admin.resetOffsets(group, 'earliest', { topic: 'deleted' })
+    })
+    await c.admin.deleteTopic('deleted')
+    const producer = c.client.producer({ transactionalId: 'tx' })
+    await producer.init()
+    let longestMs = 0
+    const stop = repeating(async () => {
+      const send = () => producer.transaction((tx) => tx.send({ topic: 'log', value: 'v' }))
+      longestMs = Math.max(longestMs, await timed(c, send))
+    })
+    await backUpAtFirstAttempt(c)
+    await stop()
+    assert.ok(longestMs < 1500, `a transaction took ${longestMs} ms`)
+  }))
