@@ -139,7 +139,8 @@ export class Broker {
     this.compactor = new Compactor(options, compaction, context, runtimes, calls)
     this.unlisten = metadata.onChange((changed) => this.onTopicsChanged(changed))
     this.scrubber = this.makeScrubber()
-    const pauses = new TopicPauses(clock, calls, PAUSE_RETENTION)
+    const pauses = new TopicPauses(clock)
+    calls.register(PAUSE_RETENTION, (topicIds) => pauses.renew(topicIds))
     this.maintenance = new MaintenanceScheduler(context, options, runtimes, wallClocks, pauses)
     const { transactions, partitions, records } = this.makeRecordPath(
       systemTopics,

@@ -20,7 +20,11 @@ import type { TopicSummary } from '../../model/topic/summary.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
-import { PAUSE_COMPACTION, PAUSE_RETENTION } from '../maintenance/topic-pauses.ts'
+import {
+  PAUSE_COMPACTION,
+  PAUSE_ONE_COMPACTION,
+  PAUSE_RETENTION,
+} from '../maintenance/topic-pauses.ts'
 import { putUnlessPresent, type StoreConnection } from '../tiering/store-connection.ts'
 import { type Cut, CutChooser, type CutDeps, FailedCut } from './cut.ts'
 import { describeGaps, mergeGaps } from './gaps.ts'
@@ -102,8 +106,15 @@ export class Backup {
     this.hasLevel3 = featureLevel(deps.metadata.state) >= FEATURE_LEVEL_3
     this.chooser = new CutChooser(deps, job, this.hasLevel3)
     this.uploads = new TopicUploads(deps, store, job, this.hasLevel3)
-    this.compaction = new Pauses(deps.ports.clock, deps.calls, PAUSE_COMPACTION)
-    this.retention = new Pauses(deps.ports.clock, deps.calls, PAUSE_RETENTION)
+    const { calls, ports } = deps
+    this.compaction = new Pauses(ports.clock, (node, topicIds, timeoutMs) =>
+      this.hasLevel3
+        ? calls.call(node, PAUSE_COMPACTION, topicIds, timeoutMs)
+        : Promise.all(topicIds.map((id) => calls.call(node, PAUSE_ONE_COMPACTION, id, timeoutMs))),
+    )
+    this.retention = new Pauses(ports.clock, (node, topicIds, timeoutMs) =>
+      calls.call(node, PAUSE_RETENTION, topicIds, timeoutMs),
+    )
     this.startedAtMs = deps.wallClocks.latest()
     job.backupId = newBackupId(this.startedAtMs, deps.ports.random)
   }
@@ -137,7 +148,7 @@ export class Backup {
     await forEachConcurrently(listed, TOPICS_AT_ONCE, async ({ topicId }) => {
       const topic = await uploads.fresh({ topicId })
       const ends = topic?.logStartOffsets.map((_, partition) => sealedEnd(topic, partition)) ?? []
-      await uploads.complete({ topicId, ends, onTopic: (each) => this.pauseCompaction(each) })
+      await uploads.complete({ topicId, ends, onTopic: (each) => this.pauseCompaction([each]) })
       this.compaction.release(topicId)
     })
   }
@@ -149,7 +160,7 @@ export class Backup {
       job.step = 'choosing the moment of the backup'
       if (failures > 0) await job.pause(backoffMs(failures, CUT_RETRY_MS_MIN, CUT_RETRY_MS_MAX))
       const listed = await job.retry(() => chooser.list())
-      for (const topic of listed) this.pauseCompaction(topic)
+      this.pauseCompaction(listed)
       try {
         return await this.storeCut(await chooser.consistent(listed), listed)
       } catch (error) {
@@ -182,11 +193,10 @@ export class Backup {
         return [topicId, offsets]
       }),
     )
-    const pauseRetention = (topic: TopicSummary): void => {
-      if ((unread.get(topic.topicId)?.length ?? 0) > 0) this.retention.pause(topic)
-    }
+    const pauseRetention = (topics: readonly TopicSummary[]): void =>
+      this.retention.pause(topics.filter(({ topicId }) => (unread.get(topicId)?.length ?? 0) > 0))
     // With many topics, a topic's turn to be rolled can come after several retention checks.
-    for (const topic of listed) pauseRetention(topic)
+    pauseRetention(listed)
     const attempt = { cut, unread, topics: [], gaps: [] }
     const targets = Array.from(
       cut.topics,
@@ -194,8 +204,8 @@ export class Backup {
         topicId,
         ends,
         onTopic: (topic) => {
-          this.pauseCompaction(topic)
-          pauseRetention(topic)
+          this.pauseCompaction([topic])
+          pauseRetention([topic])
         },
       }),
     )
@@ -209,8 +219,8 @@ export class Backup {
     return attempt
   }
 
-  private pauseCompaction(topic: TopicSummary): void {
-    if (isCompacted(topic.policy)) this.compaction.pause(topic)
+  private pauseCompaction(topics: readonly TopicSummary[]): void {
+    this.compaction.pause(topics.filter(({ policy }) => isCompacted(policy)))
   }
 
   /**

@@ -4,46 +4,65 @@
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { TopicSummary } from '../../model/topic/summary.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
-import { PAUSE_MS, type PauseMethod } from '../maintenance/topic-pauses.ts'
-import type { PeerCalls } from '../rpc/peer-calls.ts'
-import { leaderOf } from './range-ends.ts'
+import { PAUSE_MS } from '../maintenance/topic-pauses.ts'
 
 const RENEW_MS = PAUSE_MS / 3
+const TOPICS_PER_CALL = 1000
+
+type Send = (node: NodeId, topicIds: readonly TopicId[], timeoutMs: number) => Promise<unknown>
 
 export class Pauses {
   private readonly clock: Clock
-  private readonly calls: PeerCalls
-  private readonly method: PauseMethod
-  private readonly paused = new Map<TopicId, { leaders: ReadonlySet<NodeId>; timer: Timer }>()
+  private readonly send: Send
+  /** All replicas of the open segments, because a roll or a fail-over can make any of them the leader. */
+  private readonly paused = new Map<TopicId, ReadonlySet<NodeId>>()
+  private timer: Timer | undefined
 
-  constructor(clock: Clock, calls: PeerCalls, method: PauseMethod) {
+  constructor(clock: Clock, send: Send) {
     this.clock = clock
-    this.calls = calls
-    this.method = method
+    this.send = send
   }
 
-  /** Call it with each newer state of the topic, which may name other leaders. */
-  pause({ topicId, active }: TopicSummary): void {
-    const leaders = new Set(active.map(leaderOf))
-    const known = this.paused.get(topicId)?.leaders
-    if ([...leaders].some((leader) => known?.has(leader) !== true)) this.renew(topicId, leaders)
+  /** Call it with each newer state of a topic, which may name other replicas. */
+  pause(topics: readonly TopicSummary[]): void {
+    const changed: TopicId[] = []
+    for (const { topicId, active } of topics) {
+      const nodes = active.flatMap(({ segments }) => segments.at(-1)?.replicas ?? [])
+      const known = this.paused.get(topicId)
+      if (nodes.every((node) => known?.has(node))) continue
+      this.paused.set(topicId, new Set(nodes))
+      changed.push(topicId)
+    }
+    this.renew(changed)
   }
 
   release(topicId: TopicId): void {
-    this.paused.get(topicId)?.timer.cancel()
     this.paused.delete(topicId)
   }
 
   releaseAll(): void {
-    for (const topicId of this.paused.keys()) this.release(topicId)
+    this.paused.clear()
+    this.timer?.cancel()
+    this.timer = undefined
   }
 
-  private renew(topicId: TopicId, leaders: ReadonlySet<NodeId>): void {
-    this.release(topicId)
-    // A lost pause costs only a repeated upload or cut.
-    for (const leader of leaders)
-      this.calls.call(leader, this.method, topicId, RENEW_MS).catch(() => {})
-    const timer = this.clock.after(RENEW_MS, () => this.renew(topicId, leaders))
-    this.paused.set(topicId, { leaders, timer })
+  private renew(topicIds: readonly TopicId[]): void {
+    const byNode = new Map<NodeId, TopicId[]>()
+    for (const topicId of topicIds) {
+      for (const node of this.paused.get(topicId) ?? []) {
+        if (!byNode.has(node)) byNode.set(node, [])
+        byNode.get(node)?.push(topicId)
+      }
+    }
+    for (const [node, all] of byNode) {
+      // A lost pause costs only a repeated upload or cut.
+      for (let at = 0; at < all.length; at += TOPICS_PER_CALL)
+        this.send(node, all.slice(at, at + TOPICS_PER_CALL), RENEW_MS).catch(() => {})
+    }
+    if (this.paused.size === 0) return
+    this.timer ??= this.clock.after(RENEW_MS, () => {
+      this.timer = undefined
+      this.renew([...this.paused.keys()])
+    })
   }
 }

@@ -21,7 +21,7 @@ import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
 import { isAlone } from '../maintenance/maintenance-scheduler.ts'
-import { PAUSE_COMPACTION, TopicPauses } from '../maintenance/topic-pauses.ts'
+import { PAUSE_COMPACTION, PAUSE_ONE_COMPACTION, TopicPauses } from '../maintenance/topic-pauses.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
@@ -34,8 +34,8 @@ import { OnDemandWorker } from './on-demand-worker.ts'
 import {
   hasPendingWork,
   inputsOf,
-  isBehind,
   isDirty,
+  isUrgent,
   openReplicasOf,
   type Plan,
   type PlanOptions,
@@ -129,7 +129,9 @@ export class Compactor {
     )
     calls.register(IS_COMPACTING, (topicId) => this.job?.plan.topic.topicId === topicId)
     calls.register(REQUEST, (request) => this.onRequest(request))
-    this.pauses = new TopicPauses(clock, calls, PAUSE_COMPACTION)
+    this.pauses = new TopicPauses(clock)
+    calls.register(PAUSE_COMPACTION, (topicIds) => this.pauses.renew(topicIds))
+    calls.register(PAUSE_ONE_COMPACTION, (topicId) => this.pauses.renew([topicId]))
     for (const topicId of parts.metadata.localTopics().keys()) this.onTopicChanged(topicId)
   }
 
@@ -229,14 +231,11 @@ export class Compactor {
     const tracked = this.topics.get(topicId)
     if (tracked === undefined) return
     const { requested, failures } = tracked
-    const isPaused = this.pauses.has(topicId)
+    const isPaused = this.pauses.postponesCheck(topicId)
     const topic = this.topic(topicId)
     const isLeader = topic?.active.some((range) => this.leads(topic, range)) === true
-    // A job that has stopped at a full key map has not yet met the lag.
     const hasWork = (plan: Plan): boolean =>
-      isPaused
-        ? compactionLagLimit(plan.topic.policy) !== Infinity && isBehind(plan, requested)
-        : isDirty(plan) || hasPendingWork(plan, requested)
+      isPaused ? isUrgent(plan, requested) : isDirty(plan) || hasPendingWork(plan, requested)
     const isDue = (plan: Plan): boolean =>
       this.leads(plan.topic, plan) &&
       (hasWork(plan) || lagDeadline(plan.topic, plan.ranges, plan.now).dueInMs <= 0)
@@ -247,7 +246,8 @@ export class Compactor {
       due = stable.filter((plan) => partitionsOf(plan).every((each) => stableOffsets.has(each)))
     }
     for (const partition of failures.keys()) {
-      if (!due.some((plan) => plan.firstPartition === partition)) failures.delete(partition)
+      if (isPaused || due.some((plan) => plan.firstPartition === partition)) continue
+      failures.delete(partition)
     }
     for (const plan of due) {
       const { retryAtMs = 0 } = failures.get(plan.firstPartition) ?? {}
@@ -356,6 +356,7 @@ export class Compactor {
       )
       return { phase: isClean ? 'done' : 'deferred', ...idle }
     }
+    // The caller also waits for expired tombstones to go.
     this.pauses.end(topicId)
     if (this.job?.plan.topic.topicId !== topicId) return { phase: 'waiting', ...idle }
     return { phase: 'compacting', bytesRead: this.job.bytesRead, bytesTotal: this.job.bytesTotal }

@@ -121,7 +121,10 @@ export class MaintenanceScheduler {
       if (this.context.metadata.isCollectionSuspended) return
       await dropEmptySegments(this.context, runtime.topic, () => this.allBrokersUp())
       // On a full disk, the backup itself would wait for the space.
-      if (this.pauses.has(runtime.topic.topicId) && this.context.store.capacity(0) !== 'full')
+      if (
+        this.pauses.postponesCheck(runtime.topic.topicId) &&
+        this.context.store.capacity(0) !== 'full'
+      )
         return
       const before = runtime.topic
       const { dropped, after } = await applyRetention(this.context, runtime, now)

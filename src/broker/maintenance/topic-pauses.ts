@@ -5,41 +5,68 @@ import type { TopicId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 import type { PeerMethod } from '../rpc/method.ts'
-import type { PeerCalls } from '../rpc/peer-calls.ts'
 
 export const PAUSE_MS = 15_000
-export type PauseMethod = PeerMethod<TopicId, null>
+/** Backups can follow each other without a break, so a check goes ahead after this long. */
+export const POSTPONEMENT_MS_MAX = 3_600_000
+export type PauseMethod = PeerMethod<readonly TopicId[], null>
 
-const PAUSE = { request: json(JSON_TOPIC_ID), response: json(z.null()) }
-/** The topic is compacted only on request or for `max_compaction_lag_ms`. */
-export const PAUSE_COMPACTION: PauseMethod = { name: 'compaction.pause', ...PAUSE }
-/** Its segments are dropped only if the disk is full. Needs feature level 3. */
+const response = json(z.null())
+const PAUSE = { request: json(z.array(JSON_TOPIC_ID).readonly()), response }
+/** The topics are compacted only on request or for `max_compaction_lag_ms`. Needs feature level 3. */
+export const PAUSE_COMPACTION: PauseMethod = { name: 'compaction.pauseTopics', ...PAUSE }
+/** The same for one topic, as release 0.2.0 sends and reads it. */
+export const PAUSE_ONE_COMPACTION: PeerMethod<TopicId, null> = {
+  name: 'compaction.pause',
+  request: json(JSON_TOPIC_ID),
+  response,
+}
+/** Their segments are dropped only if the disk is full. Needs feature level 3. */
 export const PAUSE_RETENTION: PauseMethod = { name: 'retention.pause', ...PAUSE }
 
-export class TopicPauses {
-  private readonly clock: Clock
-  /** Monotonic end times, the earliest first. */
-  private readonly untilMs = new Map<TopicId, number>()
+/** Times are monotonic. */
+interface Pause {
+  untilMs: number
+  /** The first of the checks that were postponed in a row. */
+  postponedSinceMs: number | undefined
+}
 
-  constructor(clock: Clock, calls: PeerCalls, method: PauseMethod) {
+export class TopicPauses {
+  private readonly clock: Pick<Clock, 'monotonic'>
+  /** The least recently renewed first. */
+  private readonly pauses = new Map<TopicId, Pause>()
+
+  constructor(clock: Pick<Clock, 'monotonic'>) {
     this.clock = clock
-    calls.register(method, (topicId) => {
-      this.untilMs.delete(topicId)
-      this.untilMs.set(topicId, clock.monotonic() + PAUSE_MS)
-      return null
-    })
+  }
+
+  renew(topicIds: readonly TopicId[]): null {
+    const nowMs = this.clock.monotonic()
+    for (const [topicId, { untilMs }] of this.pauses) {
+      if (untilMs + POSTPONEMENT_MS_MAX > nowMs) break
+      this.pauses.delete(topicId)
+    }
+    for (const topicId of topicIds) {
+      const { postponedSinceMs } = this.pauses.get(topicId) ?? {}
+      this.pauses.delete(topicId)
+      this.pauses.set(topicId, { untilMs: nowMs + PAUSE_MS, postponedSinceMs })
+    }
+    return null
   }
 
   /** Until the backup renews the pause. */
   end(topicId: TopicId): void {
-    this.untilMs.delete(topicId)
+    this.pauses.delete(topicId)
   }
 
-  has(topicId: TopicId): boolean {
-    for (const [each, untilMs] of this.untilMs) {
-      if (untilMs > this.clock.monotonic()) break
-      this.untilMs.delete(each)
-    }
-    return this.untilMs.has(topicId)
+  /** Whether to postpone the check that is about to run. */
+  postponesCheck(topicId: TopicId): boolean {
+    const pause = this.pauses.get(topicId)
+    if (pause === undefined) return false
+    const nowMs = this.clock.monotonic()
+    pause.postponedSinceMs ??= nowMs
+    if (nowMs < pause.untilMs && nowMs - pause.postponedSinceMs < POSTPONEMENT_MS_MAX) return true
+    pause.postponedSinceMs = undefined
+    return false
   }
 }

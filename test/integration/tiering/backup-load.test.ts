@@ -47,6 +47,39 @@ test('expired tombstones wait for a backup, which has whole transactions [long]'
     await c.until('the tombstones go', async () => (await valuesOf(c.client, 'table')).length === 1)
   }))
 
+test('a job that follows a full key map waits for a backup, despite a long maximum lag [long]', () =>
+  simulate(
+    withStore(
+      { uploadBytesPerSecond: 20_000 },
+      { compaction: { memoryBytes: 1024, bytesPerSecond: 2000 } },
+    ),
+    async (c) => {
+      await c.admin.createTopic('log', ONE)
+      await c.admin.createTopic('table', {
+        policy: {
+          partitions: 1,
+          cleanupPolicy: 'compact',
+          segmentMs: 1000,
+          maxCompactionLagMs: 30 * 86_400_000,
+        },
+      })
+      const producer = c.client.producer({ codec: 'none' })
+      await producer.sendBatch(names('k', 300).map((key) => ({ topic: 'table', key, value: 'v' })))
+      const stop = repeating(async (round) => {
+        await producer.send({ topic: 'log', value: ''.padEnd(4000) })
+        await producer.send({ topic: 'table', key: 'latest', value: `${round}` })
+        await c.sleep(200)
+      })
+      const jobs = (): number =>
+        c.logs.filter(({ message }) => message === 'compacted segments').length
+      await c.until(() => jobs() > 0, 60_000)
+      const before = jobs()
+      await backUpAtFirstAttempt(c)
+      assert.ok(jobs() <= before + 1, `${before} jobs, then ${jobs()}`)
+      await stop()
+    },
+  ))
+
 test('retention waits for a group from the cut on, also while other topics are being rolled [long]', () =>
   simulate(
     withStore({}, { retentionCheckMs: 200 }),
