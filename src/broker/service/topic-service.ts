@@ -276,6 +276,7 @@ async function compact(
   }
 }
 
+/** The high watermarks, so that the request covers records behind an open transaction. */
 async function logEnds(
   records: RecordsApi,
   context: RequestContext,
@@ -283,7 +284,12 @@ async function logEnds(
 ): Promise<number[]> {
   const ends = await records.findOffsets(
     { ...context, routing: 'remote-reads' },
-    logStartOffsets.map((_, partition) => ({ topicId, partition, at: 'latest' })),
+    logStartOffsets.map((_, partition) => ({
+      topicId,
+      partition,
+      at: 'latest',
+      isolation: 'uncommitted',
+    })),
   )
   return ends.map((end) => {
     if (end instanceof EastGuardError) throw end

@@ -279,7 +279,10 @@ for (const group of [undefined, 'g']) {
       await c.admin.splitRange('t', 0)
       await c.admin.deleteRecords('t', 1, { partitions: [0] })
       await c.admin.alterTopic('t', { minCompactionLagMs: 0 })
-      await c.admin.compactTopic('t')
+      await assert.rejects(c.admin.compactTopic('t'), {
+        code: 'TIMEOUT',
+        message: /open transaction/,
+      })
       const left = c.client.consumer({ ...ALL, onOpenTransaction: 'stop' })
       assert.equal((await viaRecords(left)).length, 1)
       await open.commit()
@@ -323,12 +326,12 @@ for (const group of [undefined, 'g']) {
     ))
 }
 
-test('a compaction on request names the open transaction that it may wait for', () =>
+test('a compaction on request waits for an open transaction at the start of a segment', () =>
   simulate(ONE_BROKER, async (c) => {
     await c.admin.createTopic('t', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
     const record = { topic: 't', key: 'k', value: 'v' }
-    await c.client.producer().send(record)
     const open = await openTransaction(c.connect(), [record])
+    await c.client.producer().send(record)
     await assert.rejects(c.admin.compactTopic('t'), {
       code: 'TIMEOUT',
       message: /open transaction/,
