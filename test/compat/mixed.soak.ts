@@ -43,14 +43,11 @@ async function leadersOf(client: Client, topic: string): Promise<(string | undef
     .map((leader) => brokers.find(({ nodeId }) => nodeId === leader)?.displayName)
 }
 
-/** A new topic of which each broker leads one partition. New ranges avoid a broker after its restart. */
+/** A new topic of which each broker leads one partition. The first ones after a restart only even out the load. */
 function spreadTopic(client: Client): Promise<string> {
-  return within(180_000, 'every broker gets a range', async () => {
+  return within(30_000, 'every broker gets a range', async () => {
     const topic = await newTopic(client, SPREAD)
-    if (new Set(await leadersOf(client, topic)).size === 3) return topic
-    await client.admin().deleteTopic(topic)
-    await pause(2000)
-    return false
+    return new Set(await leadersOf(client, topic)).size === 3 && topic
   })
 }
 
@@ -209,9 +206,10 @@ for (const { version, commit, level } of ROLLING_RELEASES) {
       const erased = await grownPipeline(client, client)
       await client.admin().resetOffsets(erased.group, 'latest')
       await countUntilIdle(client, { topic: kept.input, group: 'plain' })
-      await within(180_000, 'the other group expires', async () =>
-        (await client.admin().listGroups()).every(({ group }) => group !== 'plain'),
-      )
+      const isStored = async () =>
+        (await client.admin().listGroups()).some(({ group }) => group === 'plain')
+      assert.ok(await isStored())
+      await within(180_000, 'the other group expires', async () => !(await isStored()))
       for (const broker of [a, b]) await restart(broker, previous)
       await kept.run(oldClient)
       await kept.assertOutput(60, 2)

@@ -34,7 +34,7 @@ test('SIGHUP reloads the file, a bad file changes nothing, and the cluster overr
     try {
       await broker.ready(60_000)
       await hangUp(
-        'scrub_bytes_per_second: 1MiB\ncache_bytes: 300MiB\n',
+        'scrub_bytes_per_second: 1MiB\ncatch_up_min_bytes_per_second: 8MiB\ncache_bytes: 300MiB\n',
         /"keys":\["cache_bytes".*only after a restart[^]*reloaded the configuration/,
       )
       assert.match(broker.log(), /"nodeName":"1 \(east\)".*the broker is ready/)
@@ -44,7 +44,7 @@ test('SIGHUP reloads the file, a bad file changes nothing, and the cluster overr
       )
       assert.match(
         await cli('describe-config'),
-        /scrub_bytes_per_second +1(\.0)? MiB\/s +file +all/,
+        /scrub_bytes_per_second +1(\.0)? MiB\/s +file +all[^]*catch_up_min_bytes_per_second +8(\.0)? MiB\/s +file/,
       )
 
       await hangUp('auth: optional\ndefault_quota_connections: 5\n', /stays: .* auth is off until/)
