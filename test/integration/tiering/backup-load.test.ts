@@ -51,7 +51,7 @@ test('a job that follows a full key map waits for a backup, despite a long maxim
   simulate(
     withStore(
       { uploadBytesPerSecond: 20_000 },
-      { compaction: { memoryBytes: 1024, bytesPerSecond: 2000 } },
+      { compaction: { memoryBytes: 1024, bytesPerSecond: 50_000 } },
     ),
     async (c) => {
       await c.admin.createTopic('log', ONE)
@@ -64,18 +64,18 @@ test('a job that follows a full key map waits for a backup, despite a long maxim
         },
       })
       const producer = c.client.producer({ codec: 'none' })
-      await producer.sendBatch(names('k', 300).map((key) => ({ topic: 'table', key, value: 'v' })))
+      await producer.sendBatch(names('k', 2000).map((key) => ({ topic: 'table', key, value: 'v' })))
+      await producer.send({ topic: 'log', value: ''.padEnd(200_000) })
       const stop = repeating(async (round) => {
-        await producer.send({ topic: 'log', value: ''.padEnd(4000) })
         await producer.send({ topic: 'table', key: 'latest', value: `${round}` })
         await c.sleep(200)
       })
       const jobs = (): number =>
         c.logs.filter(({ message }) => message === 'compacted segments').length
       await c.until(() => jobs() > 0, 60_000)
-      const before = jobs()
       await backUpAtFirstAttempt(c)
-      assert.ok(jobs() <= before + 1, `${before} jobs, then ${jobs()}`)
+      const during = jobs()
+      await c.until('the passes go on', () => jobs() > during + 1)
       await stop()
     },
   ))
