@@ -163,7 +163,7 @@ async function consume(
     ...(openTransactionTimeoutMs === undefined ? {} : { openTransactionTimeoutMs }),
     ...(options.follow === true ? {} : { unavailableTimeoutMs: UNAVAILABLE_MS }),
     ...(options.timeoutMs === undefined ? {} : { idleTimeoutMs: options.timeoutMs }),
-    onUnreadable: unreadableHandler(out, options.skipUnreadable === true),
+    onUnreadable: unreadableHandler(out, options),
     prefetchBytes: PREFETCH_BYTES,
   }
   const window = await resolveWindow(context, reading, options)
@@ -349,12 +349,16 @@ export function recordJson(record: ConsumerRecord): Record<string, Json> {
   }
 }
 
-/** Reports skipped records on standard error or, without `skip`, fails and names the flag. */
-function unreadableHandler(out: Output, skip: boolean): (records: UnreadableRecords) => void {
+/** Reports skipped records on standard error or, without the flag, fails and names it. */
+function unreadableHandler(
+  out: Output,
+  { skipUnreadable, isolation }: ConsumeOptions,
+): (records: UnreadableRecords) => void {
   return ({ topic, partition, offset, nextOffset, error }) => {
     const { code, message, detail } = error
-    if (!skip) {
-      const first = code === 'RECORDS_LOST' ? 'try --isolation read-uncommitted; otherwise ' : ''
+    if (skipUnreadable !== true) {
+      const mayLackOutcomes = code === 'RECORDS_LOST' && isolation !== 'read-uncommitted'
+      const first = mayLackOutcomes ? 'try --isolation read-uncommitted; otherwise ' : ''
       const hint = `${first}add --skip-unreadable, or continue with --partition ${partition} --offset ${nextOffset}`
       throw new EastGuardError(code, message, { cause: error, detail, hint })
     }

@@ -127,7 +127,14 @@ test("repair reports a damaged segment's losses, and makes the rest readable onl
       (_, i) => `"record ${last + 1 + i}"\n`,
     )
     assert.equal(behind.out, expected.join(''))
-    assert.match(before.err, /add --skip-unreadable/)
+    assert.match(before.err, /try --isolation read-uncommitted; otherwise add --skip-unreadable/)
+    const uncommitted = await run('eg-cli', [
+      ...seeds,
+      'consume',
+      't',
+      '--isolation=read-uncommitted',
+    ])
+    assert.match(uncommitted.err, /^ +add --skip-unreadable/m)
     const skip = [...seeds, 'consume', 't', '--skip-unreadable']
     const all = await run('eg-cli', [...skip, '--raw'])
     assert.deepEqual([all.code, all.out], [0, before.out + behind.out])
