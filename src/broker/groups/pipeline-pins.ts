@@ -9,6 +9,7 @@ import { encodePin, type OutputPin, pinOf } from '../../model/group/output-pin.t
 import type { TopicId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { OffsetQuery } from '../api/records.ts'
+import type { FoundOffset } from '../read/time-search.ts'
 
 /** A pipeline has one output at a time. Any client can commit pins, and each topic costs a lookup. */
 const OUTPUTS_MAX = 8
@@ -18,9 +19,7 @@ const LOOKUP_MS = 3000
 export interface PinDependencies {
   readonly ports: { readonly clock: Clock }
   /** On any broker. */
-  findOffsets(
-    queries: readonly OffsetQuery[],
-  ): Promise<readonly ({ readonly offset: number } | EastGuardError)[]>
+  findOffsets(queries: readonly OffsetQuery[]): Promise<readonly (FoundOffset | EastGuardError)[]>
 }
 
 export function pinnedOutputs({ positions }: GroupState): TopicId[] {
@@ -31,8 +30,8 @@ export function pinnedOutputs({ positions }: GroupState): TopicId[] {
 }
 
 /**
- * A reset keeps the pins, unless it sets other metadata. Resetting a group that has caught up to
- * `latest` erases their counts: that is how a pipeline starts to use added partitions.
+ * A reset keeps the pins, unless it sets other metadata. A reset that leaves a group at the end of
+ * its input erases their counts: that is how a pipeline starts to use added partitions.
  */
 export async function withPins(
   state: GroupState | undefined,
@@ -69,7 +68,8 @@ async function areAtEnd(resets: readonly OffsetCommit[], deps: PinDependencies):
   )
   return ends.every((end, i) => {
     if (end instanceof EastGuardError) throw unknownEnd(end.message)
-    return end.offset <= (resets[i] as OffsetCommit).offset
+    // Trailing transaction markers have no outputs.
+    return (end.recordsEnd ?? end.offset) <= (resets[i] as OffsetCommit).offset
   })
 }
 

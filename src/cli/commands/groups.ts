@@ -7,8 +7,10 @@ import { EastGuardError } from '../../base/errors.ts'
 import type {
   GroupDescription,
   GroupPartition,
+  OffsetReset,
   ResetTarget,
 } from '../../client/admin/groups-api.ts'
+import { pinOf } from '../../model/group/output-pin.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { type Cell, type Json, type Output, plural } from '../output.ts'
@@ -21,7 +23,8 @@ const WATCH_INTERVAL_MS = 1000
 const FIGURES_WITHIN_MS = 20_000
 const GROUPS_IN_FLIGHT = 64
 const CLEAR_SCREEN = '\u001b[H\u001b[2J'
-const POSITIONS = 'earliest, latest, an offset, or a time such as @2026-01-31T12:00:00Z or @-1h'
+const POSITIONS =
+  'earliest, latest, current, an offset, or a time such as @2026-01-31T12:00:00Z or @-1h'
 
 interface ResetOptions {
   readonly topic?: string
@@ -205,6 +208,8 @@ async function resetOffsets(
   const resets = await client
     .admin()
     .resetOffsets(group, to, { topic, partitions, dryRun, ...call })
+  if (to === 'current' && !dryRun)
+    checkUnpinned(await client.admin().describeGroup(group, call), resets)
   if (out.json) {
     await out.document({ group, dry_run: dryRun, offsets: resets.map((each) => ({ ...each })) })
   } else if (resets.length === 0) {
@@ -216,9 +221,27 @@ async function resetOffsets(
   }
 }
 
+/** A reset to `current` is meant to make a pipeline use added output partitions. */
+function checkUnpinned(
+  { group, partitions }: GroupDescription,
+  resets: readonly OffsetReset[],
+): void {
+  const keys = new Set(resets.map(({ topic, partition }) => `${partition} ${topic}`))
+  const isPinned = ({ topic, partition, metadata }: GroupPartition): boolean =>
+    keys.has(`${partition} ${topic}`) && (pinOf(metadata)?.partitions ?? 0) > 0
+  if (!partitions.some(isPinned)) return
+  throw new EastGuardError(
+    'NOT_READY',
+    `the pipeline ${group} has not read all of its input, so it will not use added output partitions; nothing was changed`,
+    {
+      hint: 'run it until describe-group shows no lag and no held-back records, close it, and try again',
+    },
+  )
+}
+
 function parsePosition(out: Output, text: string): ResetTarget {
   const word = text.toLowerCase()
-  if (word === 'earliest' || word === 'latest') return word
+  if (word === 'earliest' || word === 'latest' || word === 'current') return word
   if (/^\d+$/.test(text)) return { offset: Number(text) }
   if (!text.startsWith('@')) throw new UsageError(`'${text}' is not a position: use ${POSITIONS}`)
   const { timestampMs, warning } = parseTimestamp(text.slice(1), Date.now())

@@ -103,8 +103,8 @@ export const FLAGS: Readonly<Record<string, Habits>> = {
   'describe-group': { '--members --offsets --state': [], '--all-groups': 'use list-groups' },
   // Kafka's tool only previews without --execute, so its command lines must not run as they are.
   'reset-offsets': {
-    '--to --to-earliest --to-latest --to-offset --to-datetime --by-duration --execute':
-      'write reset-offsets <group> <earliest, latest, an offset or @time>, which applies at once unless you add --dry-run',
+    '--to --to-earliest --to-latest --to-current --to-offset --to-datetime --by-duration --execute':
+      'write reset-offsets <group> <earliest, latest, current, an offset or @time>, which applies at once unless you add --dry-run',
     '--shift-by': 'give the new offset; describe-group shows the committed ones',
     '--all-topics': [],
     '-t --topics': ['--topic'],

@@ -31,6 +31,8 @@ export interface GroupDescription extends GroupSummary {
 export type ResetTarget =
   | 'earliest'
   | 'latest'
+  /** Moves nothing. A pipeline that has caught up then uses the partitions added to its output. */
+  | 'current'
   | { readonly offset: number }
   | { readonly timestampMs: number }
 

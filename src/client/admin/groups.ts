@@ -116,6 +116,7 @@ export async function resetOffsets(
     throw invalidArgument('partitions', chosen, 'a topic is needed as well')
   }
   const found = await fetchOffsets(cluster, groupArgument(group), deadline, true)
+  if (found === undefined && target === 'current') throw unknownGroup(group)
   if (found === undefined && only === undefined)
     throw unknownGroup(
       group,
@@ -125,7 +126,11 @@ export async function resetOffsets(
   if (members.length > 0) throw groupActive(group)
   const topics = only === undefined ? topicsIn(current) : [only]
   const byTopic = await Promise.all(
-    topics.map((topic) => resolveTarget(cluster, topic, chosen, target, deadline)),
+    topics.map(async (topic) =>
+      target === 'current'
+        ? unmoved(current, topic, chosen)
+        : await resolveTarget(cluster, topic, chosen, target, deadline),
+    ),
   )
   const offsets = byTopic.flat()
   if (!dryRun) {
@@ -140,11 +145,23 @@ export async function resetOffsets(
   })
 }
 
+function unmoved(
+  commits: readonly CommittedOffset[],
+  topic: string,
+  chosen: readonly number[] | undefined,
+): CommittedOffset[] {
+  const partitions = chosen && new Set(chosen)
+  return commits
+    .filter((commit) => commit.topic === topic && partitions?.has(commit.partition) !== false)
+    .map(({ topicId, partition, offset }) => ({ topic, topicId, partition, offset, metadata: '' }))
+    .sort((a, b) => a.partition - b.partition)
+}
+
 async function resolveTarget(
   cluster: Cluster,
   topic: string,
   chosen: readonly number[] | undefined,
-  target: ResetTarget,
+  target: Exclude<ResetTarget, 'current'>,
   deadline: Deadline,
 ): Promise<CommittedOffset[]> {
   const route = await cluster.freshRoute(topic, deadline)
@@ -192,6 +209,7 @@ function groupArgument(value: unknown): string {
 }
 
 function targetArgument(value: unknown): ResetTarget {
+  if (value === 'current') return value
   if (typeof value === 'number') {
     throw invalidArgument('the position', value, 'write { offset } or { timestampMs }')
   }

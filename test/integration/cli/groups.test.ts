@@ -80,3 +80,39 @@ test('groups are listed, described, reset and deleted', async () => {
     topics: ['__eastguard_assignments', '__eastguard_offsets', 't'],
   })
 })
+
+test('a reset to current skips nothing, and fails unless a pipeline has caught up', async () => {
+  await using broker = await startBroker()
+  await using client = new EastGuard({ seeds: [broker.address] })
+  const admin = client.admin()
+  await admin.createTopic('t', { policy: { partitions: 2 } })
+  await admin.createTopic('out', { policy: { partitions: 1 } })
+  const write = () =>
+    client
+      .producer()
+      .sendBatch(
+        Array.from({ length: 40 }, (_, i) => ({ topic: 't', partition: i % 2, value: 'v' })),
+      )
+  /** Returns the end offsets of the output. */
+  const run = async (): Promise<number[]> => {
+    await client
+      .pipeline({
+        input: { group: 'g', topic: 't', stopAtEnd: true },
+        output: { topic: 'out' },
+        transform: ({ partition, offset }) => ({ key: `${partition}:${offset}`, value: 'v' }),
+      })
+      .run()
+    return (await admin.listOffsets('out', 'latest')).map(({ offset }) => offset)
+  }
+  await assert.rejects(cli(client, 'reset-offsets g current --topic t'), { code: 'UNKNOWN_GROUP' })
+  await write()
+  await run()
+  await admin.addPartitions('out', 2)
+  await write()
+  await assert.rejects(cli(client, 'reset-offsets g current'), /has not read all of its input/)
+  assert.deepEqual(await run(), [80, 0])
+  assert.match(await cli(client, 'reset-offsets g current'), /0\D+40\D+40\D+1\D+40\D+40/)
+  await write()
+  const [first = 0, second = 0] = await run()
+  assert.ok(second > 0 && first + second === 120, `${first} and ${second}`)
+})

@@ -216,3 +216,19 @@ for (const [cleanup, policy] of [
       )
     }))
 }
+
+test('a marker after the last input record does not keep a pipeline from having caught up', () =>
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 30)
+    await createFilled(c, 'out', 2)
+    await pipeline(c.client, true).run()
+    const open = await openTransaction(c.connect(), [{ topic: 't', value: 'last' }])
+    await c.admin.resetOffsets('g', 'current')
+    const pin = async () => (await c.admin.describeGroup('g')).partitions[0]?.metadata ?? ''
+    assert.match(await pin(), / 2$/)
+    await open.commit()
+    await c.sleep(1000)
+    await c.admin.resetOffsets('g', { offset: 31 })
+    await c.admin.resetOffsets('g', 'current')
+    assert.match(await pin(), / 0$/)
+  }))
