@@ -71,7 +71,8 @@ async function resumeProduce(client: Client, seeds: readonly string[]): Promise<
       const input = Readable.from([Buffer.from(lines.join('\n'))])
       return rig.run(['produce', topic, '--jsonl', ...flags], input)
     }
-    const stored = async () => (await readText(client, topic)).map(({ value }) => value).sort()
+    const stored = async () =>
+      (await readText(client, topic)).map(({ value }) => String(value)).sort()
     assert.match((await produce(bad)).err, /line 3: .*--start-at 3/s)
     assert.deepEqual(await stored(), ['a', 'b'])
     assert.equal((await produce(good('c'), '--start-at', '3')).code, 0)
@@ -162,6 +163,20 @@ for (const { version, commit, level } of ROLLING_RELEASES) {
       )
       await t.test(`an idle time-out ends a read, with ${upgraded} upgraded`, () =>
         readUntilIdle(client, oldClient, level, upgraded),
+      )
+      await t.test(
+        `a reset to current needs a pipeline that has caught up, with ${upgraded} upgraded`,
+        async () => {
+          const { input, group, run, assertOutput } = await grownPipeline(client, client)
+          await writeEach(client, input, 1)
+          await assert.rejects(client.admin().resetOffsets(group, 'current'), { code: 'NOT_READY' })
+          await run(client)
+          await assertOutput(63, 2)
+          await client.admin().resetOffsets(group, 'current')
+          await writeEach(client, input, 20)
+          await run(client)
+          await assertOutput(123, 5)
+        },
       )
       if (upgraded === 1) {
         await t.test('an upgraded broker reports a lost majority, and recovers', async () => {

@@ -30,8 +30,8 @@ export function pinnedOutputs({ positions }: GroupState): TopicId[] {
 }
 
 /**
- * A reset keeps the pins, unless it sets other metadata. A reset that leaves a group at the end of
- * its input erases their counts: that is how a pipeline starts to use added partitions.
+ * A reset keeps the pins, unless it sets other metadata. If the group is at the end of its input and
+ * stays there, their counts are erased: that is how a pipeline starts to use added partitions.
  */
 export async function withPins(
   state: GroupState | undefined,

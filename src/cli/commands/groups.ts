@@ -7,10 +7,8 @@ import { EastGuardError } from '../../base/errors.ts'
 import type {
   GroupDescription,
   GroupPartition,
-  OffsetReset,
   ResetTarget,
 } from '../../client/admin/groups-api.ts'
-import { pinOf } from '../../model/group/output-pin.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { type Cell, type Json, type Output, plural } from '../output.ts'
@@ -208,8 +206,6 @@ async function resetOffsets(
   const resets = await client
     .admin()
     .resetOffsets(group, to, { topic, partitions, dryRun, ...call })
-  if (to === 'current' && !dryRun)
-    checkUnpinned(await client.admin().describeGroup(group, call), resets)
   if (out.json) {
     await out.document({ group, dry_run: dryRun, offsets: resets.map((each) => ({ ...each })) })
   } else if (resets.length === 0) {
@@ -219,24 +215,6 @@ async function resetOffsets(
     await out.table(['topic', 'partition', 'previous', 'new'], rows)
     out.note(dryRun ? 'dry run: nothing was changed' : `reset ${plural(rows.length, 'offset')}`)
   }
-}
-
-/** A reset to `current` is meant to make a pipeline use added output partitions. */
-function checkUnpinned(
-  { group, partitions }: GroupDescription,
-  resets: readonly OffsetReset[],
-): void {
-  const keys = new Set(resets.map(({ topic, partition }) => `${partition} ${topic}`))
-  const isPinned = ({ topic, partition, metadata }: GroupPartition): boolean =>
-    keys.has(`${partition} ${topic}`) && (pinOf(metadata)?.partitions ?? 0) > 0
-  if (!partitions.some(isPinned)) return
-  throw new EastGuardError(
-    'NOT_READY',
-    `the pipeline ${group} has not read all of its input, so it will not use added output partitions; nothing was changed`,
-    {
-      hint: 'run it until describe-group shows no lag and no held-back records, close it, and try again',
-    },
-  )
 }
 
 function parsePosition(out: Output, text: string): ResetTarget {

@@ -31,7 +31,7 @@ export interface GroupDescription extends GroupSummary {
 export type ResetTarget =
   | 'earliest'
   | 'latest'
-  /** Moves nothing. A pipeline that has caught up then uses the partitions added to its output. */
+  /** Moves nothing. A pipeline then uses added output partitions; NOT_READY unless it has caught up. */
   | 'current'
   | { readonly offset: number }
   | { readonly timestampMs: number }

@@ -6,6 +6,7 @@ import { groupActive, positionKey, unknownGroup } from '../../core/offsets/rules
 import { backlogOf, hasBacklog, totalBacklog } from '../../model/group/lag.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import type { CommittedOffset, GroupOffsets } from '../../model/group/offsets.ts'
+import { pinOf } from '../../model/group/output-pin.ts'
 import * as wire from '../../wire/native/groups.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { fetchOffsets } from '../offsets/committed.ts'
@@ -26,6 +27,12 @@ import {
 } from '../validation/arguments.ts'
 import { flagArgument, offsetAtArgument } from './arguments.ts'
 import type { GroupDescription, GroupPartition, OffsetReset, ResetTarget } from './groups-api.ts'
+
+interface Selection {
+  readonly only: string | undefined
+  readonly chosen: readonly number[] | undefined
+  readonly dryRun: boolean
+}
 
 export async function describeGroup(
   cluster: Cluster,
@@ -116,7 +123,6 @@ export async function resetOffsets(
     throw invalidArgument('partitions', chosen, 'a topic is needed as well')
   }
   const found = await fetchOffsets(cluster, groupArgument(group), deadline, true)
-  if (found === undefined && target === 'current') throw unknownGroup(group)
   if (found === undefined && only === undefined)
     throw unknownGroup(
       group,
@@ -124,20 +130,16 @@ export async function resetOffsets(
     )
   const { members = [], offsets: current = [] } = found ?? {}
   if (members.length > 0) throw groupActive(group)
+  if (target === 'current') {
+    if (found === undefined) throw unknownGroup(group)
+    return await eraseOutputCounts(cluster, found, { only, chosen, dryRun }, deadline)
+  }
   const topics = only === undefined ? topicsIn(current) : [only]
   const byTopic = await Promise.all(
-    topics.map(async (topic) =>
-      target === 'current'
-        ? unmoved(current, topic, chosen)
-        : await resolveTarget(cluster, topic, chosen, target, deadline),
-    ),
+    topics.map((topic) => resolveTarget(cluster, topic, chosen, target, deadline)),
   )
   const offsets = byTopic.flat()
-  if (!dryRun) {
-    const what = `resetting the offsets of group '${group}'`
-    await cluster.checkSeeds(what, deadline)
-    await cluster.call(what, wire.resetOffsets, { group, kind: 'native', offsets }, deadline)
-  }
+  if (!dryRun) await store(cluster, group, offsets, deadline)
   const before = new Map(current.map((commit) => [positionKey(commit), commit.offset]))
   return offsets.map((next) => {
     const { topic, partition, offset } = next
@@ -145,16 +147,59 @@ export async function resetOffsets(
   })
 }
 
-function unmoved(
-  commits: readonly CommittedOffset[],
-  topic: string,
-  chosen: readonly number[] | undefined,
-): CommittedOffset[] {
-  const partitions = chosen && new Set(chosen)
-  return commits
-    .filter((commit) => commit.topic === topic && partitions?.has(commit.partition) !== false)
-    .map(({ topicId, partition, offset }) => ({ topic, topicId, partition, offset, metadata: '' }))
-    .sort((a, b) => a.partition - b.partition)
+/**
+ * The reset to `current`. Only a pipeline's offsets are stored again, because a reset would also
+ * erase another group's metadata and its pending transactional offsets.
+ */
+async function eraseOutputCounts(
+  cluster: Cluster,
+  found: GroupOffsets,
+  { only, chosen, dryRun }: Selection,
+  deadline: Deadline,
+): Promise<OffsetReset[]> {
+  const { group } = found
+  const wanted = chosen && new Set(chosen)
+  const commits = found.offsets
+    .filter(({ topic, partition }) => topic === (only ?? topic) && wanted?.has(partition) !== false)
+    .sort((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1))
+  if (only !== undefined && commits.length < (wanted?.size ?? 1))
+    throw invalidArgument('the topic', only, `group '${group}' lacks committed offsets there`)
+  const pinned = commits.filter(({ metadata }) => pinOf(metadata) !== undefined)
+  for (const topic of topicsIn(pinned)) {
+    const partitions = await progress(cluster, { ...found, offsets: pinned }, topic, deadline)
+    const behind = partitions.find(({ lag, heldBack }) => lag !== 0 || (heldBack ?? 0) > 0)
+    if (behind !== undefined) throw notCaughtUp(group, behind)
+  }
+  const offsets = pinned.map((commit) => ({ ...commit, metadata: '' }))
+  if (!dryRun && offsets.length > 0) await store(cluster, group, offsets, deadline)
+  return commits.map(({ topic, partition, offset }) => ({
+    topic,
+    partition,
+    previous: offset,
+    offset,
+  }))
+}
+
+function notCaughtUp(group: string, { topic, partition, lag }: GroupPartition): EastGuardError {
+  const has = lag === null ? 'may not have' : 'has not'
+  return new EastGuardError(
+    'NOT_READY',
+    `the pipeline '${group}' ${has} read all of '${topic}', partition ${partition}; nothing was changed`,
+    {
+      hint: 'run it until describe-group shows no lag and no held-back records, close it, and try again',
+    },
+  )
+}
+
+async function store(
+  cluster: Cluster,
+  group: string,
+  offsets: readonly CommittedOffset[],
+  deadline: Deadline,
+): Promise<void> {
+  const what = `resetting the offsets of group '${group}'`
+  await cluster.checkSeeds(what, deadline)
+  await cluster.call(what, wire.resetOffsets, { group, kind: 'native', offsets }, deadline)
 }
 
 async function resolveTarget(
@@ -209,7 +254,11 @@ function groupArgument(value: unknown): string {
 }
 
 function targetArgument(value: unknown): ResetTarget {
-  if (value === 'current') return value
+  if (value === 'current' || value === 'earliest' || value === 'latest') return value
+  if (typeof value === 'string') {
+    const allowed = "'earliest', 'latest', 'current', { offset } or { timestampMs } is allowed"
+    throw invalidArgument('the position', value, allowed)
+  }
   if (typeof value === 'number') {
     throw invalidArgument('the position', value, 'write { offset } or { timestampMs }')
   }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { numbers } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
-import { assertOnce, outputsOf, pipeline } from './pipelines.ts'
+import { assertOnce, pipeline } from './pipelines.ts'
 import { createFilled, ONE_BROKER, uncommittedOf, values, withTopic, writeEach } from './support.ts'
 
 test('a pipeline outputs each record once across crashes, rolls, a split and added partitions [long]', () =>

@@ -223,7 +223,8 @@ test('a marker after the last input record does not keep a pipeline from having 
     await createFilled(c, 'out', 2)
     await pipeline(c.client, true).run()
     const open = await openTransaction(c.connect(), [{ topic: 't', value: 'last' }])
-    await c.admin.resetOffsets('g', 'current')
+    await assert.rejects(c.admin.resetOffsets('g', 'current'), { code: 'NOT_READY' })
+    await c.admin.resetOffsets('g', 'latest')
     const pin = async () => (await c.admin.describeGroup('g')).partitions[0]?.metadata ?? ''
     assert.match(await pin(), / 2$/)
     await open.commit()
@@ -231,4 +232,22 @@ test('a marker after the last input record does not keep a pipeline from having 
     await c.admin.resetOffsets('g', { offset: 31 })
     await c.admin.resetOffsets('g', 'current')
     assert.match(await pin(), / 0$/)
+  }))
+
+test('a reset to current leaves the metadata of other groups, and named producers, alone', () =>
+  simulate(withListeners(1), async (c) => {
+    await createFilled(c, 't', 1, 3)
+    const partitions = [{ partitionIndex: 0, committedOffset: 2, committedMetadata: 'mine' }]
+    await (await connectKafka(c)).call(OFFSET_COMMIT, {
+      groupId: 'k',
+      topics: [{ name: 't', partitions }],
+    })
+    const producer = c.client.producer({ name: 'app' })
+    await producer.send({ topic: 't', value: 'v' })
+    assert.deepEqual(await c.admin.resetOffsets('k', 'current'), [
+      { topic: 't', partition: 0, previous: 2, offset: 2 },
+    ])
+    await c.admin.resetOffsets('producer:app', 'current')
+    assert.equal((await c.admin.describeGroup('k')).partitions[0]?.metadata, 'mine')
+    assert.equal((await producer.send({ topic: 't', value: 'v' })).offset, 4)
   }))

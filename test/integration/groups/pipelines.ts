@@ -19,7 +19,7 @@ export function pipeline(client: Client, stopAtEnd: boolean, onRecord?: () => un
   })
 }
 
-export function outputsOf(partition: number, offset: number): string[] {
+function outputsOf(partition: number, offset: number): string[] {
   return numbers(offset % 3).map((index) => `${partition}:${offset}:${index}`)
 }
 
