@@ -140,7 +140,7 @@ export class Broker {
     this.unlisten = metadata.onChange((changed) => this.onTopicsChanged(changed))
     this.scrubber = this.makeScrubber()
     const pauses = new TopicPauses(clock)
-    calls.register(PAUSE_RETENTION, (topicIds) => pauses.renew(topicIds))
+    calls.register(PAUSE_RETENTION, (request) => pauses.renew(request))
     this.maintenance = new MaintenanceScheduler(context, options, runtimes, wallClocks, pauses)
     const { transactions, partitions, records } = this.makeRecordPath(
       systemTopics,

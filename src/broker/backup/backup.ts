@@ -109,11 +109,11 @@ export class Backup {
     const { calls, ports } = deps
     this.compaction = new Pauses(ports.clock, (node, topicIds, timeoutMs) =>
       this.hasLevel3
-        ? calls.call(node, PAUSE_COMPACTION, topicIds, timeoutMs)
+        ? calls.call(node, PAUSE_COMPACTION, { backupId: job.backupId, topicIds }, timeoutMs)
         : Promise.all(topicIds.map((id) => calls.call(node, PAUSE_ONE_COMPACTION, id, timeoutMs))),
     )
     this.retention = new Pauses(ports.clock, (node, topicIds, timeoutMs) =>
-      calls.call(node, PAUSE_RETENTION, topicIds, timeoutMs),
+      calls.call(node, PAUSE_RETENTION, { backupId: job.backupId, topicIds }, timeoutMs),
     )
     this.startedAtMs = deps.wallClocks.latest()
     job.backupId = newBackupId(this.startedAtMs, deps.ports.random)

@@ -130,8 +130,10 @@ export class Compactor {
     calls.register(IS_COMPACTING, (topicId) => this.job?.plan.topic.topicId === topicId)
     calls.register(REQUEST, (request) => this.onRequest(request))
     this.pauses = new TopicPauses(clock)
-    calls.register(PAUSE_COMPACTION, (topicIds) => this.pauses.renew(topicIds))
-    calls.register(PAUSE_ONE_COMPACTION, (topicId) => this.pauses.renew([topicId]))
+    calls.register(PAUSE_COMPACTION, (request) => this.pauses.renew(request))
+    calls.register(PAUSE_ONE_COMPACTION, (topicId) =>
+      this.pauses.renew({ backupId: '', topicIds: [topicId] }),
+    )
     for (const topicId of parts.metadata.localTopics().keys()) this.onTopicChanged(topicId)
   }
 

@@ -39,8 +39,6 @@ const OUTPUTS_TARGET = 64
 const RETENTION_SHARE = 0.25
 /** After an outage, consumers get this long to read the tombstones that expired during it. */
 const RESTART_GRACE_MS = 600_000
-/** A longer lag leaves time for a dozen passes that backups have each postponed for an hour. */
-const SHORT_LAG_MS = 86_400_000
 
 /** An output replaces the segments numbered from `segment` to below `belowSegment`. */
 interface PlannedOutput {
@@ -283,15 +281,21 @@ export function hasPendingWork(plan: Plan, requested: readonly number[]): boolea
 
 /**
  * Whether the job must not wait for a backup: it was requested, or it continues after a full key map
- * under a short `max_compaction_lag_ms`.
+ * and half of `max_compaction_lag_ms` may have passed.
  */
 export function isUrgent(plan: Plan, requested: readonly number[]): boolean {
-  const { topic } = plan
+  const { topic, now } = plan
   const isRequested = partitionsOf(plan).some(
     (partition) => firstDirtyOffset(topic, partition) < (requested[partition] ?? 0),
   )
-  const hasShortLag = compactionLagLimit(topic.policy) < SHORT_LAG_MS
-  return (isRequested || hasShortLag) && isBehind(plan, requested)
+  const timeOf = segmentTimes(topic, now.latestMs)
+  const isLate = partitionsOf(plan).some((partition) => {
+    const dirty = segmentAt(topic, partition, firstDirtyOffset(topic, partition))
+    if (dirty?.segment.generation === undefined) return false
+    const { openedMs } = timeOf(dirty.range, dirty.range.segments.indexOf(dirty.segment))
+    return now.latestMs - openedMs >= compactionLagLimit(topic.policy) / 2
+  })
+  return (isRequested || isLate) && isBehind(plan, requested)
 }
 
 /** Whether the job is needed to reach the `requested` offsets, or because the key map was full. */

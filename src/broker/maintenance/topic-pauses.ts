@@ -7,12 +7,20 @@ import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 import type { PeerMethod } from '../rpc/method.ts'
 
 export const PAUSE_MS = 15_000
-/** Backups can follow each other without a break, so a check goes ahead after this long. */
+/** Backups can follow each other without a break. After this long, the next one must let a check go ahead. */
 export const POSTPONEMENT_MS_MAX = 3_600_000
-export type PauseMethod = PeerMethod<readonly TopicId[], null>
+
+interface PauseRequest {
+  readonly backupId: string
+  readonly topicIds: readonly TopicId[]
+}
+type PauseMethod = PeerMethod<PauseRequest, null>
 
 const response = json(z.null())
-const PAUSE = { request: json(z.array(JSON_TOPIC_ID).readonly()), response }
+const PAUSE = {
+  request: json(z.object({ backupId: z.string(), topicIds: z.array(JSON_TOPIC_ID).readonly() })),
+  response,
+}
 /** The topics are compacted only on request or for `max_compaction_lag_ms`. Needs feature level 3. */
 export const PAUSE_COMPACTION: PauseMethod = { name: 'compaction.pauseTopics', ...PAUSE }
 /** The same for one topic, as release 0.2.0 sends and reads it. */
@@ -26,9 +34,10 @@ export const PAUSE_RETENTION: PauseMethod = { name: 'retention.pause', ...PAUSE 
 
 /** Times are monotonic. */
 interface Pause {
-  untilMs: number
-  /** The first of the checks that were postponed in a row. */
-  postponedSinceMs: number | undefined
+  readonly backupId: string
+  readonly untilMs: number
+  /** The time of the first of the checks that were postponed in a row, and the backup of the last. */
+  postponed: { readonly sinceMs: number; readonly backupId: string } | undefined
 }
 
 export class TopicPauses {
@@ -40,16 +49,16 @@ export class TopicPauses {
     this.clock = clock
   }
 
-  renew(topicIds: readonly TopicId[]): null {
+  renew({ backupId, topicIds }: PauseRequest): null {
     const nowMs = this.clock.monotonic()
     for (const [topicId, { untilMs }] of this.pauses) {
       if (untilMs + POSTPONEMENT_MS_MAX > nowMs) break
       this.pauses.delete(topicId)
     }
     for (const topicId of topicIds) {
-      const { postponedSinceMs } = this.pauses.get(topicId) ?? {}
+      const { postponed } = this.pauses.get(topicId) ?? {}
       this.pauses.delete(topicId)
-      this.pauses.set(topicId, { untilMs: nowMs + PAUSE_MS, postponedSinceMs })
+      this.pauses.set(topicId, { backupId, untilMs: nowMs + PAUSE_MS, postponed })
     }
     return null
   }
@@ -64,9 +73,11 @@ export class TopicPauses {
     const pause = this.pauses.get(topicId)
     if (pause === undefined) return false
     const nowMs = this.clock.monotonic()
-    pause.postponedSinceMs ??= nowMs
-    if (nowMs < pause.untilMs && nowMs - pause.postponedSinceMs < POSTPONEMENT_MS_MAX) return true
-    pause.postponedSinceMs = undefined
-    return false
+    const { backupId, untilMs } = pause
+    const earlier = pause.postponed ?? { sinceMs: nowMs, backupId }
+    const isOverdue =
+      earlier.backupId !== backupId && nowMs - earlier.sinceMs >= POSTPONEMENT_MS_MAX
+    pause.postponed = nowMs < untilMs && !isOverdue ? { ...earlier, backupId } : undefined
+    return pause.postponed !== undefined
   }
 }

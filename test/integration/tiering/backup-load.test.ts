@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { forEachConcurrently } from '../../../src/base/concurrently.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { atLevel } from '../../support/setups.ts'
 import { simulate, timed } from '../../support/simulate.ts'
 import { allowTransactions, repeating } from './backup-support.ts'
 import { valuesOf, withStore } from './support.ts'
@@ -47,38 +48,50 @@ test('expired tombstones wait for a backup, which has whole transactions [long]'
     await c.until('the tombstones go', async () => (await valuesOf(c.client, 'table')).length === 1)
   }))
 
-test('a job that follows a full key map waits for a backup, despite a long maximum lag [long]', () =>
-  simulate(
-    withStore(
-      { uploadBytesPerSecond: 20_000 },
-      { compaction: { memoryBytes: 1024, bytesPerSecond: 50_000 } },
-    ),
-    async (c) => {
-      await c.admin.createTopic('log', ONE)
-      await c.admin.createTopic('table', {
-        policy: {
-          partitions: 1,
-          cleanupPolicy: 'compact',
-          segmentMs: 1000,
-          maxCompactionLagMs: 30 * 86_400_000,
-        },
-      })
-      const producer = c.client.producer({ codec: 'none' })
-      await producer.sendBatch(names('k', 2000).map((key) => ({ topic: 'table', key, value: 'v' })))
-      await producer.send({ topic: 'log', value: ''.padEnd(200_000) })
-      const stop = repeating(async (round) => {
-        await producer.send({ topic: 'table', key: 'latest', value: `${round}` })
-        await c.sleep(200)
-      })
-      const jobs = (): number =>
-        c.logs.filter(({ message }) => message === 'compacted segments').length
-      await c.until(() => jobs() > 0, 60_000)
-      await backUpAtFirstAttempt(c)
-      const during = jobs()
-      await c.until('the passes go on', () => jobs() > during + 1)
-      await stop()
-    },
-  ))
+const SMALL_KEY_MAP = withStore(
+  { uploadBytesPerSecond: 20_000 },
+  { compaction: { memoryBytes: 1024, bytesPerSecond: 50_000 } },
+)
+
+const jobsIn = (c: Cluster): number =>
+  c.logs.filter(({ message }) => message === 'compacted segments').length
+
+/** Fills a topic whose compaction takes dozens of jobs, and one whose upload takes 10 s. */
+async function startManyPasses(c: Cluster, maxCompactionLagMs: number): Promise<void> {
+  await c.admin.createTopic('log', ONE)
+  await c.admin.createTopic('table', {
+    policy: { partitions: 1, cleanupPolicy: 'compact', segmentMs: 1000, maxCompactionLagMs },
+  })
+  const producer = c.client.producer({ codec: 'none' })
+  await producer.sendBatch(names('k', 2000).map((key) => ({ topic: 'table', key, value: 'v' })))
+  await producer.send({ topic: 'log', value: ''.padEnd(200_000) })
+  await c.until(() => jobsIn(c) > 0, 60_000)
+}
+
+test('a job that follows a full key map waits for a backup while the maximum lag is far off [long]', () =>
+  simulate(SMALL_KEY_MAP, async (c) => {
+    await startManyPasses(c, 30 * 86_400_000)
+    await backUpAtFirstAttempt(c)
+    const during = jobsIn(c)
+    assert.ok(during <= 2, `${during} jobs`)
+    await c.until('the passes go on', () => jobsIn(c) > during + 1)
+  }))
+
+test('a job that follows a full key map goes ahead of a backup to meet the maximum lag [long]', () =>
+  simulate(SMALL_KEY_MAP, async (c) => {
+    await startManyPasses(c, 2000)
+    const backup = Promise.allSettled([c.admin.backup()])
+    await c.sleep(9000)
+    assert.ok(jobsIn(c) > 4, `${jobsIn(c)} jobs`)
+    await backup
+  }))
+
+test('a backup postpones compaction below feature level 3 too [long]', () =>
+  simulate(SMALL_KEY_MAP, { settings: atLevel(2) }, async (c) => {
+    await startManyPasses(c, 30 * 86_400_000)
+    assert.equal((await c.admin.backup()).isConsistent, false)
+    assert.ok(jobsIn(c) <= 2, `${jobsIn(c)} jobs`)
+  }))
 
 test('retention waits for a group from the cut on, also while other topics are being rolled [long]', () =>
   simulate(
