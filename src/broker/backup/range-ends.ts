@@ -188,7 +188,7 @@ function isOf(range: RangeSummary | Range, ends: Ends): boolean {
   )
 }
 
-export function leaderOf({ segments }: RangeSummary): NodeId {
+function leaderOf({ segments }: RangeSummary): NodeId {
   return segments.at(-1)?.replicas[0] as NodeId
 }
 
