@@ -1,11 +1,11 @@
 // oidc-provider on loopback. It gives its clients JWTs by the client credentials grant.
 
 import assert from 'node:assert/strict'
-import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type RequestListener, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Provider } from 'oidc-provider'
+import { rsaKeys } from './key-pairs.ts'
 import { pause } from './time.ts'
 
 const AUDIENCE = 'eastguard'
@@ -47,7 +47,7 @@ export class Issuer {
 
   /** Signs with a new key from now on, and still publishes the old ones. */
   rotate(): void {
-    const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
+    const { privateKey } = rsaKeys()
     this.publish([privateKey.export({ format: 'jwk' }), ...this.keys])
   }
 

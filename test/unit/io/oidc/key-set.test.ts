@@ -1,18 +1,19 @@
 import assert from 'node:assert/strict'
-import { generateKeyPairSync, type KeyObject } from 'node:crypto'
+import type { KeyObject } from 'node:crypto'
 import { test } from 'node:test'
 import { type JWTHeaderParameters, SignJWT, UnsecuredJWT } from 'jose'
 import { parseKeySet } from '../../../../src/io/oidc/key-set.ts'
+import { ecKeys, ed25519Keys, rsaKeys } from '../../../support/key-pairs.ts'
 
 const NOW = 2_000_000_000
 const RULES = { issuer: 'https://issuer.test', audiences: ['a', 'b'], toleranceMs: 30_000 }
 const CLAIMS = { iss: RULES.issuer, aud: ['other', 'b'], sub: 'app', exp: NOW + 60 }
 
-const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 })
-const ec = generateKeyPairSync('ec', { namedCurve: 'P-256' })
-const secondEc = generateKeyPairSync('ec', { namedCurve: 'P-256' })
-const ed = generateKeyPairSync('ed25519')
-const stranger = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+const rsa = rsaKeys()
+const ec = ecKeys()
+const secondEc = ecKeys()
+const ed = ed25519Keys()
+const stranger = ecKeys()
 
 const jwk = (key: KeyObject, kid?: string): object => ({ ...key.export({ format: 'jwk' }), kid })
 const KEYS = parseKeySet(
@@ -95,7 +96,7 @@ test('a key set leaves out the keys that must not verify tokens', () => {
     { kty: 'EC', crv: 'P-256', x: 'AA', y: 'AA' },
     jwk(ec.privateKey),
     { ...jwk(rsa.publicKey), use: 'enc' },
-    jwk(generateKeyPairSync('rsa', { modulusLength: 1024 }).publicKey),
+    jwk(rsaKeys(1024).publicKey),
     jwk(ed.publicKey),
   ]
   assert.equal(parseKeySet(JSON.stringify({ keys })).fingerprints.size, 1)
