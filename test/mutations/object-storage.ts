@@ -1,8 +1,8 @@
-// Bugs in tiering and backups. The combined scenario finds most of them in its runs with an object store.
+// Bugs in tiering and backups. The combined scenario finds them in its runs with an object store.
 
-import type { JudgedMutation, Mutation } from './mutate.ts'
+import type { Mutation } from './mutate.ts'
 
-export const OBJECT_STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
+export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'local copies are deleted before the upload is recorded',
     file: 'src/broker/tiering/offloader.js',
@@ -75,11 +75,10 @@ export const OBJECT_STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = 
     replace: '',
   },
   {
-    name: 'backup: each topic ends where its upload has got to',
+    name: 'backup: each topic ends where its upload has got to, which tears transfers',
     file: 'src/broker/backup/backup.js',
     find: 'topic = trimTopic(topic, found);',
     replace: '',
-    judge: { file: 'test/integration/tiering/backup-cut.test.js', test: 'chained pipelines' },
   },
   {
     name: 'backup: the positions of pipelines are not restored',
