@@ -10,8 +10,8 @@ import {
   UPLOADS,
 } from '../../model/cluster/backup.ts'
 import type { CommandContext } from '../context.ts'
-import { UsageError } from '../failure.ts'
-import { type Progress, plural, showBytesCount } from '../output.ts'
+import { UsageError, withContext } from '../failure.ts'
+import { type Output, type Progress, plural, showBytesCount } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 import { report } from './users.ts'
 
@@ -20,21 +20,26 @@ interface RestoreFlags {
   readonly topic?: readonly string[]
   readonly uploads?: true
   readonly allowGaps?: true
+  readonly requireConsistent?: true
   readonly as?: string
   readonly replicationFactor?: number
 }
+
+type Verb = 'took' | 'restored' | 'verified'
 
 const FROM_HELP = "another cluster's object_store_url"
 const ID_HELP = 'an id from list-backups; the latest by default'
 const TOPIC_HELP =
   "only these topics: repeat it, separate names with commas, or use a pattern such as 'orders-*'"
+const CONSISTENT_HELP = 'exit with 1 if the backup is inconsistent'
 const UPLOADS_HELP = 'use what the tiered topics have uploaded, instead of a backup'
 
 export function addBackupCommands(program: Command, context: () => CommandContext): void {
   program
     .command('backup')
     .description('back the cluster up to its object store')
-    .action(() => backup(context()))
+    .option('--require-consistent', CONSISTENT_HELP)
+    .action((flags: RestoreFlags) => backup(context(), flags))
   program
     .command('restore')
     .description('restore a backup, or some of its topics')
@@ -53,6 +58,7 @@ export function addBackupCommands(program: Command, context: () => CommandContex
     .option('--from <url>', FROM_HELP)
     .option('--topic <topic>', TOPIC_HELP, topicNames)
     .option('--uploads', UPLOADS_HELP)
+    .option('--require-consistent', CONSISTENT_HELP)
     .action((id: string | undefined, flags: RestoreFlags) => verify(context(), id ?? '', flags))
   program
     .command('list-backups')
@@ -67,8 +73,18 @@ export function addBackupCommands(program: Command, context: () => CommandContex
     .action((id: string, { yes }: { readonly yes?: true }) => remove(context(), id, yes === true))
 }
 
-function backup(context: CommandContext): Promise<void> {
-  return follow(context, 'took', (options) => context.client.admin().backup(options))
+async function backup(context: CommandContext, flags: RestoreFlags): Promise<void> {
+  const result = await follow(context, 'took', (options) => context.client.admin().backup(options))
+  if (flags.requireConsistent) requireConsistent(result)
+}
+
+function requireConsistent({ backupId, isConsistent }: BackupJobResult): void {
+  if (isConsistent) return
+  throw withContext(new Error(`the backup ${backupId} is inconsistent`), {
+    where: '',
+    advice: 'it is kept, and can be restored; take another when eg-cli health reports no alerts',
+    detail: { backup_id: backupId },
+  })
 }
 
 async function restore(context: CommandContext, id: string, flags: RestoreFlags): Promise<void> {
@@ -82,10 +98,13 @@ async function restore(context: CommandContext, id: string, flags: RestoreFlags)
 }
 
 async function verify(context: CommandContext, id: string, flags: RestoreFlags): Promise<void> {
+  if (flags.uploads && flags.requireConsistent)
+    throw new UsageError('uploads are never consistent; leave out --require-consistent')
   const request = selection(id, flags)
-  await follow(context, 'verified', (options) =>
+  const result = await follow(context, 'verified', (options) =>
     context.client.admin().verifyBackup({ ...options, ...request }),
   )
+  if (flags.requireConsistent) requireConsistent(result)
 }
 
 /** An empty name is refused, because leaving it out could select all topics. */
@@ -112,9 +131,9 @@ function selection(
 
 async function follow(
   { out, call }: CommandContext,
-  verb: 'took' | 'restored' | 'verified',
+  verb: Verb,
   run: (options: BackupOptions) => Promise<BackupJobResult>,
-): Promise<void> {
+): Promise<BackupJobResult> {
   let bar: Progress | undefined
   let total: number | undefined
   const onProgress = ({ bytesDone, bytesTotal, step }: BackupJobStatus): void => {
@@ -136,6 +155,11 @@ async function follow(
       for (const gap of out.json ? [] : (job?.gaps ?? [])) out.warn(`missing: ${describeGap(gap)}`)
       throw error
     })
+  await printResult(out, verb, result)
+  return result
+}
+
+async function printResult(out: Output, verb: Verb, result: BackupJobResult): Promise<void> {
   const { backupId, topicsDone: topics, groups, users, bytesDone, warnings } = result
   const bytes = verb === 'verified' ? 'read' : 'copied'
   if (out.json)
