@@ -238,6 +238,36 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: eastguard_quarantined_segments{job="eastguard",instance="a"}
+        values: '0 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardRecordsQuarantined, eval_time: 0m }
+      - { alertname: EastGuardRecordsQuarantined, eval_time: 2m }
+      - alertname: EastGuardRecordsQuarantined
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A broker has set aside committed records that have left the log.
+              runbook: docs/operate/alerts.md#recordsquarantined
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_failed_assertions{job="eastguard",instance="a"}
+        values: '0 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardAssertionFailed, eval_time: 0m }
+      - { alertname: EastGuardAssertionFailed, eval_time: 2m }
+      - alertname: EastGuardAssertionFailed
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: An assertion has failed on a broker that is still running.
+              runbook: docs/operate/alerts.md#assertionfailed
+
+  - interval: 1m
+    input_series:
       - series: eastguard_object_store_backup_failing_seconds{job="eastguard",instance="a"}
         values: '0 200 400 0'
     alert_rule_test:

@@ -5,16 +5,22 @@ export class AssertionFailed extends Error {
   override readonly name: string = 'AssertionFailed'
 }
 
-let observer: ((failure: AssertionFailed) => void) | undefined
+const observers = new Set<(failure: AssertionFailed) => void>()
 
-/** Lets a simulation fail even if a retry loop catches the failure. */
-export function observeAssertions(onFailure: typeof observer): void {
-  observer = onFailure
+/** Reports every failure, even one that is then caught. Returns a function that ends the reports. */
+export function observeAssertions(onFailure: (failure: AssertionFailed) => void): () => void {
+  observers.add(onFailure)
+  return () => void observers.delete(onFailure)
+}
+
+/** Also used for the failures of a worker thread, which has no observers of its own. */
+export function reportAssertion(failure: AssertionFailed): void {
+  for (const observer of observers) observer(failure)
 }
 
 function fail(invariant: string): never {
   const failure = new AssertionFailed(invariant)
-  observer?.(failure)
+  reportAssertion(failure)
   throw failure
 }
 

@@ -60,6 +60,7 @@ async function loseAndRead(
   const quarantined = c.disk.paths().filter((path) => path.startsWith('quarantine/'))
   return {
     issues,
+    alerts: await client.admin().listAlerts(),
     values,
     quarantined: quarantined.map((path) => Buffer.from(c.disk.bytesOf(path))),
   }
@@ -77,14 +78,15 @@ for (const loss of FILE_LOSSES) {
   })
 }
 
-test('if one replica loses a file undetected, the intact replica quarantines the lost records', async () => {
-  const { values, quarantined } = await run(async ({ disk }) => {
+test('if one replica loses a file undetected, the intact replica quarantines the lost records and raises an alert', async () => {
+  const { values, quarantined, alerts } = await run(async ({ disk }) => {
     loseFiles(disk, 'deleted')
     const inventory = await readInventory(disk.mount())
     assert.ok(inventory !== undefined)
     await writeInventory(disk.mount(), { ...inventory, segments: {} })
   })
   assert.ok(values.length < VALUES.length)
+  assert.equal(alerts.find(({ name }) => name === 'RecordsQuarantined')?.state, 'firing')
   const saved = Buffer.concat(quarantined)
   assert.deepEqual(
     VALUES.filter((value) => !values.includes(value) && !saved.includes(value)),

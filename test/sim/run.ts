@@ -12,11 +12,11 @@ export async function watched<T>(body: (loop: Loop) => Promise<T>): Promise<T> {
   }
   process.on('uncaughtException', note)
   process.on('unhandledRejection', note)
-  observeAssertions(note)
+  const stopObserving = observeAssertions(note)
   try {
     return await body({ repeat, uncaught: () => uncaught.shift() })
   } finally {
-    observeAssertions(undefined)
+    stopObserving()
     process.off('uncaughtException', note)
     process.off('unhandledRejection', note)
   }

@@ -35,9 +35,10 @@ export function simulate(...args: [...setups: TestSetup[], body: TestBody]): Pro
   const setup: TestSetup = Object.assign({}, ...setups)
   const { brokers = 3, seed = 1, warmUpMs, deadlineMs = 300_000 } = setup
   const world = simWorld(seed, setup.network)
+  let stopObserving = (): void => {}
   const run = (resolve: () => void, reject: (error: unknown) => void): void => {
     const violation = (what: string): void => reject(new Error(what))
-    observeAssertions(reject)
+    stopObserving = observeAssertions(reject)
     world.clock.after(deadlineMs, () => violation(`not done in ${deadlineMs} ms of virtual time`))
     const cluster = new Cluster(
       world,
@@ -51,9 +52,7 @@ export function simulate(...args: [...setups: TestSetup[], body: TestBody]): Pro
       .then(() => body(cluster))
       .then(resolve, reject)
   }
-  return driven(world.clock, () => new Promise<void>(run)).finally(() =>
-    observeAssertions(undefined),
-  )
+  return driven(world.clock, () => new Promise<void>(run)).finally(() => stopObserving())
 }
 
 /** The virtual milliseconds that `work` takes. */

@@ -26,6 +26,7 @@ import type {
   BrokerHooks,
   NamedListenerSettings,
   RunningBroker,
+  ServerOptions,
   ServerSettings,
 } from '../../server/types.ts'
 import { authOptions } from '../config/auth.ts'
@@ -35,6 +36,7 @@ import { CLUSTER_PORT_DEFAULT, defaultPolicy, type LoadedConfig } from '../confi
 import { objectStoreOptions, objectStoreSettings } from '../config/object-storage.ts'
 import { schemaDecoderOf } from '../config/schema-registry.ts'
 import { packageRoot } from '../version.ts'
+import { recordingFailedAssertions } from './failed-assertions.ts'
 import { clientsMax, delayedOpenLogger, openFilesMax, segmentFilesWithin } from './open-files.ts'
 import { startServerWithTls } from './tls.ts'
 
@@ -80,7 +82,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
   }
   const hosts = new HostCache(clock, log)
   const fileLimit = openFilesMax()
-  return startServerWithTls(config, {
+  const server: ServerOptions = {
     ports: {
       clock,
       random: systemRandom(),
@@ -112,7 +114,8 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
     version: options.version,
     hooks: options.hooks,
     ...(options.stopping !== undefined && { stopping: options.stopping }),
-  })
+  }
+  return recordingFailedAssertions(server.ports, () => startServerWithTls(config, server))
 }
 
 function directIoOf(config: ResolvedConfig, log: Log, dir: string): DirectIo | undefined {

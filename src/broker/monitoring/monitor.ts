@@ -136,6 +136,8 @@ export class Monitor {
         queue: { depth: this.queueDepth(), rises: this.queueTrend.rises },
         disk: { freeShare, isFull: store.isFull },
         damaged: this.damagedSegments(),
+        quarantined: ports.metrics.readGauge('eastguard_quarantined_segments') ?? 0,
+        failedAssertions: ports.metrics.readGauge('eastguard_failed_assertions') ?? 0,
         isCollectionSuspended: metadata.isCollectionSuspended,
         isRetentionHeld: ports.metrics.readGauge('eastguard_retention_held') === 1,
         repairStalledSeconds: ports.metrics.readGauge('eastguard_repair_stalled_seconds') ?? 0,

@@ -32,6 +32,8 @@ export type AlertName =
   | 'RetentionHeld'
   | 'CollectionSuspended'
   | 'DamageFound'
+  | 'RecordsQuarantined'
+  | 'AssertionFailed'
   | 'RepairStalled'
   | 'CompactionFailing'
   | 'CompactionOverdue'
@@ -120,6 +122,18 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     forMs: 0,
     hint: 'run scrub to list and repair the segments, and check the disk',
   },
+  RecordsQuarantined: {
+    severity: 'critical',
+    scope: 'broker',
+    forMs: 0,
+    hint: "copy the files in quarantine/ of its data directory elsewhere, and keep all brokers' logs; removing the files clears the alert",
+  },
+  AssertionFailed: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: "search the broker's log for 'an assertion failed' and report the bug; then run can-stop, and restart the broker",
+  },
   RepairStalled: {
     severity: 'warning',
     scope: 'broker',
@@ -166,7 +180,7 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     severity: 'warning',
     scope: 'broker',
     forMs: 0,
-    hint: 'run eg-cli backup to see the cause',
+    hint: 'run eg-cli backup --require-consistent to see the cause',
   },
   LagGrowing: {
     severity: 'warning',
@@ -189,6 +203,8 @@ export interface BrokerState {
   readonly queue: { readonly depth: number; readonly rises: number }
   readonly disk: { readonly freeShare: number; readonly isFull: boolean }
   readonly damaged: number
+  readonly quarantined: number
+  readonly failedAssertions: number
   readonly isRetentionHeld: boolean
   readonly isCollectionSuspended: boolean
   readonly repairStalledSeconds: number
@@ -280,6 +296,14 @@ export function* brokerConditions(broker: BrokerState): Generator<Condition> {
   if (damaged > 0) {
     const message = `damaged segments on broker ${subject}: ${damaged}`
     yield { name: 'DamageFound', subject, message }
+  }
+  if (broker.quarantined > 0) {
+    const message = `quarantined segments on broker ${subject}, with committed records that have left the log: ${broker.quarantined}`
+    yield { name: 'RecordsQuarantined', subject, message }
+  }
+  if (broker.failedAssertions > 0) {
+    const message = `failed assertions on broker ${subject} since it started: ${broker.failedAssertions}`
+    yield { name: 'AssertionFailed', subject, message }
   }
   if (broker.repairStalledSeconds >= REPAIR_STALLED_SECONDS) {
     const message = `broker ${subject} lacks segments and has copied none for ${broker.repairStalledSeconds} s`

@@ -5,7 +5,7 @@
 
 import { constants, setPriority } from 'node:os'
 import { parentPort, Worker as Thread } from 'node:worker_threads'
-import { assert } from '../../base/assert.ts'
+import { assert, reportAssertion } from '../../base/assert.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Worker, WorkerHandler } from '../../ports/worker.ts'
 
@@ -32,7 +32,9 @@ export class ThreadWorker<Request, Response> implements Worker<Request, Response
       this.pending = undefined
       if (!this.running) void this.thread.terminate()
     })
-    this.thread.on('error', (cause) => {
+    this.thread.on('error', (cause: unknown) => {
+      // An error keeps its name, but not its class, when it is copied from the thread.
+      if (cause instanceof Error && cause.name === 'AssertionFailed') reportAssertion(cause)
       this.endReason ??= new Error(`the worker thread crashed: ${messageOf(cause)}`, { cause })
     })
     this.exited = new Promise((resolve) => {

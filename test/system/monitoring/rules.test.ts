@@ -53,6 +53,8 @@ test('the metadata queue alert needs three rising windows and a deep queue', () 
       queue,
       disk,
       damaged: 0,
+      quarantined: 0,
+      failedAssertions: 0,
       isRetentionHeld: false,
       isCollectionSuspended: false,
       repairStalledSeconds: 0,

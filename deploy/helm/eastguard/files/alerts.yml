@@ -122,6 +122,20 @@ groups:
           summary: A broker holds damaged segments.
           runbook: docs/operate/alerts.md#damagefound
 
+      - alert: EastGuardRecordsQuarantined
+        expr: eastguard_quarantined_segments > 0
+        labels: { severity: critical }
+        annotations:
+          summary: A broker has set aside committed records that have left the log.
+          runbook: docs/operate/alerts.md#recordsquarantined
+
+      - alert: EastGuardAssertionFailed
+        expr: eastguard_failed_assertions > 0
+        labels: { severity: warning }
+        annotations:
+          summary: An assertion has failed on a broker that is still running.
+          runbook: docs/operate/alerts.md#assertionfailed
+
       - alert: EastGuardRepairStalled
         expr: eastguard_repair_stalled_seconds >= 300
         labels: { severity: warning }
