@@ -6,6 +6,8 @@ export const BASE_FEATURE_LEVEL = 1
 export const FEATURE_LEVEL_2 = 2
 /** The same for release 0.2.0. */
 export const FEATURE_LEVEL_3 = 3
+/** The same for release 0.3.0. */
+export const FEATURE_LEVEL_4 = 4
 
 /** The feature level that something needs, with its name for error messages. */
 export interface Requirement {

@@ -9,6 +9,7 @@ import { CAPABILITIES, type Capabilities } from '../../../src/broker/capabilitie
 import { featureLevel } from '../../../src/core/metadata/features.ts'
 import { OFFSETS_SECTION } from '../../../src/core/offsets/offset-store.ts'
 import { CLUSTER_SHARD } from '../../../src/model/cluster/shards.ts'
+import { FEATURE_LEVEL_3 } from '../../../src/model/cluster/versions.ts'
 import type { Datagrams } from '../../../src/ports/datagrams.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { PLAIN_BYTES_MAX, readPacket } from '../../../src/wire/swim/packet.ts'
@@ -87,10 +88,12 @@ function assertNegotiated({ logs }: Cluster, ...releases: Capabilities[]): void 
 async function upgrade(cluster: Cluster, old: Capabilities): Promise<void> {
   await restartAs(cluster, 0, NEXT)
   assertNegotiated(cluster, old)
-  await assert.rejects(useNewPolicyKey(cluster), {
-    code: 'UNSUPPORTED_VERSION',
-    message: /^retention_scope needs feature level 3; .* back: \d, \d$/,
-  })
+  if (old.featureLevel < FEATURE_LEVEL_3) {
+    await assert.rejects(useNewPolicyKey(cluster), {
+      code: 'UNSUPPORTED_VERSION',
+      message: /^retention_scope needs feature level 3; .* back: \d, \d$/,
+    })
+  } else await useNewPolicyKey(cluster)
   await restartAs(cluster, 1, NEXT)
   await restartAs(cluster, 1, old)
   await restartAs(cluster, 2, NEXT)

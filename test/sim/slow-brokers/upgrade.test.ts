@@ -50,7 +50,11 @@ async function writesWait(run: SlowRun): Promise<Recover> {
 }
 
 async function leftAndTakenBack(run: SlowRun, recover: Recover): Promise<void> {
-  await run.cluster.until('the level rises', () => run.featureLevel === 3, 10_000)
+  await run.cluster.until(
+    'the level rises',
+    () => run.featureLevel === CAPABILITIES.featureLevel,
+    10_000,
+  )
   await run.untilLeft(SLOW)
   assert.ok(run.messagesSent('broker-delays') > 0)
   recover()
