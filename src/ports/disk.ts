@@ -7,6 +7,11 @@
 // Any call may reject with a DiskError. A failed `sync` leaves the file in an unknown state and
 // must not be retried, so `sync` and `syncDir` never report the retriable fault `full`.
 
+/** The longest name of a file or directory on common file systems. A longer one fails with `io`. */
+export const NAME_BYTES_MAX = 255
+/** The longest path that a caller may use. The system's limit also has to hold the disk's root. */
+export const PATH_BYTES_MAX = 400
+
 export type DiskFault = 'not-found' | 'exists' | 'full' | 'read-only' | 'denied' | 'locked' | 'io'
 
 export class DiskError extends Error {

@@ -22,7 +22,7 @@ import { JOURNAL_DIR, openJournal, readJournal } from '../storage/journal/journa
 import { openLogStore } from '../storage/log-store.ts'
 import { PackedDisk } from '../storage/pack/packed-disk.ts'
 import { forgetDamage, renewDamage, unreadableDamage } from '../storage/recovery/damage-file.ts'
-import { renameUnnamedTopics } from '../storage/recovery/provisional-catalog.ts'
+import { renameTopicDirs } from '../storage/recovery/provisional-catalog.ts'
 import { acceptLosses } from '../storage/repair/accept-losses.ts'
 import { rebuildSegment } from '../storage/repair/rebuild.ts'
 import { type DataDirScan, scanDataDir } from '../storage/repair/scan-data-dir.ts'
@@ -98,7 +98,7 @@ async function repair(options: RepairOptions, dataDir: DataDir): Promise<void> {
   try {
     const state = journaledState(journal.recovered)
     const catalog = catalogOf(state.topics, dataDir.nodeId)
-    await renameUnnamedTopics(disk, catalog)
+    await renameTopicDirs(disk, catalog)
     if (await unreadableDamage(disk)) await renewDamage(disk, catalog)
     const facts = segmentFacts(state, dataDir.nodeId)
     const { states } = await scanDataDir(

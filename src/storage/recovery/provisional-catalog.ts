@@ -50,7 +50,7 @@ export class ProvisionalCatalog implements Catalog {
     ])
     // Such damage may affect segments that left no trace here, which only the metadata can list.
     if (wal.lost.length > 0 || inventory.fault !== undefined) await unavailable?.waitForAll()
-    for (const [topicId, name] of await renameUnnamedTopics(disk, this.catalog)) {
+    for (const [topicId, name] of await renameTopicDirs(disk, this.catalog)) {
       if (this.isUnavailable(topicId)) this.names.set(topicId, name)
     }
     for (const key of keys) this.add(key)
@@ -99,8 +99,11 @@ async function keysOnDisk(
   return [...keys.values()]
 }
 
-/** Replaces temporary directory names that the catalog can resolve. Returns all directory names. */
-export async function renameUnnamedTopics(
+/**
+ * Replaces temporary directory names that the catalog can resolve, and shortens those that a release
+ * before 0.4.0 made on a file system with longer names. Returns the topic name of each directory.
+ */
+export async function renameTopicDirs(
   disk: Disk,
   catalog: Catalog,
 ): Promise<ReadonlyMap<TopicId, string>> {
@@ -110,8 +113,9 @@ export async function renameUnnamedTopics(
     if (dir === undefined) continue
     const name = dir.name === UNNAMED ? (catalog.topicName(dir.id) ?? UNNAMED) : dir.name
     names.set(dir.id, name)
-    if (name === dir.name) continue
-    await disk.rename(topicDir(UNNAMED, dir.id), topicDir(name, dir.id))
+    const path = `${TOPICS_DIR}/${entry.name}`
+    if (path === topicDir(name, dir.id)) continue
+    await disk.rename(path, topicDir(name, dir.id))
     await disk.syncDir(TOPICS_DIR)
   }
   return names

@@ -5,16 +5,22 @@
 //   .cut             redo file of a truncation in progress (truncation.ts)
 //   .<token>.state   the range state at the start of the segment
 //   .<token>.tail    the segment's last entries, for replicas that lack them
+//
+// The topic id identifies a directory, and the name only helps operators. A name that would make
+// the directory's name too long for a file system is cut short and ends in `+`.
 
 import { type TopicId, topicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
+import { NAME_BYTES_MAX } from '../../ports/disk.ts'
 
 export const TOPICS_DIR = 'topics'
 /** The temporary name of a topic whose metadata is unavailable. It is not a valid topic name. */
 export const UNNAMED = '+unnamed'
 
+/** `name` may also be the one that `parseTopicDir` returns. Topic names are ASCII. */
 export function topicDir(name: string, id: TopicId): string {
-  return `${TOPICS_DIR}/${name}-${id}`
+  const room = NAME_BYTES_MAX - id.length - 1
+  return `${TOPICS_DIR}/${name.length <= room ? name : `${name.slice(0, room - 1)}+`}-${id}`
 }
 
 export function rangeDir(name: string, key: SegmentKey): string {
