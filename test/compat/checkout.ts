@@ -13,6 +13,7 @@ export type Sdk = typeof sdk
 export const ROLLING_RELEASES = [
   { version: '0.1.0', commit: '8a8702ba', level: 1 },
   { version: '0.2.0', commit: '8f802ab1', level: 2 },
+  { version: '0.3.0', commit: 'ef389704', level: 3 },
 ] as const
 
 export interface Output {

@@ -39,6 +39,13 @@ type Released = typeof commands &
   }
 
 const FORMATS = 'formats.json.gz'
+/** By a release's feature level: how many kinds of random commands must be too new for it. */
+const GATED_MIN: Readonly<Record<number, number>> = { 1: 4, 2: 1 }
+/** A policy key of each feature level that added some. */
+const NEWER_SNAPSHOTS = [
+  { level: 2, keys: { maxCompactionLagMs: 5 }, error: /snapshot version 6/ },
+  { level: 3, keys: { retentionScope: 'topic' }, error: /snapshot version 8/ },
+] as const
 
 function offsetsRecord(group: string, offset: number, chance: Prng): Uint8Array {
   const place = { topicId: topic(1), partition: chance.below(3) }
@@ -116,10 +123,8 @@ for (const release of releases(FORMATS)) {
       assert.deepEqual(snapshot, old.encodeSnapshot(theirs), `seed ${seed}`)
       assert.deepEqual(old.encodeSnapshot(old.decodeSnapshot(snapshot)), snapshot)
     }
-    assert.ok(
-      gated.size >= (featureLevel === 1 ? 4 : 1),
-      `only ${[...gated].join(', ')} were gated`,
-    )
+    const least = GATED_MIN[featureLevel] ?? 0
+    assert.ok(gated.size >= least, `only ${[...gated].join(', ')} were gated`)
   })
 
   test(`exactly the policy keys that ${release} lacks need a higher feature level`, () => {
@@ -129,15 +134,13 @@ for (const release of releases(FORMATS)) {
     }
   })
 
-  test(`a snapshot that ${release} cannot read has a newer version`, () => {
-    const state = machine.emptyState()
-    const [keys, error] =
-      featureLevel === 1
-        ? [{ maxCompactionLagMs: 5 }, /snapshot version 6/]
-        : [{ retentionScope: 'topic' as const }, /snapshot version 8/]
-    machine.apply(state, createTopic({ policy: policy(keys) }), 1)
-    assert.throws(() => old.decodeSnapshot(snapshots.encodeSnapshot(state)), error)
-  })
+  for (const { keys, error } of NEWER_SNAPSHOTS.filter(({ level }) => level === featureLevel + 1)) {
+    test(`a snapshot that ${release} cannot read has a newer version`, () => {
+      const state = machine.emptyState()
+      machine.apply(state, createTopic({ policy: policy(keys) }), 1)
+      assert.throws(() => old.decodeSnapshot(snapshots.encodeSnapshot(state)), error)
+    })
+  }
 
   for (const [name, type, oldType, recordOf] of [
     ['offsets', OFFSETS_SECTION, old.OFFSETS_SECTION, offsetsRecord],

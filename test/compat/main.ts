@@ -10,8 +10,10 @@ import { load, type Sdk, withBroker } from './checkout.ts'
 import { FEATURES, writeFeatures } from './features.ts'
 import { FIXTURES, fileWith, pack, tempDir } from './fixtures.ts'
 import { LEVEL_2, writeLevel2 } from './level-2.ts'
+import { LEVEL_3, writeLevel3 } from './level-3.ts'
 import { forceSnapshots, kafkaAt } from './metadata-snapshots.ts'
 import { POLICY, STORED, write } from './records.ts'
+import { STRICKEN, writeStricken } from './stricken.ts'
 import { surfaceOf } from './surface.ts'
 
 const CLIENT_ENTRY = `
@@ -96,6 +98,9 @@ const checkout = resolve(path)
 const target = join(FIXTURES, version)
 // Fails if the folder exists: the fixtures of a release are never overwritten.
 mkdirSync(target)
+// Later releases can name the directory of every topic.
+if (version === '0.3.0') writeFileSync(join(target, STRICKEN), pack(await writeStricken(checkout)))
+writeFileSync(join(target, LEVEL_3), pack(await writeLevel3(checkout)))
 writeFileSync(join(target, LEVEL_2), pack(await writeLevel2(checkout)))
 writeFileSync(join(target, 'data-dir.json.gz'), pack(await writeDataDir(checkout)))
 writeFileSync(join(target, 'client.json.gz'), pack(bundle(checkout, CLIENT_ENTRY, 'client.mjs')))

@@ -3,11 +3,13 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
+import { statusOf } from '../support/broker-process.ts'
 import { within } from '../support/time.ts'
 import { load, type Output, run, type Sdk, withBroker } from './checkout.ts'
 import { FEATURES, withSecuredBroker } from './features.ts'
 import { fileWith, pathsIn, releases, tempDir, unpack } from './fixtures.ts'
 import { LEVEL_2, unpackSite, withStoreBroker } from './level-2.ts'
+import { LEVEL_3, withFullBroker } from './level-3.ts'
 import { typeFacts } from './type-facts.ts'
 
 /** Run in this order against the data fixture. The last two fail. */
@@ -60,6 +62,17 @@ const LEVEL_2_COMMANDS = [
   'restore --topic offloaded',
   'describe-topic offloaded',
   'backup',
+]
+
+/** Run in this order against the fixture with stored settings and a consistent backup. */
+const LEVEL_3_COMMANDS = [
+  'describe-config',
+  'alter-config auto_balance=off',
+  'finalize-upgrade --dry-run',
+  'can-stop compat',
+  'verify-backup',
+  'list-backups',
+  'export-orphans',
 ]
 
 const HTTP_READS = [
@@ -221,6 +234,21 @@ async function level2Facts(root: string, release: string): Promise<string[]> {
   })
 }
 
+async function level3Facts(root: string, release: string): Promise<string[]> {
+  if (!releases(LEVEL_3).includes(release)) return []
+  return await withFullBroker(root, unpack(release, LEVEL_3), 'SIGKILL', async (broker) => {
+    const cli = `eg-cli --json --seeds ${broker.seeds[0]} --user admin --password-file ${broker.passwordFile}`
+    const caughtUp = () => statusOf('127.0.0.1', broker.httpPort, '/readyz/caught-up')
+    await within(30_000, 'the broker catches up', async () => (await caughtUp()) === 200)
+    return [
+      'route /readyz/caught-up 200',
+      ...LEVEL_3_COMMANDS.flatMap((command) =>
+        outputFacts(command, run(root, `${cli} ${command}`)),
+      ),
+    ]
+  })
+}
+
 /** Each version that ApiVersions 0 advertises. */
 async function kafkaFacts(port: number): Promise<string[]> {
   const socket = connect(port, '127.0.0.1')
@@ -284,6 +312,7 @@ export async function surfaceOf(
     ...(await brokerFacts(root, release)),
     ...(await featureFacts(root, release)),
     ...(await level2Facts(root, release)),
+    ...(await level3Facts(root, release)),
   ]
   return [...new Set(facts)].sort()
 }

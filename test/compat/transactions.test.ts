@@ -7,6 +7,7 @@ import { startBroker } from '../../src/testing.ts'
 import { load, type Sdk } from './checkout.ts'
 import { releases, unpack } from './fixtures.ts'
 import { LEVEL_2 } from './level-2.ts'
+import { LEVEL_3 } from './level-3.ts'
 
 const topic = 'transfers'
 
@@ -30,10 +31,13 @@ for (const release of releases()) {
       await transaction.send({ topic, messages: [{ value }] })
       return transaction
     }
+    // From 0.3.0, a read to the end waits for open transactions unless it is told to stop.
+    const stop = releases(LEVEL_3).includes(release) && { onOpenTransaction: 'stop' as const }
     // By default, a consumer fails at lost records.
     const read = async (stopAtEnd: boolean, last?: string): Promise<string[]> => {
       const found: string[] = []
-      for await (const record of client.consumer({ topic, from: 'earliest', stopAtEnd })) {
+      const options = { topic, from: 'earliest' as const, stopAtEnd, ...(stopAtEnd && stop) }
+      for await (const record of client.consumer(options)) {
         const value = Buffer.from(record.value ?? []).toString()
         found.push(`${record.offset} ${value}`)
         if (value === last) break

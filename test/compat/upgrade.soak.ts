@@ -32,8 +32,8 @@ async function upgrade(
   t: TestContext,
   { version, commit, level: oldLevel }: (typeof ROLLING_RELEASES)[number],
 ): Promise<void> {
-  // One upgrade is finalized by an operator, and the other by itself.
-  const isHeld = oldLevel === 1
+  // The upgrade from 0.2.0 is finalized by itself, and the others by an operator.
+  const isHeld = oldLevel !== 2
   // Unlike a flag, the variable is ignored by a release that does not know it.
   process.env['EASTGUARD_UPGRADE_FINALIZATION'] = isHeld ? 'manual' : 'auto'
   const release = buildCommit(commit)
@@ -112,7 +112,7 @@ async function upgrade(
 
   await restart(a, undefined, oldLevel)
   // An upgraded broker names the feature level, and an older one does not know the key.
-  for (const useNewKey of oldLevel === 1 ? [limitLag, limitRanges] : [limitRanges])
+  for (const useNewKey of [limitLag, limitRanges].slice(oldLevel - 1))
     await assert.rejects(useNewKey(), { code: /^(UNSUPPORTED_VERSION|INVALID_POLICY)$/ })
   await restart(b, undefined, oldLevel)
   await transactEarly()
