@@ -14,3 +14,9 @@ export function tempDir(name: string): string {
   made.push(dir)
   return dir
 }
+
+/** A path of exactly `bytes` below `dir`, whose names all fit a file system. */
+export function deepPath(dir: string, bytes: number): string {
+  const rest = bytes - Buffer.byteLength(dir) - 2
+  return `${dir}/${`${'d'.repeat(199)}/`.repeat(Math.floor(rest / 200))}${'e'.repeat(1 + (rest % 200))}`
+}

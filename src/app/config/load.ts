@@ -10,6 +10,7 @@ import { ADDRESS_FORM, parseAddress } from '../../base/address.ts'
 import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { nearestName } from '../../base/nearest-name.ts'
+import { ROOT_BYTES_MAX } from '../../io/disk/file-disk.ts'
 import { shortLabel } from '../../model/cluster/label.ts'
 import { isShardCount } from '../../model/cluster/shards.ts'
 import { HOST_BYTES_MAX, NAME_BYTES_MAX } from '../../model/cluster/swim.ts'
@@ -274,6 +275,12 @@ function relationFaults(config: ResolvedConfig): string[] {
   const { walDir, dataDir } = config
   if (walDir !== '' && (resolve(walDir) + sep).startsWith(resolve(dataDir) + sep))
     faults.push(`wal_dir is ${walDir}: it must lie outside data_dir, or be left out`)
+  const dataDirBytes = Buffer.byteLength(resolve(dataDir))
+  if (dataDirBytes > ROOT_BYTES_MAX) {
+    faults.push(
+      `the path of data_dir has ${dataDirBytes} bytes: at most ${ROOT_BYTES_MAX} leave room for the files of every topic, so name the directory through a shorter symbolic link`,
+    )
+  }
   if (config.unflushedBytesMax >= config.cacheBytes) {
     faults.push(
       `unflushed_bytes_max is ${config.unflushedBytesMax}: it must be less than cache_bytes, ${config.cacheBytes}`,

@@ -10,7 +10,14 @@ import fs from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { assert } from '../../base/assert.ts'
-import type { DirEntry, Disk, DiskFile, DiskSpace, OpenOptions } from '../../ports/disk.ts'
+import {
+  type DirEntry,
+  type Disk,
+  type DiskFile,
+  type DiskSpace,
+  type OpenOptions,
+  PATH_BYTES_MAX,
+} from '../../ports/disk.ts'
 import type { DirectIo } from './direct-io.ts'
 import { diskError, errorCode, syncError } from './faults.ts'
 import { takeLock } from './lock.ts'
@@ -19,6 +26,11 @@ import { PaddedFile } from './padded-file.ts'
 import { remove } from './remove.ts'
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR } = constants
+
+/** The system's limit on a path, which includes a final zero byte. */
+const SYSTEM_PATH_BYTES = process.platform === 'linux' ? 4096 : 1024
+/** The longest absolute path of a root that leaves room for a slash and any path of the port. */
+export const ROOT_BYTES_MAX: number = SYSTEM_PATH_BYTES - PATH_BYTES_MAX - 2
 
 const DIRECTORY_MODE = 0o700
 

@@ -16,7 +16,9 @@ import {
   type DiskFile,
   type DiskLock,
   type DiskSpace,
+  NAME_BYTES_MAX,
   type OpenOptions,
+  PATH_BYTES_MAX,
 } from '../../ports/disk.ts'
 import { diskFault, type Operation } from './disk-faults.ts'
 import { PAGE_BYTES, SimFile, type SurvivalOdds } from './sim-file.ts'
@@ -53,7 +55,12 @@ export class MountedDisk implements Disk {
   }
 
   private operate<T>(work: DiskWork<T>): Promise<T> {
-    return this.device.operate(this.mount, work)
+    const { kind, path, to = '' } = work.what
+    if (!isTooLong(path) && !isTooLong(to)) return this.device.operate(this.mount, work)
+    const run = (): never => {
+      throw new DiskError('io', path, `cannot ${kind} ${path}: a name is too long (ENAMETOOLONG)`)
+    }
+    return this.device.operate(this.mount, { what: work.what, run })
   }
 
   open(path: string, options: OpenOptions): Promise<DiskFile> {
@@ -327,4 +334,12 @@ const NO_NAME = /(?:^|\/)\.{0,2}(?:\/|$)/
 function checkPath(path: string): void {
   const inside = path === '.' || !(NO_NAME.test(path) || path.includes('\0'))
   assert(inside, `"${path}" is not a path inside the data directory`)
+}
+
+/** As on a real disk whose root has the longest path allowed. */
+function isTooLong(path: string): boolean {
+  const bytes = Buffer.byteLength(path)
+  if (bytes <= NAME_BYTES_MAX) return false
+  const names = path.split('/')
+  return bytes > PATH_BYTES_MAX || names.some((name) => Buffer.byteLength(name) > NAME_BYTES_MAX)
 }

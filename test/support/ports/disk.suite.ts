@@ -1,7 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { type Disk, DiskError, type DiskFault, type DiskFile } from '../../../src/ports/disk.ts'
+import {
+  type Disk,
+  DiskError,
+  type DiskFault,
+  type DiskFile,
+  NAME_BYTES_MAX,
+  PATH_BYTES_MAX,
+} from '../../../src/ports/disk.ts'
 
 export type WithDisk = (body: (disk: Disk) => Promise<void>) => Promise<void>
 
@@ -158,6 +165,37 @@ export function diskSuite(name: string, withDisk: WithDisk): void {
   check('total and free space are reported', async (disk) => {
     const { totalBytes, freeBytes } = await disk.space()
     assert.ok(totalBytes >= freeBytes && freeBytes > 0)
+  })
+
+  check('the longest name and the longest path work', async (disk) => {
+    const dir = 'd'.repeat(NAME_BYTES_MAX)
+    const path = `${dir}/`.padEnd(PATH_BYTES_MAX, 'f')
+    await disk.makeDir(dir)
+    await (await disk.open(path, { mode: 'create' })).close()
+    await disk.syncDir(dir)
+    await disk.rename(path, `${'é'.repeat(127)}x`)
+    await disk.rename(`${'é'.repeat(127)}x`, path)
+    assert.equal((await disk.list(dir)).length, 1)
+    await disk.remove(dir)
+    assert.deepEqual(await disk.list('.'), [])
+  })
+
+  check('a name or a path that is too long fails every call as an IO error', async (disk) => {
+    await (await disk.open('a', { mode: 'create' })).close()
+    const paths = ['n'.repeat(NAME_BYTES_MAX + 1), `${'p/'.repeat(2048)}p`]
+    // Some other systems count characters.
+    if (process.platform === 'linux') paths.push('é'.repeat(128))
+    for (const path of paths) {
+      await refused('io', disk.open(path, { mode: 'create' }))
+      await refused('io', disk.open(path, { mode: 'read' }))
+      await refused('io', disk.makeDir(path))
+      await refused('io', disk.list(path))
+      await refused('io', disk.syncDir(path))
+      await refused('io', disk.rename('a', path))
+      await refused('io', disk.rename(path, 'b'))
+      await refused('io', disk.remove(path))
+    }
+    assert.deepEqual(await disk.list('.'), [{ name: 'a', kind: 'file' }])
   })
 
   check('paths outside the root directory and malformed paths are refused', async (disk) => {

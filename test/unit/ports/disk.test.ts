@@ -4,15 +4,28 @@ import { once } from 'node:events'
 import { chmod, link, mkdir, open, readdir, stat, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { fileDisk } from '../../../src/io/disk/file-disk.ts'
+import { fileDisk, ROOT_BYTES_MAX } from '../../../src/io/disk/file-disk.ts'
 import { MIB } from '../../../src/model/topic/policy.ts'
-import { DiskError } from '../../../src/ports/disk.ts'
+import { DiskError, PATH_BYTES_MAX } from '../../../src/ports/disk.ts'
 import { simDisk } from '../../../src/sim/ports/disk.ts'
 import { diskSuite, refused } from '../../support/ports/disk.suite.ts'
+import { deepPath } from '../../support/temp-dir.ts'
 import { inTempDir } from '../../support/virtual-time.ts'
 
 diskSuite('file', (body) => inTempDir((dir) => body(fileDisk(dir))))
 diskSuite('simulated', (body) => body(simDisk().mount()))
+
+test('the simulated disk has the path limit of a real disk with the deepest root', () =>
+  inTempDir(async (dir) => {
+    const real = fileDisk(deepPath(dir, ROOT_BYTES_MAX))
+    for (const disk of [real, simDisk().mount()]) {
+      const lock = await disk.lock('lock')
+      const start = `${'d'.repeat(200)}/`
+      await disk.makeDir(start.padEnd(PATH_BYTES_MAX, 'a'))
+      await refused('io', disk.makeDir(start.padEnd(PATH_BYTES_MAX + 1, 'b')))
+      await lock.release()
+    }
+  }))
 
 const FILE_DISK = new URL('../../../src/io/disk/file-disk.js', import.meta.url).href
 

@@ -2,6 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { authOptions } from '../../../../src/app/config/auth.ts'
 import { configOf, type LoadedConfig, loadConfig } from '../../../../src/app/config/load.ts'
+import { ROOT_BYTES_MAX } from '../../../../src/io/disk/file-disk.ts'
+import { deepPath } from '../../../support/temp-dir.ts'
 
 const VARIABLES = { HOME: '/home/app', VOLUME: '/mnt/a$b', EMPTY: '' }
 
@@ -87,6 +89,12 @@ test('a secret that is given in place of the name of its file is not repeated', 
   assert.throws(() => authOptions(config), {
     message: /^the file \*+ \(admin_password_file\) cannot be used: the file does not exist$/,
   })
+})
+
+test('a data_dir that leaves no room for the files of a long topic name is refused', () => {
+  const deepest = deepPath('/é', ROOT_BYTES_MAX)
+  assert.equal(withDataDir(deepest).config.dataDir, deepest)
+  assert.throws(() => withDataDir(`${deepest}x`), /data_dir has \d+ bytes.*shorter symbolic link/)
 })
 
 test('wal_dir is expanded like data_dir, and must lie outside it', () => {
