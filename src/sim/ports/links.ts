@@ -18,6 +18,12 @@ export interface LinkConditions {
   /** Probability per packet. Connections retransmit lost chunks. */
   readonly packetLoss: number
   readonly packetDoubling: number
+  /** Larger packets vanish, as on a path whose MTU is misconfigured. Retransmitting does not help. */
+  readonly packetBytesMax: number
+  readonly dropsDatagrams: boolean
+  /** TCP ports of the destination to which a firewall refuses connections, or drops their packets. */
+  readonly refusedPorts: readonly number[]
+  readonly droppedPorts: readonly number[]
 }
 
 const CHUNK_BYTES_MAX = 64 * 1024
@@ -87,8 +93,9 @@ export class Link {
   }
 
   /** Decides whether a stream chunk is lost. Datagram loss is decided separately. */
-  losesChunk(): boolean {
-    const { packetLoss } = this.conditions
+  losesChunk(bytes: number): boolean {
+    const { packetLoss, packetBytesMax } = this.conditions
+    if (bytes > packetBytesMax) return true
     return packetLoss > 0 && this.chances.faults.float() < packetLoss
   }
 
@@ -128,11 +135,20 @@ export interface LinkWorld {
 
 /** Copies field by field to keep the object shape monomorphic on the hot path. */
 function changed(before: LinkConditions, change: Partial<LinkConditions>): LinkConditions {
-  const { cut, latencyMs, stragglers, stragglerMs, bytesPerMs, packetLoss, packetDoubling } = {
-    ...before,
-    ...change,
+  const merged = { ...before, ...change }
+  return {
+    cut: merged.cut,
+    latencyMs: merged.latencyMs,
+    stragglers: merged.stragglers,
+    stragglerMs: merged.stragglerMs,
+    bytesPerMs: merged.bytesPerMs,
+    packetLoss: merged.packetLoss,
+    packetDoubling: merged.packetDoubling,
+    packetBytesMax: merged.packetBytesMax,
+    dropsDatagrams: merged.dropsDatagrams,
+    refusedPorts: merged.refusedPorts,
+    droppedPorts: merged.droppedPorts,
   }
-  return { cut, latencyMs, stragglers, stragglerMs, bytesPerMs, packetLoss, packetDoubling }
 }
 
 export class Links {

@@ -42,7 +42,7 @@ export interface SimNetwork {
   /** Calls a host's HTTP handler, bypassing the links. */
   request(to: Address, request: HttpRequest): Promise<HttpResponse>
 
-  /** Updates the given conditions of one directed link. */
+  /** Updates the given conditions of one directed link. Closing a port also ends its connections. */
   change(from: string, to: string, conditions: Partial<LinkConditions>): void
   /** Nothing passes from one host to the other, in that direction. */
   cut(from: string, to: string): void
@@ -124,6 +124,10 @@ class Network implements SimNetwork {
         bytesPerMs: Number.POSITIVE_INFINITY,
         packetLoss,
         packetDoubling,
+        packetBytesMax: Number.POSITIVE_INFINITY,
+        dropsDatagrams: false,
+        refusedPorts: [],
+        droppedPorts: [],
       },
     )
   }
@@ -222,6 +226,11 @@ class Network implements SimNetwork {
 
   change(from: string, to: string, conditions: Partial<LinkConditions>): void {
     this.links.change(from, to, conditions)
+    const { refusedPorts = [], droppedPorts = [] } = conditions
+    for (const connection of this.endsAt(from).filter(({ remote }) => remote.host === to)) {
+      if (refusedPorts.includes(connection.remote.port)) connection.reset()
+      else if (droppedPorts.includes(connection.remote.port)) connection.blackHole()
+    }
   }
 
   cut(from: string, to: string): void {

@@ -99,7 +99,7 @@ export class Pipe {
   private arrive(chunk: Chunk, left: boolean): void {
     if (this.state === 'dropped') return
     const { back, link } = this.options
-    if (!left || !this.passes() || link.losesChunk()) {
+    if (!left || !this.passes() || link.losesChunk(chunk.bytes)) {
       this.lost.push(chunk)
       this.stall()
       return

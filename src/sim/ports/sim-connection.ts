@@ -166,10 +166,15 @@ export class SimConnection implements Connection {
     this.line.counts.halfOpen++
   }
 
-  /** Times this end out and silently drops the peer's further traffic. */
-  abandon(): void {
+  /** Silently drops all further traffic in both directions. */
+  blackHole(): void {
     this.out.blackHole()
     this.peer?.out.blackHole()
+  }
+
+  /** Times this end out and silently drops the peer's further traffic. */
+  abandon(): void {
+    this.blackHole()
     this.giveUp()
     this.line.counts.halfOpen++
   }

@@ -72,8 +72,9 @@ function send(
   arrivals: Map<string, number>,
 ): void {
   const path = link(from.host, to.host)
-  const { packetLoss, packetDoubling } = path.conditions
-  if (rng.float() < packetLoss || !path.passes || path.isCongested) {
+  const { packetLoss, packetDoubling, packetBytesMax, dropsDatagrams } = path.conditions
+  const isFiltered = dropsDatagrams || packet.length > packetBytesMax
+  if (rng.float() < packetLoss || !path.passes || path.isCongested || isFiltered) {
     counts.lostPackets++
     return
   }

@@ -98,8 +98,10 @@ function call(caller: Caller, to: Address, told: Call, retryMs: number = RETRY_M
   const left = link.passes
   clock.after(link.delay(0), () => {
     if (!left || !link.passes || !back.passes) return unanswered()
+    const { refusedPorts, droppedPorts } = link.conditions
+    if (droppedPorts.includes(to.port)) return unanswered()
     const acceptor = caller.acceptorAt(to)
-    if (acceptor === undefined) return told.refused()
+    if (acceptor === undefined || refusedPorts.includes(to.port)) return told.refused()
     if (told.over()) return
     const [near, peer] = caller.connect(to, acceptor)
     acceptor.gate.pass(() => acceptor.accept(peer))
