@@ -51,6 +51,11 @@ export class MembersMetrics {
     for (const [state, help] of STATES) {
       metrics.gauge(`eastguard_members_${state}`, help, () => this.count(state))
     }
+    metrics.gauge(
+      'eastguard_members_without_udp',
+      'Other brokers that answer probes over TCP but not over UDP',
+      () => swim.withoutUdp().length,
+    )
   }
 
   private count(state: MemberState): number {

@@ -1,9 +1,11 @@
 // The SWIM failure detector. It probes one member per period in shuffled round-robin order, which
 // bounds the time between probes of each member:
 //
-//     0        pingTimeout                                                    period (both times the health factor)
-//     ├─ ping ──────┼─ ping-request to helpers ── each pings it too ──────────────┤ no ack: suspect
-//     │             │                             ack, or nack at 80 % of theirs  │
+//     0        pingTimeout                       2 × pingTimeout          period (all times the health factor)
+//     ├─ ping ──────┼─ ping-request to helpers ────────┼─ sync over TCP ─────┤ no answer: suspect
+//     │             │  ack, or nack at 80 % of theirs  │                     │
+//
+// The sync keeps a member alive, and gossip flowing, where a firewall drops UDP.
 //
 // A member that others suspect is probed next, so that the suspicion is quickly refuted or
 // confirmed. A helper's nack shows that only the target is unreachable; missing nacks suggest a
@@ -18,6 +20,8 @@ import type { MemberRecord } from './table.ts'
 
 /** Fraction of the ping time-out after which a nack is sent, so that it arrives in time. */
 const NACK_SHARE = 0.8
+/** Packet loss rarely explains this many probes in a row that only TCP has answered. */
+const SYNC_ONLY_PROBES = 3
 /** Limit on concurrent indirect pings for other members. */
 const RELAYS_MAX = 256
 
@@ -26,10 +30,12 @@ interface Probe {
   readonly boot: BootIdentity
   readonly sequence: number
   readonly helpersDue: number
+  readonly syncDue: number
   readonly ends: number
   readonly helpers: Set<NodeId>
   readonly nacks: Set<NodeId>
   indirectSent: boolean
+  syncSent: boolean
   answered: boolean
 }
 
@@ -47,14 +53,18 @@ interface Relay {
 export class FailureDetector {
   private readonly host: SwimHost
   private readonly suspect: (node: NodeId) => void
+  private readonly sync: (to: Address) => void
+  /** For each member, how many probes in a row only the sync has answered. */
+  private readonly syncOnly = new Map<NodeId, number>()
   private probe: Probe | undefined
   private nextPeriod: number
   private order: NodeId[] = []
   private relays = new Map<number, Relay>()
   private sequence: number
 
-  constructor(host: SwimHost, suspect: (node: NodeId) => void) {
+  constructor(host: SwimHost, suspect: (node: NodeId) => void, sync: (to: Address) => void) {
     this.host = host
+    this.sync = sync
     this.suspect = suspect
     this.sequence = host.below(0x1_0000_0000)
     // Jitter keeps members that start together from probing together.
@@ -69,6 +79,9 @@ export class FailureDetector {
     if (probe !== undefined && !probe.indirectSent && !probe.answered && now >= probe.helpersDue) {
       this.probeIndirectly(probe)
     }
+    if (probe !== undefined && !probe.syncSent && !probe.answered && now >= probe.syncDue) {
+      this.probeBySync(probe)
+    }
     this.tickRelays()
     if (now >= this.nextPeriod) {
       this.finishProbe()
@@ -80,8 +93,8 @@ export class FailureDetector {
   get nextTick(): number {
     const { probe, nextPeriod } = this
     let next = nextPeriod
-    if (probe !== undefined && !probe.indirectSent && !probe.answered) {
-      next = Math.min(next, probe.helpersDue)
+    if (probe !== undefined && !probe.syncSent && !probe.answered) {
+      next = Math.min(next, probe.indirectSent ? probe.syncDue : probe.helpersDue)
     }
     for (const relay of this.relays.values()) {
       next = Math.min(next, relay.nacked ? relay.ends : relay.nackAt)
@@ -95,7 +108,8 @@ export class FailureDetector {
     this.nextPeriod += ms
     const { probe } = this
     if (probe !== undefined) {
-      this.probe = { ...probe, helpersDue: probe.helpersDue + ms, ends: probe.ends + ms }
+      const { helpersDue, syncDue, ends } = probe
+      this.probe = { ...probe, helpersDue: helpersDue + ms, syncDue: syncDue + ms, ends: ends + ms }
     }
   }
 
@@ -117,10 +131,12 @@ export class FailureDetector {
       boot: target.member,
       sequence: this.nextSequence(),
       helpersDue: host.now + pingTimeoutMs * factor,
+      syncDue: host.now + 2 * pingTimeoutMs * factor,
       ends: this.nextPeriod,
       helpers: new Set(),
       nacks: new Set(),
       indirectSent: false,
+      syncSent: false,
       answered: false,
     }
     this.ping(target, this.probe.sequence)
@@ -179,6 +195,12 @@ export class FailureDetector {
     }
   }
 
+  private probeBySync(probe: Probe): void {
+    probe.syncSent = true
+    const record = this.host.table.get(probe.target)
+    if (record !== undefined) this.sync(record.member.profile.cluster)
+  }
+
   private finishProbe(): void {
     const { host, probe } = this
     this.probe = undefined
@@ -192,6 +214,7 @@ export class FailureDetector {
     if (record === undefined || !isLive(record.member.state)) return
     if (compareBoots(record.member, probe.boot) !== 0) return
     host.counters.probesFailed++
+    this.syncOnly.delete(probe.target)
     const { helpers, nacks } = probe
     host.health.degrade(helpers.size === 0 ? 1 : helpers.size - nacks.size)
     this.suspect(probe.target)
@@ -222,10 +245,27 @@ export class FailureDetector {
 
   // Answers.
 
+  onSyncAnswer(from: NodeId): void {
+    const { probe } = this
+    if (probe?.target !== from || probe.answered || !probe.syncSent) return
+    probe.answered = true
+    this.syncOnly.set(from, (this.syncOnly.get(from) ?? 0) + 1)
+  }
+
+  /** The live members that answer over TCP, but whose UDP packets do not arrive. */
+  withoutUdp(): readonly NodeId[] {
+    return [...this.syncOnly].flatMap(([node, probes]) => {
+      const state = this.host.table.get(node)?.member.state
+      return probes >= SYNC_ONLY_PROBES && state !== undefined && isLive(state) ? node : []
+    })
+  }
+
   onAck(from: NodeId, sequence: number): void {
+    this.syncOnly.delete(from)
     const { probe } = this
     if (probe?.sequence === sequence && (from === probe.target || probe.helpers.has(from))) {
       probe.answered = true
+      this.syncOnly.delete(probe.target)
       return
     }
     const relay = this.relays.get(sequence)

@@ -172,7 +172,8 @@ export class StateSync {
     return member !== undefined && isLive(member.state) && member.boot >= unless.boot
   }
 
-  private begin(to: Address): void {
+  /** Starts a sync now, unless too many are running. */
+  begin(to: Address): void {
     const { host } = this
     if (this.inFlight.some((sync) => sameAddress(sync.to, to))) return
     if (this.inFlight.length >= AT_ONCE_MAX) return

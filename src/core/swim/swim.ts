@@ -110,7 +110,11 @@ export class Swim implements SwimHost {
       onSuspicionExpiring: (record) => this.detector.pingOnce(record),
       onSuperseded: ({ boot: later }) => this.refuse(later),
     })
-    this.detector = new FailureDetector(this, (suspect) => this.membership.suspect(suspect))
+    this.detector = new FailureDetector(
+      this,
+      (suspect) => this.membership.suspect(suspect),
+      (to) => this.stateSync.begin(to),
+    )
     this.stateSync = new StateSync(this)
     this.membership.gossipSelf()
   }
@@ -202,6 +206,11 @@ export class Swim implements SwimHost {
   memberOf(node: NodeId): Member | undefined {
     const { self } = this.table
     return node === self.node ? self : this.table.get(node)?.member
+  }
+
+  /** The live members that answer only over TCP. */
+  withoutUdp(): readonly NodeId[] {
+    return this.detector.withoutUdp()
   }
 
   view(): View {
@@ -439,7 +448,9 @@ export class Swim implements SwimHost {
       this.emit({ kind: 'cluster', cluster: this.cluster })
     }
     if (answer.cluster.id !== this.cluster.id) return this.onForeignCluster(answer.cluster, to)
-    if (this.admits(answer)) this.merge(answer)
+    if (!this.admits(answer)) return
+    this.merge(answer)
+    this.detector.onSyncAnswer(answer.from)
   }
 
   syncFailed(to: Address, now: number): void {

@@ -289,7 +289,8 @@ test('a SWIM state sync is served to members and new brokers, and otherwise refu
 })
 
 test('a SWIM member requests a state sync from senders that stay unknown, up to a limit', () => {
-  const bench = new Bench()
+  // A probe that gets no answer in time would start a sync too.
+  const bench = new Bench({ periodMs: 10_000, pingTimeoutMs: 3000 })
   bench.receive(packetOf(1), at(1))
   bench.receive(packetOf(2), at(2))
   bench.hear(9, alive(2))
