@@ -78,8 +78,50 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
             exp_annotations:
-              summary: A broker is much slower than the others, and writes go on without it.
+              summary: A broker is slow, hung or partly unreachable, and writes go on without it.
               runbook: docs/operate/alerts.md#brokerdegraded
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_disk_hung{job="eastguard",instance="a"}
+        values: '0 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardDiskHung, eval_time: 2m }
+      - alertname: EastGuardDiskHung
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A disk sync of a broker does not return.
+              runbook: docs/operate/alerts.md#diskhung
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_unreachable_brokers{job="eastguard",instance="a"}
+        values: '0 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardLinkBroken, eval_time: 2m }
+      - alertname: EastGuardLinkBroken
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A broker gets no answer from another live broker.
+              runbook: docs/operate/alerts.md#linkbroken
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_members_without_udp{job="eastguard",instance="a"}
+        values: '0 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardGossipBlocked, eval_time: 2m }
+      - alertname: EastGuardGossipBlocked
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: Brokers answer each other over TCP but not over UDP.
+              runbook: docs/operate/alerts.md#gossipblocked
 
   - interval: 1m
     input_series:

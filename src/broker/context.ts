@@ -71,6 +71,7 @@ export function makeContext(
     parked: new Set(),
     watched: new Set(),
     leased: (key) => control().leased(key),
+    isDegraded: (node) => control().degradedBrokers().has(node),
     reachable: (nodes) => reachable(options, nodes),
     onSegmentClosed,
     stored,

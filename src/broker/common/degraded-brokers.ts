@@ -1,27 +1,54 @@
-// The brokers that have declared themselves degraded, this one included. Placement, shard
-// rebalancing and alerts read it.
+// The one record of the brokers that are alive but should hold no open segment, this one included:
+// those that have declared themselves slow, and those excluded for a hung disk or a broken link.
+// Placement, the balancer, shard rebalancing and alerts read it.
 
+import { type ClusterFaults, NO_FAULTS } from '../../model/cluster/faults.ts'
 import type { NodeId } from '../../model/ids.ts'
 
+const NONE: ReadonlySet<NodeId> = new Set()
+
 export class DegradedBrokers {
-  private readonly evidence = new Map<NodeId, string>()
+  faults: ClusterFaults = NO_FAULTS
+  /** The evidence against each slow broker. */
+  private readonly slow = new Map<NodeId, string>()
   private readonly listeners = new Set<() => void>()
 
   has(node: NodeId): boolean {
-    return this.evidence.has(node)
+    return this.slow.has(node) || this.faults.excluded.has(node)
   }
 
   /** Each with its evidence, for operators. */
   all(): ReadonlyMap<NodeId, string> {
-    return this.evidence
+    const { excluded, hungDisks } = this.faults
+    if (excluded.size === 0) return this.slow
+    const evidence = new Map(this.slow)
+    for (const node of excluded)
+      evidence.set(node, hungDisks.has(node) ? 'its disk hangs' : 'it has a broken link')
+    return evidence
   }
 
-  /** `evidence` is undefined for a broker that is not degraded. */
-  set(node: NodeId, evidence: string | undefined): void {
-    const changes = this.has(node) !== (evidence !== undefined)
-    if (evidence === undefined) this.evidence.delete(node)
-    else this.evidence.set(node, evidence)
-    if (changes) for (const listener of this.listeners) listener()
+  /** The live brokers that this one cannot reach, or that cannot reach it. */
+  unreachableFrom(node: NodeId): ReadonlySet<NodeId> {
+    return this.faults.unreachable.get(node) ?? NONE
+  }
+
+  /** Ranks brokers as coordinators, which must reach all others. 0 for one without any fault. */
+  penaltyOf(node: NodeId): number {
+    return this.has(node) ? Number.MAX_SAFE_INTEGER : this.unreachableFrom(node).size
+  }
+
+  /** `evidence` is undefined for a broker that is not slow. */
+  setSlow(node: NodeId, evidence: string | undefined): void {
+    const changes = this.slow.has(node) !== (evidence !== undefined)
+    if (evidence === undefined) this.slow.delete(node)
+    else this.slow.set(node, evidence)
+    if (changes) this.notify()
+  }
+
+  setFaults(faults: ClusterFaults): void {
+    const changes = faults !== this.faults && placementKey(faults) !== placementKey(this.faults)
+    this.faults = faults
+    if (changes) this.notify()
   }
 
   /** Returns a function that removes the listener. */
@@ -29,4 +56,13 @@ export class DegradedBrokers {
     this.listeners.add(listener)
     return () => this.listeners.delete(listener)
   }
+
+  private notify(): void {
+    for (const listener of this.listeners) listener()
+  }
+}
+
+function placementKey({ excluded, unreachable }: ClusterFaults): string {
+  const links = Array.from(unreachable, ([node, others]) => `${node}:${others.size}`)
+  return [...excluded, ...links].sort().join()
 }

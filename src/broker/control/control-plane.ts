@@ -10,6 +10,7 @@
 import { sleep } from '../../base/timing.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
+import type { ClusterFaults } from '../../model/cluster/faults.ts'
 import { shardOfTopic } from '../../model/cluster/shards.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { Forceable } from '../../model/segment/ends.ts'
@@ -91,6 +92,10 @@ export class ControlPlane implements CoordinatorClient {
     return this.options.degraded.all()
   }
 
+  faults(): ClusterFaults {
+    return this.options.degraded.faults
+  }
+
   /** False if the peer is stopping, or has restarted and is still replaying its WAL. */
   isServing(node: NodeId): boolean {
     return !(this.isStopping(node) || this.coordinator.brokers.recoveringBrokers().includes(node))
@@ -142,6 +147,9 @@ export class ControlPlane implements CoordinatorClient {
         return this.coordinator.placer.receive(from, message)
       case 'broker-delays':
         return this.options.onDelays(from, message)
+      case 'broker-faults':
+      case 'link-probe':
+        return this.options.onFaults(from, message)
       case 'range-alerts':
         return this.alertBroadcaster.onAlerts(from, message.alerts)
       case 'ask-end':

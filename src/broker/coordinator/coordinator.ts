@@ -452,8 +452,9 @@ export class Coordinator {
     const { shards, ports } = this.options
     const { boot, seq, oldestSyncMs } = request
     const withheld = this.ranges.withheldFrom(from)
-    const grantable =
-      withheld.length > WITHHELD_MAX ? [] : request.shards.filter((at) => this.canGrant(from, at))
+    // A leader that never receives its lease takes no writes, so the lease must expire here too.
+    const isRefused = withheld.length > WITHHELD_MAX || this.options.isUnreachable(from)
+    const grantable = isRefused ? [] : request.shards.filter((at) => this.canGrant(from, at))
     const grantRequest = { from, boot, oldestSyncMs, shards: grantable.map(({ shard }) => shard) }
     const { shards: confirmed, stuck } = this.grantor.request(grantRequest, this.now)
     if (!stuck) this.stuck.delete(from)

@@ -443,7 +443,9 @@ export class RangeReconcileQueue {
 
   /** Files the task under the state that its reconciler has just reached. */
   private index(task: RangeTask): void {
-    const { idle, isRolling, isStaging, isLeaseWithheld, isEnding, fault } = task.reconciler
+    const { isRolling, isStaging, isLeaseWithheld, isEnding, fault } = task.reconciler
+    // An expiry is reported once, and a segment that opened shortly before it has a later deadline.
+    const idle = task.reconciler.idle && !task.led.isLeaseExpired(leaderOf(task.open))
     task.idleMs = idle ? (task.idleMs ?? this.now) : undefined
     include(this.idle, task, idle)
     include(this.staging, task, isStaging)

@@ -3,7 +3,13 @@
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { RingNode } from '../../model/cluster/ring.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { BrokerDelays, DiskUsage, SegmentMessage } from '../../wire/peer/segments.ts'
+import type {
+  BrokerDelays,
+  BrokerFaults,
+  DiskUsage,
+  LinkProbe,
+  SegmentMessage,
+} from '../../wire/peer/segments.ts'
 import type { ShardLeader } from '../../wire/peer/shards.ts'
 import type { DegradedBrokers } from '../common/degraded-brokers.ts'
 import type { BrokerPorts } from '../common/options.ts'
@@ -53,8 +59,11 @@ export interface ControlOptions {
   readonly autoBalance: () => boolean
   readonly degraded: DegradedBrokers
   onDelays(from: NodeId, message: BrokerDelays): void
+  onFaults(from: NodeId, message: BrokerFaults | LinkProbe): void
   /** Sends to a peer, in order but best effort. */
   send(to: NodeId, messages: readonly SegmentMessage[]): void
+  /** Whether the last attempt to connect to the peer has failed, so that `send` reaches nobody. */
+  isUnreachable(node: NodeId): boolean
   /** This broker's local replicas. */
   readonly replicas: Replicas
 }

@@ -29,10 +29,10 @@ const WATCH_MS = 3000
 /** After a slow operation, a broker with little work measures without a break for this long. */
 const CONFIRM_MS = 2000
 const CONFIRM_INTERVAL_MS = 30_000
-const ANNOUNCE_MS = 1000
+export const ANNOUNCE_MS = 1000
 const REPORT_TTL_MS = 2500
 /** Long enough for a degraded broker to miss announcements because of its stalls. */
-const DEGRADED_TTL_MS = 10_000
+export const ANNOUNCEMENT_TTL_MS = 10_000
 /** How many peers a broker compares itself with. */
 const PANEL_MIN = 4
 const PANEL_MAX = 8
@@ -111,8 +111,8 @@ export class DegradationMonitor {
       idleMs: IDLE_TICK_MS,
       tick: (lateMs) => this.tick(Math.max(0, lateMs)),
     })
-    metrics.gauge('eastguard_degraded', 'Whether this broker is degraded for being slow', () =>
-      Number(this.isDegraded),
+    metrics.gauge('eastguard_degraded', 'Whether writes go on without this broker', () =>
+      Number(options.degraded.has(options.nodeId)),
     )
     this.ticker.wake()
   }
@@ -126,7 +126,7 @@ export class DegradationMonitor {
     if (this.stopped || !this.options.isRegistered(from)) return
     const { now } = this
     this.reports.set(from, { report, atMs: now })
-    this.options.degraded.set(from, evidence)
+    this.options.degraded.setSlow(from, evidence)
     if (!isAsking || this.options.floorMs === 0) return
     this.askedUntilMs = now + WATCH_MS
     this.ticker.wake()
@@ -242,9 +242,14 @@ export class DegradationMonitor {
     const peers = new Map<NodeId, DelayReport>()
     for (const [node, { report }] of this.reports) if (!degraded.has(node)) peers.set(node, report)
     const before = this.state.cause
+    const usable = members.filter((node) => !degraded.faults.excluded.has(node))
     this.state.update(
       { self: nodeId, own: this.report(nowMs), peers },
-      { members: members.length + 1, degraded: members.filter((node) => degraded.has(node)) },
+      {
+        members: members.length + 1,
+        degraded: usable.filter((node) => degraded.has(node)),
+        excluded: members.length - usable.length,
+      },
       nowMs,
     )
     if (this.state.cause === before) return
@@ -271,7 +276,7 @@ export class DegradationMonitor {
   private announce(nowMs: number): void {
     this.announcedAtMs = nowMs
     this.send(nodesOf(this.options.peers()), this.report(nowMs), false)
-    this.options.degraded.set(this.options.nodeId, this.evidence)
+    this.options.degraded.setSlow(this.options.nodeId, this.evidence)
   }
 
   private send(nodes: readonly NodeId[], report: DelayReport, isAsking: boolean): void {
@@ -283,9 +288,9 @@ export class DegradationMonitor {
   private expireReports(nowMs: number): void {
     const { degraded } = this.options
     for (const [node, { atMs }] of this.reports) {
-      if (nowMs - atMs < (degraded.has(node) ? DEGRADED_TTL_MS : REPORT_TTL_MS)) continue
+      if (nowMs - atMs < (degraded.has(node) ? ANNOUNCEMENT_TTL_MS : REPORT_TTL_MS)) continue
       this.reports.delete(node)
-      degraded.set(node, undefined)
+      degraded.setSlow(node, undefined)
     }
     this.links.retain((node) => this.options.isRegistered(node))
   }

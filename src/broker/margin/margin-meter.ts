@@ -48,7 +48,7 @@ export class MarginMeter {
   async describe(stopping: readonly NodeId[]): Promise<Margin> {
     const { metadata, surveyor } = this.deps
     requireFeatureLevel(metadata, { feature: 'measuring the margin', level: FEATURE_LEVEL_3 })
-    const survey = await surveyor.survey()
+    const survey = await surveyor.surveyWithFaults()
     const unknown = stopping.find((node) => !survey.brokers.has(node))
     if (unknown === undefined) return marginOf(survey, stopping)
     throw new EastGuardError('UNKNOWN_BROKER', `there is no broker with the node id ${unknown}`)

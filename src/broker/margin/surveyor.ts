@@ -3,10 +3,14 @@
 
 import { Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { withFaults } from '../../core/margin/reach.ts'
 import type { Survey, SurveyedBroker } from '../../core/margin/survey.ts'
 import { isCounted } from '../../core/metadata/voters.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
+import { FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { CHECK_FAULTS } from '../degradation/fault-monitor.ts'
+import { clusterLevel } from '../metadata/feature-level.ts'
 import type { VoterPlacement } from '../metadata/types.ts'
 import { livenessOf } from '../monitoring/describe-cluster.ts'
 import { SAMPLE } from '../monitoring/reports.ts'
@@ -22,36 +26,33 @@ interface Dependencies extends Uses<'options' | 'metadata' | 'calls'> {
 
 export class Surveyor {
   private readonly deps: Dependencies
-  private running: Promise<unknown> = Promise.resolve()
-  private next: Promise<Survey> | undefined
+  readonly survey: () => Promise<Survey> = shared(() => this.gather())
+  private readonly checkFaults = shared(() => this.ask(this.alive, CHECK_FAULTS, {}))
 
   constructor(deps: Dependencies) {
     this.deps = deps
   }
 
-  /** One survey runs at a time. Callers share the next, so none gets facts older than its call. */
-  survey(): Promise<Survey> {
-    if (this.next !== undefined) return this.next
-    const next = this.running.then(() => {
-      this.next = undefined
-      return this.gather()
-    })
-    this.running = Promise.allSettled([next])
-    this.next = next
-    return next
+  /** Also has each broker test its disk and its links. */
+  async surveyWithFaults(): Promise<Survey> {
+    if (clusterLevel(this.deps.metadata) < FEATURE_LEVEL_4) return await this.survey()
+    const [survey, reports] = await Promise.all([this.survey(), this.checkFaults()])
+    return withFaults(survey, reports)
   }
 
   /** The brokers that answer, of any release. Gossip takes seconds to notice a dead one. */
   async responders(): Promise<ReadonlySet<NodeId>> {
-    const { alive } = livenessOf(this.deps.options, this.deps.metadata.state)
-    return new Set((await this.ask(alive, SAMPLE, null)).keys())
+    return new Set((await this.ask(this.alive, SAMPLE, null)).keys())
+  }
+
+  private get alive(): ReadonlySet<NodeId> {
+    return livenessOf(this.deps.options, this.deps.metadata.state).alive
   }
 
   private async gather(): Promise<Survey> {
-    const { options, metadata, placement } = this.deps
+    const { metadata, placement } = this.deps
     const isCurrent = await ifAnswered(placement.reach(CLUSTER_SHARD).then(() => true))
-    const { alive } = livenessOf(options, metadata.state)
-    const led = await this.ask(alive, LED_SHARDS, isCurrent ? metadata.state.appliedIndex : 0)
+    const led = await this.ask(this.alive, LED_SHARDS, isCurrent ? metadata.state.appliedIndex : 0)
     const leaders = [...led.values()].filter(({ shards }) => shards.length > 0)
     const reported = leaders.flatMap(({ shards }) => shards).sort((a, b) => a.index - b.index)
     const latest = new Map(reported.map((report) => [report.shard, report]))
@@ -92,6 +93,21 @@ export class Surveyor {
     })
     await Promise.all(calls)
     return answers
+  }
+}
+
+/** Runs one `work` at a time. Callers share the next, so none gets facts older than its call. */
+function shared<T>(work: () => Promise<T>): () => Promise<T> {
+  let running: Promise<unknown> = Promise.resolve()
+  let next: Promise<T> | undefined
+  return () => {
+    if (next !== undefined) return next
+    next = running.then(() => {
+      next = undefined
+      return work()
+    })
+    running = Promise.allSettled([next])
+    return next
   }
 }
 

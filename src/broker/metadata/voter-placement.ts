@@ -20,7 +20,7 @@ export function voterPlacement(
   const { shards } = log
   const coordinates = (shard: number): boolean =>
     shards.leads(shard) !== undefined && shards.holdsLease(shard) && !log.deferred.has(shard)
-  const isDegraded = (node: NodeId): boolean => degraded.has(node)
+  const penaltyOf = (node: NodeId): number => degraded.penaltyOf(node)
   return {
     configuredVoters,
     registryLeader: () => shards.leaderOf(CLUSTER_SHARD)?.node,
@@ -38,7 +38,7 @@ export function voterPlacement(
         const view = coordinates(shard) ? shards.view(shard) : undefined
         if (view === undefined) return []
         const { members, settled } = view
-        const facts = { members, self, target, isDegraded, ...rules }
+        const facts = { members, self, target, penaltyOf, ...rules }
         const committed = shards.stateMachineOf(shard).members ?? members
         const hasSteps = target.length > 0 && shardSteps(facts).length > 0
         const stages = [

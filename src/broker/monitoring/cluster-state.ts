@@ -2,6 +2,7 @@
 
 import { needsDrainingVoters } from '../../core/metadata/voters.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
+import type { ClusterFaults } from '../../model/cluster/faults.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import type { Uses } from '../rpc/service-parts.ts'
@@ -24,6 +25,7 @@ export interface ClusterState extends DescribeClusterResponse {
   readonly successors: ReadonlyMap<number, number>
   /** The evidence against each degraded broker. */
   readonly degraded: ReadonlyMap<NodeId, string>
+  readonly faults: ClusterFaults
 }
 
 interface Dependencies extends Uses<'options' | 'metadata' | 'store'> {
@@ -56,6 +58,7 @@ export function clusterStateOf(deps: Dependencies): () => ClusterState {
       drains,
       successors,
       degraded: control.degradedBrokers(),
+      faults: control.faults(),
       brokersNeeded: totals.minInsyncMax,
       needsDrainingVoters: needsDrainingVoters(metadata.state),
     }

@@ -18,6 +18,7 @@ import type { Uses } from '../rpc/service-parts.ts'
 import { AlertTracker } from './alert-tracker.ts'
 import { type ClusterState, clusterStateOf } from './cluster-state.ts'
 import { localDamageAlerts } from './describe-cluster.ts'
+import { faultConditions } from './fault-conditions.ts'
 import { GroupLagMeter } from './group-lag.ts'
 import type { ObjectStorageState } from './object-storage-state.ts'
 import { RequestMeter } from './requests.ts'
@@ -128,8 +129,10 @@ export class Monitor {
     const { options, metadata, store, ports } = this.deps
     const freeShare = this.diskTotalBytes === 0 ? 1 : store.freeBytes / this.diskTotalBytes
     const number = metadata.state.nodes.get(options.nodeId)?.number ?? 0
+    const cluster = this.cluster()
     const conditions = [
-      ...clusterConditions(this.cluster()),
+      ...clusterConditions(cluster),
+      ...faultConditions(cluster),
       ...marginConditions(this.deps.margin?.state),
       ...brokerConditions({
         number,
@@ -138,6 +141,7 @@ export class Monitor {
         damaged: this.damagedSegments(),
         quarantined: ports.metrics.readGauge('eastguard_quarantined_segments') ?? 0,
         failedAssertions: ports.metrics.readGauge('eastguard_failed_assertions') ?? 0,
+        peersWithoutUdp: ports.metrics.readGauge('eastguard_members_without_udp') ?? 0,
         isCollectionSuspended: metadata.isCollectionSuspended,
         isRetentionHeld: ports.metrics.readGauge('eastguard_retention_held') === 1,
         repairStalledSeconds: ports.metrics.readGauge('eastguard_repair_stalled_seconds') ?? 0,

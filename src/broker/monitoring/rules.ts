@@ -26,6 +26,9 @@ export type AlertName =
   | 'MarginReduced'
   | 'BrokerDown'
   | 'BrokerDegraded'
+  | 'DiskHung'
+  | 'LinkBroken'
+  | 'GossipBlocked'
   | 'DrainStalled'
   | 'MetadataQueueRising'
   | 'DiskFilling'
@@ -84,7 +87,25 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     severity: 'warning',
     scope: 'broker',
     forMs: 0,
-    hint: 'check its disk, CPU or network; it returns by itself once it is quick again, and until then writes go on without it where min_insync_replicas allows',
+    hint: 'check its disk, CPU or network; it returns by itself once it works normally again, and until then writes go on without it where min_insync_replicas allows',
+  },
+  DiskHung: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: "check that broker's disk and kernel log; if the disk does not recover, kill the broker and replace it",
+  },
+  LinkBroken: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: 'check the firewalls, routes and MTU between those brokers, and run can-stop before stopping any broker',
+  },
+  GossipBlocked: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: 'allow UDP on cluster_port between all brokers; until then they detect failures over TCP, which is slower',
   },
   DrainStalled: {
     severity: 'warning',
@@ -205,6 +226,8 @@ export interface BrokerState {
   readonly damaged: number
   readonly quarantined: number
   readonly failedAssertions: number
+  /** The other brokers that answer gossip only over TCP. */
+  readonly peersWithoutUdp: number
   readonly isRetentionHeld: boolean
   readonly isCollectionSuspended: boolean
   readonly repairStalledSeconds: number
@@ -284,6 +307,10 @@ export function* brokerConditions(broker: BrokerState): Generator<Condition> {
   if (disk.isFull || disk.freeShare < DISK_FREE_SHARE_MIN) {
     const used = disk.isFull ? 'full' : `${Math.round(100 - disk.freeShare * 100)}% full`
     yield { name: 'DiskFilling', subject, message: `the disk of broker ${subject} is ${used}` }
+  }
+  if (broker.peersWithoutUdp > 0) {
+    const message = `brokers that answer broker ${subject} over TCP but not over UDP: ${broker.peersWithoutUdp}`
+    yield { name: 'GossipBlocked', subject, message }
   }
   if (broker.isRetentionHeld) {
     const message = `broker ${subject} keeps expired records, because no peer confirms the time that has passed since it last ran`

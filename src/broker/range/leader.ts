@@ -64,6 +64,7 @@ export interface LeaderDeps extends RollDeps {
   readonly counters: RollDeps['counters'] & { readonly queueTimeouts: Counter }
   /** True if this broker holds a valid leader lease for the segment. */
   leased(key: SegmentKey): boolean
+  isDegraded(node: NodeId): boolean
 }
 
 /** How long a rejected roll makes requests fail fast. The coordinator repeats the rejection. */
@@ -294,6 +295,7 @@ export class RangeLeader implements RangeRole {
     // A coordinator that asks a frozen leader has not received its end.
     this.pendingRoll.sendEnd()
     this.segment?.roll(why)
+    if (why === 'degraded') this.segment?.stopWaitingFor((node) => this.context.isDegraded(node))
     this.onProgress()
   }
 

@@ -6,6 +6,7 @@
 import type { ErrorCode } from '../../base/errors.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
+import type { ClusterFaults } from '../../model/cluster/faults.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type {
   EndReason,
@@ -95,8 +96,10 @@ export interface CoordinatorClient {
   diskFull(node: NodeId): boolean
   /** True if `node` has announced its shutdown to this broker. */
   isStopping(node: NodeId): boolean
-  /** The brokers that are degraded, each with its evidence. */
+  /** The brokers that are slow or excluded, each with its evidence. */
   degradedBrokers(): ReadonlyMap<NodeId, string>
+  /** The hung disks and broken links that this broker knows of. */
+  faults(): ClusterFaults
   /** The number of open segments that `node` holds and leads. */
   loadOf(node: NodeId): NodeLoad
   usageOf(node: NodeId): BrokerUsage

@@ -8,6 +8,7 @@
 
 import type { NodeId } from '../../model/ids.ts'
 import { STALL_WINDOW_MS, WINDOW_MS } from './delay-window.ts'
+import { QUIET_MS_MIN, quietPeriodMs } from './quiet-period.ts'
 import {
   findSlowness,
   isOverloaded,
@@ -18,10 +19,6 @@ import {
   type Slowness,
 } from './slowness.ts'
 
-const QUIET_MS_MIN = 20_000
-const QUIET_MS_MAX = 640_000
-/** After this long in service, a broker's earlier degradations are forgotten. */
-const FORGET_MS = 1_800_000
 /** A slow operation adds this multiple of its time to the wait, so rare ones only delay a return. */
 const SETBACK_FACTOR = 30
 /** A broker that has just started is compiling its code and opening connections. */
@@ -30,8 +27,10 @@ const WARM_UP_MS = 8000
 export interface ClusterFacts {
   /** The live brokers that may hold segments, this one and degraded ones included. */
   readonly members: number
-  /** Those of the others that are degraded. */
+  /** Those of the others that have declared themselves slow. */
   readonly degraded: readonly NodeId[]
+  /** How many of the others are excluded. A slow broker is more useful, so it gives up its place. */
+  readonly excluded: number
 }
 
 export class Degradation {
@@ -62,7 +61,7 @@ export class Degradation {
   }
 
   update(reports: Reports, cluster: ClusterFacts, nowMs: number): void {
-    const places = Math.floor((cluster.members - 1) / 2)
+    const places = Math.floor((cluster.members - 1) / 2) - cluster.excluded
     if (this.cause === undefined) {
       const found = this.find(reports, nowMs)
       if (found !== undefined && cluster.degraded.length < places) this.degrade(found, nowMs)
@@ -94,8 +93,7 @@ export class Degradation {
   }
 
   private degrade(cause: Slowness, nowMs: number): void {
-    const isRelapse = nowMs - this.returnAtMs < FORGET_MS
-    this.quietMs = isRelapse ? Math.min(QUIET_MS_MAX, 2 * this.quietMs) : QUIET_MS_MIN
+    this.quietMs = quietPeriodMs(this.quietMs, nowMs - this.returnAtMs, QUIET_MS_MIN)
     this.returnAtMs = nowMs + this.quietMs
     this.updatedAtMs = nowMs
     this.slowAtMs = nowMs

@@ -9,7 +9,7 @@ import type { NodeId } from '../../model/ids.ts'
 import { worseOf } from './delay-window.ts'
 
 /** A slow broker's delay is at least this multiple of its peers' median. */
-const PEER_FACTOR = 4
+export const PEER_FACTOR = 4
 /** A sync or round trip counts only above this multiple of the event loop's delay. */
 const EVENT_LOOP_FACTOR = 2
 const STEADY_SLOW_MS = 1000
@@ -116,7 +116,7 @@ function isExplainedBy(eventLoop: Delay, delay: Delay, pattern: Pattern): boolea
   return figure(delay, pattern) <= EVENT_LOOP_FACTOR * figure(eventLoop, pattern)
 }
 
-function upperMedian(values: readonly number[]): number {
+export function upperMedian(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0
 }
 

@@ -6,6 +6,7 @@ import { type Margin, RISK_KINDS, type Risk } from '../../model/cluster/margin.t
 import { minority, ZONES_MIN } from '../../model/cluster/quorums.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { afterDrains, shardsWithKeptVotes } from './drains.ts'
+import { connectedPart } from './reach.ts'
 import { completeCopies, destinations, isLive, type ShardVoters, type Survey } from './survey.ts'
 
 interface Need {
@@ -29,12 +30,16 @@ const EFFECTS: Readonly<Record<Risk['kind'], readonly [noun: string, effect: str
   writes: ['range', 'would have too few brokers for min_insync_replicas'],
 }
 
-export function marginOf(survey: Survey, stopping: readonly NodeId[] = []): Margin {
+export function marginOf(found: Survey, stopping: readonly NodeId[] = []): Margin {
+  const survey = connectedPart(found)
   const needs = needsOf(survey)
+  // Stopping one end of a broken link makes the other end useful again.
+  const brokenWithout = (nodes: readonly NodeId[]): readonly Need[] =>
+    brokenBy(survey === found ? needs : needsOf(connectedPart(found, nodes)), nodes)
   const zones = [...zonesOf(survey)].map(([zone, nodes]) => ({
     zone,
     nodes,
-    broken: brokenBy(needs, nodes),
+    broken: brokenWithout(nodes),
   }))
   const spare = leastSpare(needs)
   // More copies of the records do not help beyond what the metadata survives.
@@ -61,7 +66,7 @@ export function marginOf(survey: Survey, stopping: readonly NodeId[] = []): Marg
     movingShards: survey.silentShards + survey.shards.filter(({ isPlaced }) => !isPlaced).length,
     keptVotes: shardsWithKeptVotes(survey),
     afterDrains: afterDrains(survey, sizeOf(survey)),
-    risks: risksOf(brokenBy(needs, stopping)),
+    risks: risksOf(brokenWithout(stopping)),
   }
 }
 

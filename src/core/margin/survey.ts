@@ -1,5 +1,6 @@
 // The voters and copies of the whole cluster, as its brokers have just reported them.
 
+import type { BrokenLink } from '../../model/cluster/faults.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { NodeRole } from '../../model/topic/metadata.ts'
 
@@ -50,6 +51,8 @@ export interface Survey {
   /** The number of shards for which no leader answered. */
   readonly silentShards: number
   readonly sets: readonly ReplicaSet[]
+  /** Absent if the links were not checked. */
+  readonly brokenLinks?: readonly BrokenLink[]
 }
 
 export function isLive({ brokers }: Survey, node: NodeId): boolean {

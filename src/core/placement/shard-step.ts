@@ -29,8 +29,8 @@ export interface ShardFacts extends ShardRules {
   readonly self: NodeId
   /** The target members, preferred leader first. */
   readonly target: readonly NodeId[]
-  /** Such a broker keeps its votes, but leads only if no other can. */
-  readonly isDegraded?: (node: NodeId) => boolean
+  /** A slow or partly reachable broker keeps its votes, but one with a lower penalty leads. */
+  readonly penaltyOf?: (node: NodeId) => number
 }
 
 export type ShardStep =
@@ -104,9 +104,9 @@ function faultTolerance(facts: ShardFacts, voters: readonly NodeId[]): number {
 }
 
 export function leaderTransfers(facts: ShardFacts): readonly ShardStep[] {
-  const { members, target, self } = facts
+  const { members, target, self, penaltyOf = () => 0 } = facts
   const leaders = target.filter((node) => members.voters.includes(node) && facts.alive(node))
-  const best = leaders.find((node) => facts.isDegraded?.(node) !== true) ?? leaders[0]
+  const [best] = leaders.toSorted((a, b) => penaltyOf(a) - penaltyOf(b))
   if (best === undefined || best === self) return []
   return [{ kind: 'hand-over', node: best }]
 }

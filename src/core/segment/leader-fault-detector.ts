@@ -28,7 +28,8 @@ export class LeaderFaultDetector {
   }
 
   isLeaderAtFault({ leader, reportedEnd, replicas }: OpenSegment, candidates: Candidates): boolean {
-    const failed = reportedEnd?.end.failed ?? []
+    // The failure of a degraded follower is already explained.
+    const failed = reportedEnd?.end.failed.filter(({ node }) => !candidates.degraded?.(node)) ?? []
     if (failed.length === 0) return false
     const anyAlive = failed.some(({ node }) => candidates.alive(node))
     if (anyAlive && failed.length * 2 >= replicas.length) return true

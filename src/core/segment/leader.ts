@@ -146,6 +146,13 @@ export class SegmentLeader {
     this.advance()
   }
 
+  /** Ends a planned roll's wait for those followers that `isDegraded` and that still lack entries. */
+  stopWaitingFor(isDegraded: (node: NodeId) => boolean): void {
+    if (this.mode !== 'closing') return
+    for (const { node, acked } of this.following)
+      if (acked < this.end && isDegraded(node)) this.onFollowerFailed(node, 'it is degraded')
+  }
+
   /** Returns the number of entries before the fence, which bounds the high watermark. */
   fence(): number {
     if (this.mode === 'ended') return this.highWatermark

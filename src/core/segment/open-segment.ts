@@ -146,6 +146,11 @@ export class OpenSegment {
     this.holderFailures.set(node, (this.holderFailures.get(node) ?? 0) + 1)
   }
 
+  /** The leader cannot stage a successor, so the end that it reports is of no use. */
+  distrustLeader(): void {
+    this.holderFailures.set(this.leader, HOLDER_FAILURES)
+  }
+
   /** Backs off after a failed staging on full disks, without blaming any broker. */
   onFullDiskStagingFailed(nowMs: number): void {
     this.fullDiskRetryAtMs = nowMs + FULL_DISK_RETRY_MS
@@ -217,8 +222,9 @@ export class OpenSegment {
     const { fencing } = this
     if (fencing === undefined) return undefined
     const alive = (node: NodeId): boolean => candidates.alive(node)
-    // Ignore a holder that keeps failing to stage if another replica has enough entries.
-    const useful = fencing.end((node) => alive(node) && !this.isUnreliableHolder(node))
+    const able = (node: NodeId): boolean => alive(node) && candidates.excluded?.(node) !== true
+    // Ignore a holder that may fail to stage if another replica has enough entries.
+    const useful = fencing.end((node) => able(node) && !this.isUnreliableHolder(node))
     const found = this.coversCommitted(useful) ? useful : this.reliableEnd(candidates)
     const forced = this.coversCommitted(found) ? undefined : this.forced(fencing, alive)
     if (forced !== undefined) return forced
@@ -228,7 +234,7 @@ export class OpenSegment {
     }
     // Do not wait for a leader that has already been silent for a whole lease period.
     const silent = nowMs - this.confirmedMs >= timing.leaseGraceMs
-    const expected = (node: NodeId): boolean => alive(node) && !(silent && node === this.leader)
+    const expected = (node: NodeId): boolean => able(node) && !(silent && node === this.leader)
     if (!fencing.isWaitOver(expected, nowMs, timing)) return undefined
     return { why: this.fencedReason, fromLeader: false, ...found }
   }

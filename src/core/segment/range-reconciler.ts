@@ -22,6 +22,7 @@
 import type { NodeId } from '../../model/ids.ts'
 import { BrokerBackoff, backoffDelayMs } from './broker-backoff.ts'
 import { LeaderFaultDetector } from './leader-fault-detector.ts'
+import { needsAnotherLeader } from './leader-reach.ts'
 import { type FenceReason, leaderFailed, OpenSegment } from './open-segment.ts'
 import { isDamaged, ReconcilerLog, reportForcedEnd } from './reconciler-log.ts'
 import type {
@@ -244,10 +245,7 @@ export class RangeReconciler {
     const { candidates } = this
     if (candidates === undefined) return out
     this.updateBrokers(candidates)
-    const fenceReason = this.isLeaseWithheld
-      ? undefined
-      : this.open.fenceReason(candidates, nowMs, this.timing)
-    if (fenceReason !== undefined) this.fence(fenceReason, nowMs)
+    this.fenceIfFailed(candidates, nowMs)
     const to = this.open.fencing?.due(nowMs, this.timing) ?? []
     if (to.length > 0) out.push({ kind: 'fence', to })
     if (this.proposal !== undefined) this.repeat(this.proposal, candidates, nowMs, out)
@@ -257,6 +255,17 @@ export class RangeReconciler {
     } else this.watch(candidates, nowMs, out)
     out.push(...this.report.take())
     return out
+  }
+
+  private fenceIfFailed(candidates: Candidates, nowMs: number): void {
+    const { open } = this
+    const isImpaired = needsAnotherLeader(this.view, candidates)
+    if (isImpaired) open.distrustLeader()
+    if (this.isLeaseWithheld) return
+    const reason =
+      open.fenceReason(candidates, nowMs, this.timing) ??
+      (isImpaired ? leaderFailed('its disk hangs or its links are broken') : undefined)
+    if (reason !== undefined) this.fence(reason, nowMs)
   }
 
   private fence({ why, cause }: FenceReason, nowMs: number): void {
@@ -347,6 +356,7 @@ export class RangeReconciler {
       this.open.observeBoot(node, candidates.boot(node))
       const boot = this.boots.get(node)
       if (boot !== undefined) this.staging.recordBoot(node, boot)
+      if (candidates.excluded?.(node) === true) this.staging.lastResorts.add(node)
     }
     const { holder, end, replicas, why } = plan
     this.report.log('info', 'staging the next segment', { why, end, holder, replicas })

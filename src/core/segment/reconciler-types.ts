@@ -58,8 +58,12 @@ export interface Candidates {
   diskFull(node: NodeId): boolean
   /** The live brokers whose disk is full. */
   fullBrokers?(): readonly NodeId[]
-  /** Whether the broker is slower than the others. Its open segments then move if possible. */
+  /** Whether the broker is slow or excluded. Its open segments then move if possible. */
   degraded?(node: NodeId): boolean
+  /** Whether it is excluded for a hung disk or a broken link. No roll may then wait for it. */
+  excluded?(node: NodeId): boolean
+  /** The live brokers to which the broker's link is broken. */
+  unreachableFrom?(node: NodeId): ReadonlySet<NodeId>
   /** The draining and degraded brokers that could store a segment. They are used only to reach the minimum. */
   substitutes?(): readonly NodeId[]
   /** The live brokers that have restarted and cannot store a segment yet. */

@@ -7,6 +7,7 @@
 
 import type { NodeId } from '../../model/ids.ts'
 import { backoffDelayMs } from './broker-backoff.ts'
+import { unreachableFrom } from './leader-reach.ts'
 import type { Candidates, ReconcilerView } from './reconciler-types.ts'
 import type { EndReason, SegmentTiming } from './types.ts'
 
@@ -41,16 +42,20 @@ export interface FoundReason {
 }
 
 export function findRollReason(input: RollInput): FoundReason {
-  const { view, candidates, without } = input
+  const { view, candidates } = input
   const { replicas } = view.segment
   const { replicationFactor, minInsyncReplicas } = view.policy
   const [leader] = replicas
+  const without = new Set([
+    ...input.without,
+    ...(leader ? unreachableFrom(candidates, leader) : []),
+  ])
   const keep = replicas.filter((node) => candidates.alive(node) && !candidates.leaving(node))
   const next = candidates.pick(replicationFactor, keep, leader, without)
   const failure = failureReason(input)
   const missing = Math.max(1, minInsyncReplicas) - next.length
   const isBlocked = failure !== undefined || replicas.length < minInsyncReplicas
-  const possible = missing <= 0 || missing <= usableSubstitutes(input, isBlocked)
+  const possible = missing <= 0 || missing <= usableSubstitutes({ ...input, without }, isBlocked)
   const picked = possible ? Math.max(next.length, minInsyncReplicas) : next.length
   const reason = failure ?? placementReason(input, picked, possible)
   const underReplicated = replicas.length < replicationFactor
@@ -61,7 +66,7 @@ export function findRollReason(input: RollInput): FoundReason {
     healthy:
       reason === undefined &&
       replicas.every((node) => candidates.alive(node)) &&
-      ![...without].some((node) => candidates.alive(node)),
+      ![...input.without].some((node) => candidates.alive(node)),
     fault: underReplicated
       ? `under-replicated: on ${replicas.length} of ${replicationFactor} brokers`
       : reason !== undefined && !possible

@@ -33,6 +33,8 @@ export class Staging {
   lastProgressMs: number
   /** The bytes that the holder last reported as built and sent. */
   moved = 0
+  /** The members that were chosen although they are excluded. */
+  readonly lastResorts: Set<NodeId> = new Set()
   private sentMs: number | undefined
   private timesSent = 0
   private readonly boots = new Map<NodeId, number>()
@@ -68,11 +70,13 @@ export class Staging {
 
   /** Returns why the staging must be abandoned, or undefined. */
   abortReason(
-    candidates: Pick<Candidates, 'alive'>,
+    candidates: Pick<Candidates, 'alive' | 'excluded'>,
     bootOf: (node: NodeId) => number | undefined,
   ): string | undefined {
     for (const node of this.members()) {
       if (!candidates.alive(node)) return `${node} is lost`
+      if (candidates.excluded?.(node) === true && !this.lastResorts.has(node))
+        return `${node} has a hung disk or a broken link`
       const stagedBoot = this.boots.get(node)
       const boot = bootOf(node)
       if (stagedBoot !== undefined && boot !== undefined && boot > stagedBoot)

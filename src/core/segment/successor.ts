@@ -8,11 +8,12 @@
 //     the balancer a second roll.
 //   - Healthy replicas are kept; only vacancies are filled.
 //   - Draining and degraded brokers are used only to reach the minimum. So are recently failed brokers, after
-//     them and oldest failure first.
+//     them and oldest failure first, and then excluded ones and those that the holder cannot reach.
 //   - Full brokers are the last resort. Retention frees only sealed segments, and system topics
 //     can still be written there.
 
 import type { NodeId } from '../../model/ids.ts'
+import { unreachableFrom } from './leader-reach.ts'
 import type { Candidates, ReconcilerView } from './reconciler-types.ts'
 import type { EndReason } from './types.ts'
 
@@ -53,7 +54,10 @@ export function planSuccessor(input: SuccessorInput): SuccessorPlan {
   const { replicationFactor, minInsyncReplicas } = view.policy
   const [leader] = view.segment.replicas
   const holder = chooseHolder(input)
-  const { without, distrusted } = input
+  const excluded = candidates.substitutes?.().filter((node) => candidates.excluded?.(node)) ?? []
+  const faulty = new Set([...excluded, ...unreachableFrom(candidates, holder)])
+  const without = new Set([...[...input.without].filter((node) => !faulty.has(node)), ...faulty])
+  const { distrusted } = input
   const alive = view.segment.replicas.filter((node) => candidates.alive(node))
   const first = distrusted ? anotherLeader(input, alive) : holder
   const min = Math.max(1, minInsyncReplicas)
@@ -72,10 +76,11 @@ export function planSuccessor(input: SuccessorInput): SuccessorPlan {
           0,
           min,
         )
-  let replicas = striped(input) ?? pick()
+  let replicas = striped({ ...input, without }) ?? pick()
   for (const node of without) {
     // A drained broker may be switched off at any time, so a member should have a copy.
-    if (replicas.length > 0 && withSubstitutes(replicas).length >= min) break
+    const needsMember = replicas.length === 0 && !faulty.has(node)
+    if (!needsMember && withSubstitutes(replicas).length >= min) break
     out.delete(node)
     replicas = pick()
   }
@@ -151,7 +156,8 @@ function chooseHolder(input: SuccessorInput): NodeId {
     (candidates.leaving(node) ? 4 : 0) +
     (without.has(node) || candidates.degraded?.(node) === true ? 2 : 0) +
     (node === leader && why === 'leader-failed' ? 1 : 0)
-  const [best] = holders.toSorted((a, b) => rank(a) - rank(b))
+  const brokenLinks = (node: NodeId): number => unreachableFrom(candidates, node).size
+  const [best] = holders.toSorted((a, b) => rank(a) - rank(b) || brokenLinks(a) - brokenLinks(b))
   return best as NodeId
 }
 

@@ -6,6 +6,7 @@ import { CAPABILITIES } from '../../broker/capabilities.ts'
 import { BackgroundBudget } from '../../broker/common/background-budget.ts'
 import type { BrokerOptions } from '../../broker/common/options.ts'
 import type { DegradationMonitor } from '../../broker/degradation/degradation-monitor.ts'
+import type { FaultMonitor } from '../../broker/degradation/fault-monitor.ts'
 import { settleRecovered } from '../../broker/maintenance/recovery.ts'
 import { catalogOf } from '../../broker/metadata/catalog.ts'
 import { clusterLevel } from '../../broker/metadata/feature-level.ts'
@@ -23,8 +24,13 @@ import { LogSyncs } from '../../storage/wal/log-syncs.ts'
 import type { ListenerAddresses } from '../types.ts'
 import { advertisedAddress, advertisedClientAddress, advertisedKafkaAddress } from './advertised.ts'
 import { openControl } from './control.ts'
-import { monitorDegradation } from './degradation.ts'
-import { type MetadataOptions, memoryOf, type OpenedMetadata } from './metadata.ts'
+import { monitorDegradation, monitorFaults } from './degradation.ts'
+import {
+  type ConnectionFailureListener,
+  type MetadataOptions,
+  memoryOf,
+  type OpenedMetadata,
+} from './metadata.ts'
 import type { Startup } from './state.ts'
 
 /** A shutdown has two phases of `drain_timeout_ms`. The last flush gets what they leave, or this. */
@@ -72,7 +78,11 @@ export async function startBroker(
   shutdown.add(() =>
     store.close(flushDeadline && Math.max(FLUSH_MS_MIN, remainingMs(ports.clock, flushDeadline))),
   )
-  const links = dataLinks(member, opened, (from, boot, message) =>
+  let faults: FaultMonitor | undefined
+  const onConnectionFailed: ConnectionFailureListener = (node, silentMs) =>
+    faults?.onConnectionFailed(node, silentMs)
+  opened.onConnectionFailed(onConnectionFailed)
+  const links = dataLinks(member, opened, onConnectionFailed, (from, boot, message) =>
     broker?.onDataMessage(from, boot, message),
   )
   if (links !== undefined) shutdown.add(() => links.stop())
@@ -100,6 +110,7 @@ export async function startBroker(
       (control = openControl(member, opened, store, replicas, {
         autoBalance,
         onDelays: (from, message) => monitor?.receive(from, message),
+        onFaults: (from, message) => faults?.receive(from, message),
       })),
   }
   await settleRecovered(parts, (done, of) => recovering('applying segment ends', done, of))
@@ -111,6 +122,8 @@ export async function startBroker(
   const isServing = (node: NodeId): boolean => control?.isServing(node) !== false
   monitor = monitorDegradation(member, opened, running, walSyncs, isServing)
   shutdown.add(async () => monitor?.stop())
+  faults = monitorFaults(member, opened, running, walSyncs, isServing)
+  shutdown.add(async () => faults?.stop())
   return {
     broker,
     async listenForPeers() {
@@ -210,6 +223,7 @@ function openStore(
 function dataLinks(
   options: MetadataOptions,
   { isBanned }: OpenedMetadata,
+  onConnectionFailed: ConnectionFailureListener,
   receive: DataReceiver,
 ): DataTransport | undefined {
   const { ports, discovery, cluster, dataDir } = options
@@ -225,6 +239,7 @@ function dataLinks(
     receive: (from, boot, message) => {
       if (!isBanned(from)) receive(from, boot, message)
     },
+    onConnectionFailed,
     onRefusedAsOld: (by) => options.onRefusedAsOld(by),
   })
 }

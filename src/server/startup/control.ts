@@ -14,7 +14,7 @@ export function openControl(
   part: OpenedMetadata,
   store: LogStore,
   replicas: Replicas,
-  { onDelays, autoBalance }: Pick<ControlOptions, 'onDelays' | 'autoBalance'>,
+  hooks: Pick<ControlOptions, 'onDelays' | 'onFaults' | 'autoBalance'>,
 ): ControlPlane {
   const { nodeId, bootCount: boot } = dataDir
   const { hostLabel, membership } = settings
@@ -44,11 +44,11 @@ export function openControl(
     oldestSyncMs: () => store.oldestSyncAgeMs(),
     diskFull: () => store.isFull,
     diskUsage: diskUsageOf(store, ports.clock),
-    autoBalance,
     send: (to, messages) => part.send(to, messages),
+    isUnreachable: (node) => part.isUnreachable(node),
     replicas,
     degraded: part.degraded,
-    onDelays,
+    ...hooks,
   })
   part.attach(control)
   return control

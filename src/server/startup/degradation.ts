@@ -1,9 +1,11 @@
-// Connects the detection of a slow broker to the logs, the transports and the membership.
+// Connects the detection of slow brokers, hung disks and broken links to the logs, the transports and the membership.
 
 import type { Broker } from '../../broker/broker.ts'
+import { reportIntervalMs } from '../../broker/coordinator/placement/load-reports.ts'
 import { DegradationMonitor } from '../../broker/degradation/degradation-monitor.ts'
+import { FaultMonitor } from '../../broker/degradation/fault-monitor.ts'
 import { clusterLevel } from '../../broker/metadata/feature-level.ts'
-import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_3, FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { LogSyncs } from '../../storage/wal/log-syncs.ts'
 import type { MetadataOptions, OpenedMetadata } from './metadata.ts'
@@ -36,6 +38,36 @@ export function monitorDegradation(
     isRegistered: (node) => roleOf(node) !== 'removed',
     replicationPeers: () => broker.data.replicationPeers(),
     ledBytes: () => broker.ledBytes,
+    send: (to, message) => opened.send(to, [message]),
+  })
+}
+
+export function monitorFaults(
+  { ports, settings, dataDir, discovery, journalSyncs }: MetadataOptions,
+  opened: OpenedMetadata,
+  broker: Broker,
+  walSyncs: LogSyncs,
+  isServing: (node: NodeId) => boolean,
+): FaultMonitor {
+  const { log: metadata, degraded } = opened
+  const { leaseTtlMs, replicaAckTimeoutMs } = settings.segmentTiming
+  return new FaultMonitor({
+    ports,
+    nodeId: dataDir.nodeId,
+    // By then the broker has failed as a follower, and is about to lose its leases.
+    hungMs: Math.max(leaseTtlMs, 2 * replicaAckTimeoutMs),
+    degraded,
+    logs: [walSyncs, journalSyncs],
+    calls: broker.data.calls,
+    isSupported: () => clusterLevel(metadata) >= FEATURE_LEVEL_4,
+    peers: () =>
+      discovery
+        .known()
+        .filter(({ state }) => state === 'alive' || state === 'suspect')
+        .filter(({ nodeId }) => metadata.state.nodes.has(nodeId) && isServing(nodeId)),
+    receivedAtMs: (node) => opened.receivedAtMs(node),
+    silenceMsMax: () => 2 * reportIntervalMs(metadata.state),
+    isLeaving: (node) => metadata.state.nodes.get(node)?.role !== 'member',
     send: (to, message) => opened.send(to, [message]),
   })
 }

@@ -54,6 +54,7 @@ export interface MetadataOptions {
 }
 
 type Receive = ControlTransportOptions['receive']
+export type ConnectionFailureListener = (node: NodeId, silentMs: number) => void
 
 interface Control {
   readonly receive: Receive
@@ -73,6 +74,12 @@ export interface OpenedMetadata {
   readonly send: (...to: Parameters<ControlTransport['send']>) => void
   /** Passes all control messages from peers, including shard messages, to the control plane. */
   attach(control: Control): void
+  /** Whether the last attempt to connect to the peer's cluster port has failed. */
+  isUnreachable(node: NodeId): boolean
+  /** When the peer's last message arrived on the cluster port. */
+  receivedAtMs(node: NodeId): number | undefined
+  /** Subscribes to the failures of connections on the cluster port. */
+  onConnectionFailed(listener: ConnectionFailureListener): void
   /** Transfers leadership of this broker's shards to peers, where possible. */
   transferLeadership(): Promise<void>
   close(): Promise<void>
@@ -93,7 +100,9 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     log?.shards.receive(from, messages)
     control?.receive(from, messages)
   }
-  const peers = address === undefined ? undefined : linksOf(options, isBanned, receive)
+  let onConnectionFailed: ConnectionFailureListener = () => {}
+  const peers =
+    address && linksOf(options, isBanned, receive, (node, ms) => onConnectionFailed(node, ms))
   const transferLeadership = async (): Promise<void> => {
     rebalancer?.stop()
     await log?.shards.transferAllLeaderships(TRANSFER_TIMEOUT_MS)
@@ -128,6 +137,11 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
       attach: (attached) => {
         control = attached
       },
+      isUnreachable: (node) => peers?.isUnreachable(node) === true,
+      receivedAtMs: (node) => peers?.receivedAtMs.get(node),
+      onConnectionFailed: (listener) => {
+        onConnectionFailed = listener
+      },
       transferLeadership,
       close,
     }
@@ -141,6 +155,7 @@ function linksOf(
   options: MetadataOptions,
   isBanned: OpenedMetadata['isBanned'],
   receive: Receive,
+  onConnectionFailed: ConnectionFailureListener,
 ): ControlTransport {
   const { ports, wallClocks, discovery, cluster } = options
   const { nodeId, starts } = options.dataDir
@@ -149,6 +164,7 @@ function linksOf(
     identity: { clusterId: cluster.id, nodeId, starts },
     directory: discovery,
     receive,
+    onConnectionFailed,
     settings: CONTROL_TRANSPORT_SETTINGS,
     memory: memoryOf(options, isBanned),
     versions: options.settings.capabilities?.peerVersions,

@@ -6,6 +6,7 @@ import { Truncated } from '../../base/cursor.ts'
 import { ERRORS, errorCodeOf } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
 import type { DelayReport } from '../../model/cluster/delays.ts'
+import { type FaultReport, PEER_PORTS } from '../../model/cluster/faults.ts'
 import { NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
 import {
   END_REASONS,
@@ -142,6 +143,14 @@ const DELAY_REPORT: s.Schema<DelayReport> = s.struct({
   cpuPercent: VARINT,
 })
 
+export const FAULT_REPORT: s.Schema<FaultReport> = s.struct({
+  longestSyncMs: VARINT,
+  isDiskHung: s.bool,
+  unreachable: s.list(
+    s.struct({ node: NODE_ID, ports: s.list(s.choice(PEER_PORTS), { count: s.u8 }) }),
+  ),
+})
+
 export const SEGMENT_MESSAGES = {
   /** Renews a broker's leases for all shards of one coordinator. */
   'lease-request': s.variant(9, {
@@ -246,6 +255,13 @@ export const SEGMENT_MESSAGES = {
     isAsking: s.bool,
     report: DELAY_REPORT,
   }),
+
+  // From version 6, at feature level 4.
+
+  /** Replaces the sender's previous report. */
+  'broker-faults': s.variant(36, { report: FAULT_REPORT }),
+  /** The recipient answers with the same id. */
+  'link-probe': s.variant(37, { id: VARINT, isAnswer: s.bool }),
 }
 
 export type SegmentMessage = s.Union<'kind', typeof SEGMENT_MESSAGES>
@@ -257,4 +273,6 @@ export type BrokerLoad = Extract<SegmentMessage, { kind: 'broker-load' }>
 export type BalanceTurn = Extract<SegmentMessage, { kind: 'balance-turn' }>
 export type BalanceResult = Extract<SegmentMessage, { kind: 'balance-result' }>
 export type BrokerDelays = Extract<SegmentMessage, { kind: 'broker-delays' }>
+export type BrokerFaults = Extract<SegmentMessage, { kind: 'broker-faults' }>
+export type LinkProbe = Extract<SegmentMessage, { kind: 'link-probe' }>
 export type MoveRange = Extract<SegmentMessage, { kind: 'move-range' }>

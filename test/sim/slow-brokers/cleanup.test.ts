@@ -107,15 +107,14 @@ for (const [by, { policy, valueBytes, check }] of Object.entries(RETENTIONS)) {
       const recover = run.slowDisk(slow, () => 500)
       await run.untilLeft(slow, TOPIC)
       const writtenBefore = history.length
-      let deletedCount = 0
       const stopChecks = run.repeat(2000, async () => {
         const { deleted, kept } = await readSuffix(run, history)
         check(run.now, deleted, kept)
-        deletedCount = deleted.length
       })
       await run.cluster.sleep(12_000)
       assert.deepEqual(run.degraded, [slow])
-      assert.ok(deletedCount > writtenBefore, 'segments that opened without it are deleted too')
+      const { deleted } = await readSuffix(run, history)
+      assert.ok(deleted.length > writtenBefore, 'segments that opened without it are deleted too')
       assert.ok(run.copiesOn(slow, TOPIC) <= 8, `${run.copiesOn(slow, TOPIC)} copies`)
 
       recover()

@@ -1,4 +1,5 @@
 import type { CoordinatorClient } from '../../../src/broker/range/types.ts'
+import { NO_FAULTS } from '../../../src/model/cluster/faults.ts'
 
 /** Defaults for a fake control plane: all brokers are healthy and no end can be forced. */
 export const CONTROL_DEFAULTS: Pick<
@@ -10,6 +11,7 @@ export const CONTROL_DEFAULTS: Pick<
   | 'diskFull'
   | 'isStopping'
   | 'degradedBrokers'
+  | 'faults'
   | 'loadOf'
   | 'usageOf'
 > = {
@@ -28,4 +30,5 @@ export const CONTROL_DEFAULTS: Pick<
   diskFull: () => false,
   isStopping: () => false,
   degradedBrokers: () => new Map(),
+  faults: () => NO_FAULTS,
 }

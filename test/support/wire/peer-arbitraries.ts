@@ -2,6 +2,7 @@
 
 import fc from 'fast-check'
 import { ERRORS, type ErrorCode } from '../../../src/base/errors.ts'
+import { PEER_PORTS } from '../../../src/model/cluster/faults.ts'
 import {
   type AppendAnswer,
   type Entry,
@@ -322,6 +323,15 @@ const SEGMENT: {
       cpuPercent: whole,
     }),
   }),
+  'broker-faults': fc.record({
+    kind: fc.constant('broker-faults'),
+    report: fc.record({
+      longestSyncMs: whole,
+      isDiskHung: bool,
+      unreachable: fc.array(fc.record({ node, ports: fc.subarray([...PEER_PORTS]) }), few),
+    }),
+  }),
+  'link-probe': fc.record({ kind: fc.constant('link-probe'), id: whole, isAnswer: bool }),
   'ask-load': fc.record({ kind: fc.constant('ask-load') }),
   'balance-turn': fc.record({
     kind: fc.constant('balance-turn'),

@@ -55,6 +55,7 @@ test('the metadata queue alert needs three rising windows and a deep queue', () 
       damaged: 0,
       quarantined: 0,
       failedAssertions: 0,
+      peersWithoutUdp: 0,
       isRetentionHeld: false,
       isCollectionSuspended: false,
       repairStalledSeconds: 0,

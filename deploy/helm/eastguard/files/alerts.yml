@@ -83,8 +83,29 @@ groups:
         expr: eastguard_degraded == 1
         labels: { severity: warning }
         annotations:
-          summary: A broker is much slower than the others, and writes go on without it.
+          summary: A broker is slow, hung or partly unreachable, and writes go on without it.
           runbook: docs/operate/alerts.md#brokerdegraded
+
+      - alert: EastGuardDiskHung
+        expr: eastguard_disk_hung == 1
+        labels: { severity: warning }
+        annotations:
+          summary: A disk sync of a broker does not return.
+          runbook: docs/operate/alerts.md#diskhung
+
+      - alert: EastGuardLinkBroken
+        expr: eastguard_unreachable_brokers > 0
+        labels: { severity: warning }
+        annotations:
+          summary: A broker gets no answer from another live broker.
+          runbook: docs/operate/alerts.md#linkbroken
+
+      - alert: EastGuardGossipBlocked
+        expr: eastguard_members_without_udp > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Brokers answer each other over TCP but not over UDP.
+          runbook: docs/operate/alerts.md#gossipblocked
 
       - alert: EastGuardDrainStalled
         expr: |

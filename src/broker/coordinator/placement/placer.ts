@@ -113,11 +113,14 @@ export class Placer {
   /** `salt` breaks ties, so that ranges spread over equally loaded brokers. */
   candidates(salt: string, state: 'open' | 'sealed'): Candidates {
     const { brokers } = this
+    const { degraded } = this.options
     return {
       alive: (node) => brokers.isAlive(node),
       leaving: (node) => brokers.isLeaving(node) || (state === 'open' && brokers.isStopping(node)),
       stopping: (node) => brokers.isStopping(node),
       degraded: (node) => state === 'open' && brokers.isDegraded(node),
+      excluded: (node) => degraded.faults.excluded.has(node),
+      unreachableFrom: (node) => degraded.unreachableFrom(node),
       diskFull: (node) => brokers.isFull(node),
       fullBrokers: () =>
         brokers.all().flatMap(({ node, alive }) => (alive && brokers.isFull(node) ? node : [])),
@@ -250,7 +253,12 @@ export class Placer {
   }
 
   private eligible(current: readonly NodeId[], state?: 'open' | 'sealed'): readonly StripeBroker[] {
-    return eligibleBrokers(this.brokers.all(), this.brokers, current, state).map(
+    // A slow broker can still copy a sealed segment, but an excluded one cannot.
+    const { excluded } = this.options.degraded.faults
+    const able = this.brokers
+      .all()
+      .filter(({ node }) => !excluded.has(node) || current.includes(node))
+    return eligibleBrokers(able, this.brokers, current, state).map(
       ({ node, hostLabel: host, rackLabel: rack }) => ({
         node,
         host,

@@ -170,6 +170,16 @@ export class RaftGroups {
     return replica?.raft.leader !== undefined && replica.isMember
   }
 
+  /** Whether Raft keeps this broker's copy current. It applies nothing while a sync hangs. */
+  isReplicating(shard: number): boolean {
+    const replica = this.replicas.get(shard)
+    const isStalled =
+      replica?.busy === true &&
+      replica.raft.role !== 'leader' &&
+      this.scheduler.stalledMs >= this.options.electionTimeoutMs
+    return !isStalled && this.isActiveMember(shard)
+  }
+
   /** Undefined: this broker has never been a member. */
   view(shard: number): ShardView | undefined {
     const raft = this.replicas.get(shard)?.raft

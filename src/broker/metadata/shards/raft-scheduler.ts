@@ -32,11 +32,19 @@ export class RaftScheduler {
   private readonly outgoing = new Map<NodeId, PeerMessage[]>()
   private readonly lingering = new Map<NodeId, PeerMessage[]>()
   private lingerTimer: Timer | undefined
+  /** The batches that wait for the journal, and when it last began or finished one. */
+  private syncs = 0
+  private progressedAtMs = 0
   private scheduled = false
   private stopped = false
 
   constructor(host: RaftSchedulerHost) {
     this.host = host
+  }
+
+  /** How long the journal has made no progress on the records that wait for it. */
+  get stalledMs(): number {
+    return this.syncs === 0 ? 0 : this.host.clock.monotonic() - this.progressedAtMs
   }
 
   /** Schedules a replica that may have new effects. */
@@ -127,8 +135,11 @@ export class RaftScheduler {
     durable: Promise<void>,
     taken: readonly (readonly [RaftReplica, Effects])[],
   ): void {
+    if (this.syncs++ === 0) this.progressedAtMs = this.host.clock.monotonic()
     durable.then(
       () => {
+        this.syncs--
+        this.progressedAtMs = this.host.clock.monotonic()
         for (const [replica, effects] of taken) {
           replica.busy = false
           replica.raft.persisted(effects.mark)

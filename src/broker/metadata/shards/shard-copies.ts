@@ -155,7 +155,7 @@ export class ShardCopies {
     for (const copy of this.all) {
       const { shard } = copy.full
       const isClusterShard = shard === CLUSTER_SHARD
-      if (this.host.groups.isActiveMember(shard)) this.feedFollower.stop(shard)
+      if (this.host.groups.isReplicating(shard)) this.feedFollower.stop(shard)
       else if (mayFilter && !isClusterShard && !this.mayBeMember(copy, now)) this.filter(copy)
       else if (copy.view === undefined && (mayFollowAll || isClusterShard)) {
         this.feedFollower.tick(copy.full)

@@ -116,17 +116,18 @@ export class ShardRebalancer {
     })
   }
 
-  /** A slow coordinator delays every roll, so this does not wait for a stable view or a budget. */
+  /** A slow or partly reachable coordinator delays rolls, so this does not wait for a stable view or a budget. */
   private handOverIfDegraded(): void {
     const { shards, degraded, nodeId: self } = this.options
-    if (this.stopped || !degraded.has(self)) return
+    if (this.stopped || degraded.penaltyOf(self) === 0) return
     const { targets, rules } = this.comingPlan()
-    const isDegraded = (node: NodeId): boolean => degraded.has(node) || !this.options.mayLead(node)
+    const penaltyOf = (node: NodeId): number =>
+      node === self || this.options.mayLead(node) ? degraded.penaltyOf(node) : Number.MAX_VALUE
     for (const [shard, target] of targets.entries()) {
       const view = shards.view(shard)
       if (view?.role !== 'leader' || this.isBackingOff(shard)) continue
-      const [step] = leaderTransfers({ members: view.members, self, target, isDegraded, ...rules })
-      if (step === undefined || isDegraded(step.node)) continue
+      const [step] = leaderTransfers({ members: view.members, self, target, penaltyOf, ...rules })
+      if (step === undefined || penaltyOf(step.node) >= penaltyOf(self)) continue
       if (shards.transferLeadership(shard, step.node) === undefined) this.recordTransfer(shard)
     }
   }
@@ -245,8 +246,8 @@ export class ShardRebalancer {
     if (exact && target[0] === nodeId && target.every((node) => members.voters.includes(node))) {
       this.placed.set(members, target)
     }
-    const isDegraded = (node: NodeId): boolean => degraded.has(node)
-    const steps = shardSteps({ members, self: nodeId, target, isDegraded, ...rules })
+    const penaltyOf = (node: NodeId): number => degraded.penaltyOf(node)
+    const steps = shardSteps({ members, self: nodeId, target, penaltyOf, ...rules })
     return steps.find((step) => this.begin(shard, step))
   }
 

@@ -46,6 +46,8 @@ const PROTOCOL: Protocol<PeerMessage> = {
 }
 
 export class ControlTransport {
+  /** When the last message from each peer arrived. */
+  readonly receivedAtMs: Map<NodeId, number> = new Map()
   private readonly links: Links<PeerMessage>
   private readonly options: ControlTransportOptions
   private readonly counters: LinkCounters
@@ -64,7 +66,10 @@ export class ControlTransport {
       versions: options.versions ?? PEER_VERSIONS,
       writerFor: (node, direction) =>
         direction === 'out' ? this.writerFor(node) : new PongWriter(),
-      receive: (from, _boot, messages) => options.receive(from, messages),
+      receive: (from, _boot, messages) => {
+        this.receivedAtMs.set(from, options.ports.clock.monotonic())
+        options.receive(from, messages)
+      },
       onLinkChanged: (node, direction, up) => {
         if (direction === 'out') for (const listener of this.listeners) listener(node, up)
       },
@@ -114,6 +119,11 @@ export class ControlTransport {
   /** Also true for a link that was closed because it was unused. */
   isConnected(to: NodeId): boolean {
     return this.links.isConnected(to)
+  }
+
+  /** Whether the last attempt to connect has failed. */
+  isUnreachable(to: NodeId): boolean {
+    return this.links.isUnreachable(to)
   }
 
   /** Subscribes to link up and down events. `stop` emits none. */

@@ -118,8 +118,13 @@ export class KeepAlive {
     return sinceMs >= WALL_CLOCK_MS || Math.abs(stepMs) > WALL_CLOCK_STEP_MS
   }
 
+  /** How long an expected answer has been missing, to the nearest tick. */
+  get silentMs(): number {
+    return this.silentTicks * this.settings.pingMs
+  }
+
   get isOverdue(): boolean {
-    return this.silentTicks * this.settings.pingMs >= this.settings.pongTimeoutMs
+    return this.silentMs >= this.settings.pongTimeoutMs
   }
 
   /**

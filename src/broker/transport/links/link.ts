@@ -68,6 +68,11 @@ export class Link<M> {
     return this.up || this.isSuspended
   }
 
+  /** Whether the last attempt to connect has failed. */
+  get isUnreachable(): boolean {
+    return this.failures > 0
+  }
+
   /** Dials if idle and returns the state. Never invokes a callback synchronously. */
   ensureConnected(): LinkState {
     this.keepAlive?.onUse()
@@ -231,6 +236,7 @@ export class Link<M> {
   }
 
   private onLost(why: string): void {
+    const silentMs = this.keepAlive?.silentMs ?? 0
     const { counters, port, ports, settings } = this.options
     counters.lostLinks.add(1)
     ports.log.warn('lost the connection to a broker', { node: this.to, port, why })
@@ -240,6 +246,7 @@ export class Link<M> {
     // A refused dial shows that the peer's process has ended, and writes wait for that news.
     this.pause(wasStable ? 0 : this.backoff.next())
     this.reconnectAfterPause = true
+    this.options.onConnectionFailed?.(this.to, silentMs)
     this.options.onLinkChanged(this.to, 'out', false, this.peerBoot)
   }
 
@@ -251,6 +258,7 @@ export class Link<M> {
     const wasSuspended = this.isSuspended
     this.disconnect()
     this.pause(this.backoff.next())
+    this.options.onConnectionFailed?.(this.to, 0)
     if (!wasSuspended) return
     this.reconnectAfterPause = true
     this.options.onLinkChanged(this.to, 'out', false, this.peerBoot)

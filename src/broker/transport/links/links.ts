@@ -100,6 +100,11 @@ export class Links<M> {
     return this.links.get(to)?.countsAsUp ?? false
   }
 
+  /** Whether the last attempt to connect has failed. */
+  isUnreachable(to: NodeId): boolean {
+    return this.links.get(to)?.isUnreachable ?? false
+  }
+
   /** Links of the main lane that are up. */
   get upCount(): number {
     let up = 0

@@ -67,6 +67,8 @@ export interface TransportOptions {
    * Called at most once; all traffic then stops.
    */
   onRefusedAsOld(by: NodeId): void
+  /** An outbound connection was lost or could not be made, after `silentMs` without an answer. */
+  onConnectionFailed?(node: NodeId, silentMs: number): void
 }
 
 export interface LinksOptions<M> extends TransportOptions {

@@ -113,3 +113,25 @@ test('in a large cluster, a slow sync or a failed renewal restores the full rate
   leader.isAnswered = false
   assert.equal(await leader.rate(), 20)
 })
+
+test('a leader whose requests arrive but that cannot be reached is replaced', async () => {
+  const world = new World(3)
+  const topicId = world.create('a', [2, 3])
+  await world.run(2000)
+  world.unreachable.add(node(2))
+  await world.run(SEGMENT_TIMING.leaseGraceMs + 500)
+  assert.equal(world.replicasOf(topicId)[0], 3)
+})
+
+test('a segment that opens shortly before the lease of its leader expires fails over too', async () => {
+  const world = new World(3)
+  const topicId = world.create('a', [2, 3])
+  await world.run(2000)
+  world.machine(2).stageMs = 1000
+  world.machine(2).giveEnd({ topicId, range: 0, segment: 1 }, 0, 'full')
+  world.unreachable.add(node(2))
+  await world.run(1500)
+  assert.deepEqual([world.open({ topicId })?.segment, world.replicasOf(topicId)[0]], [2, 2])
+  await world.run(SEGMENT_TIMING.leaseGraceMs + 500)
+  assert.equal(world.replicasOf(topicId)[0], 3)
+})

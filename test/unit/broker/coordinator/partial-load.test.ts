@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ByteWriter } from '../../../../src/base/cursor.ts'
 import { prng } from '../../../../src/base/prng.ts'
+import { DegradedBrokers } from '../../../../src/broker/common/degraded-brokers.ts'
 import { BrokerStatusTracker } from '../../../../src/broker/coordinator/broker-status-tracker.ts'
 import { placeByReports } from '../../../../src/broker/coordinator/placement/new-ranges.ts'
 import { Placer } from '../../../../src/broker/coordinator/placement/placer.ts'
@@ -96,6 +97,7 @@ class Cluster {
       oldestSyncMs: () => (this.stalled.has(nodeId) ? 1000 : 0),
       diskUsage: () => ({ freeBytes: 2 ** 30, storedBytes: 1 }),
       autoBalance: () => true,
+      degraded: new DegradedBrokers(),
       replicas: {
         sampleRates: () =>
           [...this.open].flatMap(([topicId, { segment, replicas }]) =>

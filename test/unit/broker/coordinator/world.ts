@@ -153,6 +153,8 @@ export class World {
   readonly unsure: Set<NodeId> = new Set()
   /** SWIM has noticed. */
   readonly dead: Set<NodeId> = new Set()
+  /** Brokers to which the last attempt to connect has failed. */
+  readonly unreachable: Set<NodeId> = new Set()
   readonly rolls: { readonly key: SegmentKey; readonly atMs: number; readonly by: NodeId }[] = []
   private readonly listeners = new Map<NodeId, Set<MetadataListener>>()
   private readonly chance = prng(1)
@@ -274,6 +276,8 @@ export class World {
       autoBalance: () => false,
       drainTimeoutMs: 10_000,
       degraded: new DegradedBrokers(),
+      onFaults: () => {},
+      isUnreachable: (to) => this.unreachable.has(to),
       onDelays: () => {},
       send: (to, messages) => this.send(machine, to, messages),
       replicas: machine.replicas(),

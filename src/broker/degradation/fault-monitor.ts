@@ -1,0 +1,239 @@
+// Watches this broker's disk and links, exchanges fault reports with its peers, and records which
+// brokers are excluded. Without a fault it has one timer a second and sends nothing.
+//
+// Reports are not relayed. Both ends of a broken link report it, and only a broker that is cut off
+// from both of them misses it.
+
+import * as s from '../../base/schema.ts'
+import { sleep } from '../../base/timing.ts'
+import { Exclusion } from '../../core/degradation/exclusion.ts'
+import { OwnFaults } from '../../core/degradation/own-faults.ts'
+import { type FaultReport, NO_REPORT } from '../../model/cluster/faults.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { LogSyncs } from '../../storage/wal/log-syncs.ts'
+import { type BrokerFaults, FAULT_REPORT, type LinkProbe } from '../../wire/peer/segments.ts'
+import { AdaptiveTicker } from '../common/adaptive-ticker.ts'
+import type { DegradedBrokers } from '../common/degraded-brokers.ts'
+import type { BrokerPorts, PeerInfo } from '../common/options.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
+import { ANNOUNCE_MS, ANNOUNCEMENT_TTL_MS } from './degradation-monitor.ts'
+import { LinkProber, PROBE_TIMEOUT_MS } from './link-prober.ts'
+
+const TICK_MS = 100
+/** A tick that is this late shows a stall of this process, which says nothing of disks and links. */
+const STALL_MS = PROBE_TIMEOUT_MS / 3
+/** A check probes this many peers, which is every link of up to five brokers in both directions. */
+const CHECKED_PEERS = 4
+
+/** Tests a broker's disk and some of its links now, because an idle broker notices no fault. */
+export const CHECK_FAULTS = { name: 'faults.check', request: s.empty, response: FAULT_REPORT }
+
+export interface FaultMonitorOptions {
+  readonly ports: Pick<BrokerPorts, 'clock' | 'log' | 'metrics'>
+  readonly nodeId: NodeId
+  /** A disk hangs once a sync has run for this long. */
+  readonly hungMs: number
+  readonly degraded: DegradedBrokers
+  readonly logs: readonly LogSyncs[]
+  readonly calls: Pick<PeerCalls, 'call' | 'register'>
+  /** Whether every broker understands the messages. */
+  isSupported(): boolean
+  /** The other live brokers that are neither stopping nor replaying their WAL. */
+  peers(): readonly PeerInfo[]
+  receivedAtMs(node: NodeId): number | undefined
+  /** Every broker sends every other a message more often than this. */
+  silenceMsMax(): number
+  isLeaving(node: NodeId): boolean
+  send(to: NodeId, message: BrokerFaults | LinkProbe): void
+}
+
+export class FaultMonitor {
+  private readonly options: FaultMonitorOptions
+  private readonly own: OwnFaults
+  private readonly exclusion = new Exclusion(PROBE_TIMEOUT_MS + STALL_MS)
+  private readonly prober: LinkProber
+  private readonly ticker: AdaptiveTicker
+  private readonly reports = new Map<NodeId, { report: FaultReport; atMs: number }>()
+  /** The peers at the last tick. */
+  private peers: ReadonlyMap<NodeId, PeerInfo> = new Map()
+  /** When each doubtful peer is probed next. Infinite while a probe runs. */
+  private readonly probeAtMs = new Map<NodeId, number>()
+  private announced = { faults: faultsOf(NO_REPORT), atMs: Number.NEGATIVE_INFINITY }
+  /** An empty report is repeated until then, since it may be lost. */
+  private announceUntilMs = Number.NEGATIVE_INFINITY
+  /** When this process started, or last ended a stall. */
+  private resumedAtMs: number
+  private stopped = false
+
+  constructor(options: FaultMonitorOptions) {
+    const { clock, metrics } = options.ports
+    this.options = options
+    this.resumedAtMs = this.now
+    this.own = new OwnFaults(options.hungMs)
+    this.prober = new LinkProber(clock, options.calls, (to, message) => options.send(to, message))
+    options.calls.register(CHECK_FAULTS, () => this.check())
+    const tick = (lateMs: number): boolean => this.tick(lateMs)
+    this.ticker = new AdaptiveTicker({ clock, busyMs: TICK_MS, idleMs: ANNOUNCE_MS, tick })
+    metrics.gauge('eastguard_disk_hung', 'Whether a sync of this broker does not return', () =>
+      Number(this.own.report().isDiskHung),
+    )
+    metrics.gauge(
+      'eastguard_unreachable_brokers',
+      'Live brokers that this broker cannot reach',
+      () => this.own.report().unreachable.length,
+    )
+    this.ticker.wake()
+  }
+
+  stop(): void {
+    this.stopped = true
+    this.ticker.stop()
+    this.prober.stop()
+  }
+
+  receive(from: NodeId, message: BrokerFaults | LinkProbe): void {
+    if (this.stopped) return
+    if (message.kind === 'link-probe') return this.prober.receive(from, message)
+    const before = this.reports.get(from)?.report ?? NO_REPORT
+    this.reports.set(from, { report: message.report, atMs: this.now })
+    this.ticker.wake()
+    // The sender's shards may follow its report, and must not be given back.
+    if (faultsOf(before) !== faultsOf(message.report)) this.judge()
+  }
+
+  /** A connection to the peer was lost or could not be made, after `silentMs` without an answer. */
+  onConnectionFailed(node: NodeId, silentMs: number): void {
+    if (!this.peers.has(node)) return
+    this.own.onConnectionFailed(node, this.now - silentMs)
+    this.ticker.wake()
+  }
+
+  private async check(): Promise<FaultReport> {
+    const { nodeId } = this.options
+    const place = (node: NodeId): string => `${node > nodeId ? 0 : 1}${node}`
+    const next = this.options
+      .peers()
+      .map((peer) => peer.nodeId)
+      .sort((a, b) => (place(a) < place(b) ? -1 : 1))
+      .slice(0, CHECKED_PEERS)
+    const [syncs, ...links] = await Promise.all([
+      this.syncsInTime(),
+      ...next.map(async (node) => ({ node, ports: await this.prober.probe(node) })),
+    ])
+    const { longestSyncMs, isDiskHung, unreachable } = this.own.report()
+    return {
+      longestSyncMs,
+      isDiskHung: isDiskHung || !syncs,
+      unreachable: [...unreachable, ...links.filter(({ ports }) => ports.length > 0)],
+    }
+  }
+
+  /** Whether each log finishes its running sync, or a new one, within the time-out of a probe. */
+  private async syncsInTime(): Promise<boolean> {
+    const { logs, ports } = this.options
+    for (const { log } of logs) log?.probe()
+    const startMs = this.now
+    for (
+      let waitMs = 1;
+      this.syncAgeMs < PROBE_TIMEOUT_MS;
+      waitMs = Math.min(2 * waitMs, TICK_MS)
+    ) {
+      await sleep(ports.clock, waitMs)
+      if (this.syncAgeMs < this.now - startMs - waitMs / 2) return true
+    }
+    return false
+  }
+
+  private get now(): number {
+    return this.options.ports.clock.monotonic()
+  }
+
+  private get syncAgeMs(): number {
+    return Math.max(0, ...this.options.logs.map(({ log }) => log?.busyMs ?? 0))
+  }
+
+  private tick(lateMs: number): boolean {
+    const { now, own } = this
+    if (!this.options.isSupported()) return false
+    if (lateMs >= STALL_MS) this.resumedAtMs = now
+    this.refreshPeers(now)
+    const { syncAgeMs } = this
+    const wasHung = own.report().isDiskHung
+    own.onSyncAge(wasHung ? syncAgeMs : Math.min(syncAgeMs, now - this.resumedAtMs), now)
+    this.noteSilentPeers(now)
+    const doubtful = own.doubtful()
+    for (const node of doubtful) if (now >= (this.probeAtMs.get(node) ?? now)) void this.probe(node)
+    this.announce(now)
+    this.judge()
+    const isExchanging = now < this.announceUntilMs || this.reports.size > 0
+    return isExchanging || doubtful.length > 0 || syncAgeMs >= TICK_MS
+  }
+
+  /** What was observed of a broker ends with its boot. */
+  private refreshPeers(nowMs: number): void {
+    const before = this.peers
+    this.peers = new Map(this.options.peers().map((peer) => [peer.nodeId, peer]))
+    const isSame = (node: NodeId): boolean =>
+      this.peers.has(node) && this.peers.get(node)?.boot === before.get(node)?.boot
+    this.own.retain(isSame)
+    for (const node of this.probeAtMs.keys()) if (!isSame(node)) this.probeAtMs.delete(node)
+    for (const [node, { atMs }] of this.reports)
+      if (!isSame(node) || nowMs - atMs >= ANNOUNCEMENT_TTL_MS) this.reports.delete(node)
+  }
+
+  /** A peer that cannot dial this broker still accepts its connections, so none of those fails. */
+  private noteSilentPeers(nowMs: number): void {
+    const limitMs = this.options.silenceMsMax()
+    for (const node of this.peers.keys()) {
+      const sinceMs = Math.max(this.options.receivedAtMs(node) ?? 0, this.resumedAtMs)
+      if (nowMs - sinceMs >= limitMs) this.own.onConnectionFailed(node, sinceMs)
+    }
+  }
+
+  private async probe(node: NodeId): Promise<void> {
+    const startMs = this.now
+    const isSuspect = (): boolean => this.peers.get(node)?.state === 'suspect'
+    const wasSuspect = isSuspect()
+    this.probeAtMs.set(node, Number.POSITIVE_INFINITY)
+    const failed = await this.prober.probe(node)
+    this.probeAtMs.set(node, startMs + ANNOUNCE_MS)
+    const hasStalled =
+      this.resumedAtMs > startMs || this.now - startMs > PROBE_TIMEOUT_MS + STALL_MS
+    if (failed.length > 0 && hasStalled) return
+    this.own.onProbed(node, failed, wasSuspect || isSuspect(), this.now)
+  }
+
+  private announce(nowMs: number): void {
+    const report = this.own.report()
+    const faults = faultsOf(report)
+    if (faults !== faultsOf(NO_REPORT)) this.announceUntilMs = nowMs + ANNOUNCEMENT_TTL_MS
+    const isDue = nowMs < this.announceUntilMs && nowMs - this.announced.atMs >= ANNOUNCE_MS
+    if (faults === this.announced.faults && !isDue) return
+    this.announced = { faults, atMs: nowMs }
+    for (const node of this.peers.keys()) this.options.send(node, { kind: 'broker-faults', report })
+  }
+
+  private judge(): void {
+    const { nodeId, degraded, ports } = this.options
+    const reports = new Map(Array.from(this.reports, ([node, { report }]) => [node, report]))
+    reports.set(nodeId, this.own.report())
+    const before = degraded.faults.excluded
+    const live = new Set([nodeId, ...this.peers.keys()])
+    const isLeaving = (node: NodeId): boolean => this.options.isLeaving(node)
+    const { faults, suspects } = this.exclusion.judge({ live, reports, isLeaving }, this.now)
+    for (const node of suspects) if (node !== nodeId) this.own.onAccused(node)
+    degraded.setFaults(faults)
+    const { excluded } = degraded.faults
+    for (const node of excluded) {
+      if (!before.has(node))
+        ports.log.warn('writes go on without a broker', { node, why: degraded.all().get(node) })
+    }
+    for (const node of before)
+      if (!excluded.has(node)) ports.log.info('a broker is no longer excluded', { node })
+  }
+}
+
+/** The part of a report whose change is announced at once. */
+function faultsOf({ longestSyncMs, isDiskHung, unreachable }: FaultReport): string {
+  return `${longestSyncMs > 0} ${isDiskHung} ${unreachable.map(({ node }) => node).join()}`
+}

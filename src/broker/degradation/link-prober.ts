@@ -1,0 +1,74 @@
+// Tests round trips to a peer on both ports. A path whose MTU is misconfigured passes handshakes,
+// pings and heartbeats, so the probe of the data port exceeds a jumbo frame. That of the cluster port
+// is small: a lost packet would block the votes and fences with which the cluster leaves the broker.
+
+import { EastGuardError } from '../../base/errors.ts'
+import * as s from '../../base/schema.ts'
+import type { PeerPort } from '../../model/cluster/faults.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { LinkProbe } from '../../wire/peer/segments.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
+
+const PADDING = new Uint8Array(9216)
+const ECHO = { name: 'link.probe', request: s.blob, response: s.blob }
+/** Leaves time to answer a survey of the margin, which waits for probes. */
+export const PROBE_TIMEOUT_MS = 1500
+
+export class LinkProber {
+  private readonly clock: Clock
+  private readonly calls: Pick<PeerCalls, 'call'>
+  private readonly send: (to: NodeId, message: LinkProbe) => void
+  private readonly waiting = new Map<number, (isAnswered: boolean) => void>()
+  private nextId = 0
+
+  constructor(
+    clock: Clock,
+    calls: Pick<PeerCalls, 'call' | 'register'>,
+    send: (to: NodeId, message: LinkProbe) => void,
+  ) {
+    this.clock = clock
+    this.calls = calls
+    this.send = send
+    calls.register(ECHO, () => PADDING)
+  }
+
+  /** Resolves with the ports that did not answer. */
+  async probe(node: NodeId): Promise<readonly PeerPort[]> {
+    const [cluster, data] = await Promise.all([this.clusterPort(node), this.dataPort(node)])
+    return [...(cluster ? [] : ['cluster' as const]), ...(data ? [] : ['data' as const])]
+  }
+
+  receive(from: NodeId, { id, isAnswer }: LinkProbe): void {
+    if (isAnswer) this.waiting.get(id)?.(true)
+    else this.send(from, { kind: 'link-probe', id, isAnswer: true })
+  }
+
+  stop(): void {
+    for (const settle of this.waiting.values()) settle(false)
+  }
+
+  private clusterPort(node: NodeId): Promise<boolean> {
+    const id = this.nextId++
+    return new Promise((resolve) => {
+      const settle = (isAnswered: boolean): void => {
+        timer.cancel()
+        this.waiting.delete(id)
+        resolve(isAnswered)
+      }
+      const timer = this.clock.after(PROBE_TIMEOUT_MS, () => settle(false))
+      this.waiting.set(id, settle)
+      this.send(node, { kind: 'link-probe', id, isAnswer: false })
+    })
+  }
+
+  private async dataPort(node: NodeId): Promise<boolean> {
+    try {
+      await this.calls.call(node, ECHO, PADDING, PROBE_TIMEOUT_MS)
+      return true
+    } catch (error) {
+      if (!(error instanceof EastGuardError)) throw error
+      return false
+    }
+  }
+}

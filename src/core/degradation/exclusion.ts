@@ -1,0 +1,97 @@
+// Decides from the brokers' fault reports which of them to exclude. Every broker runs this on the
+// reports that it has, because the faulty one may be unable to hear or to announce a decision.
+// The result affects placement only, never safety.
+
+import {
+  type BrokenLink,
+  type ClusterFaults,
+  endsToExclude,
+  type FaultReport,
+  NO_FAULTS,
+  otherEnds,
+} from '../../model/cluster/faults.ts'
+import { minority } from '../../model/cluster/quorums.ts'
+import type { NodeId } from '../../model/ids.ts'
+import { PEER_FACTOR, upperMedian } from './slowness.ts'
+
+export interface FaultFacts {
+  /** The brokers that serve, this one included. Faults of the others are left to failure detection. */
+  readonly live: ReadonlySet<NodeId>
+  readonly reports: ReadonlyMap<NodeId, FaultReport>
+  readonly isLeaving: (node: NodeId) => boolean
+}
+
+export interface Verdict {
+  readonly faults: ClusterFaults
+  /** Brokers that this one should probe, to find out which end of a link is at fault. */
+  readonly suspects: readonly NodeId[]
+}
+
+export class Exclusion {
+  private readonly inquiryMs: number
+  /** When each broken link was first reported. */
+  private reportedAtMs = new Map<string, number>()
+
+  /** `inquiryMs` is how long the other brokers need to probe a suspect and report the result. */
+  constructor(inquiryMs: number) {
+    this.inquiryMs = inquiryMs
+  }
+
+  judge(facts: FaultFacts, nowMs: number): Verdict {
+    const { live } = facts
+    const reports = [...facts.reports].filter(([node]) => live.has(node))
+    const hungDisks = new Map(
+      reports.flatMap(([node, { isDiskHung, longestSyncMs }]) =>
+        isDiskHung ? [[node, longestSyncMs] as const] : [],
+      ),
+    )
+    const brokenLinks = reports.flatMap(([from, { unreachable }]) =>
+      unreachable.flatMap(({ node: to, ports }) => (live.has(to) ? { from, to, ports } : [])),
+    )
+    const before = this.reportedAtMs
+    this.reportedAtMs = new Map(
+      brokenLinks.map(keyOf).map((key) => [key, before.get(key) ?? nowMs]),
+    )
+    if (hungDisks.size + brokenLinks.length === 0) return { faults: NO_FAULTS, suspects: [] }
+
+    // The first report of a faulty broker names one link, and so does not say which end to exclude.
+    const ends = otherEnds(brokenLinks)
+    const isAmbiguous = (link: BrokenLink): boolean =>
+      nowMs - (this.reportedAtMs.get(keyOf(link)) ?? nowMs) < this.inquiryMs &&
+      ends.get(link.from)?.size === 1 &&
+      ends.get(link.to)?.size === 1
+    const suspects = brokenLinks
+      .filter((link) => isAmbiguous(link) && !before.has(keyOf(link)))
+      .flatMap(({ from, to }) => [from, to])
+    const decided = brokenLinks.filter((link) => !isAmbiguous(link))
+    const { excluded, coversLinks } = choose(facts, [...hungDisks.keys()], decided)
+    const unreachable = coversLinks ? ends : NO_FAULTS.unreachable
+    return { faults: { hungDisks, brokenLinks, excluded, unreachable }, suspects }
+  }
+}
+
+/** A fault that needs half of the brokers to explain it is the cluster's, and excludes none. */
+function choose(
+  facts: FaultFacts,
+  hungDisks: readonly NodeId[],
+  links: readonly BrokenLink[],
+): { readonly excluded: ReadonlySet<NodeId>; readonly coversLinks: boolean } {
+  const places = minority(facts.live.size)
+  const outliers = hungDisks.filter((node) => hasSlowestDisk(facts, node))
+  const hung = outliers.length <= places ? outliers : []
+  const others = links.filter(({ from, to }) => !hung.includes(from) && !hung.includes(to))
+  const all = [...hung, ...endsToExclude(others, facts.isLeaving)]
+  const coversLinks = all.length <= places
+  return { excluded: new Set(coversLinks ? all : hung), coversLinks }
+}
+
+/** Disks that share a storage network stall together, and pass the limit one after another. */
+function hasSlowestDisk({ live, reports }: FaultFacts, node: NodeId): boolean {
+  const syncMs = (of: NodeId): number => reports.get(of)?.longestSyncMs ?? 0
+  const others = [...live].filter((other) => other !== node)
+  return syncMs(node) >= PEER_FACTOR * upperMedian(others.map(syncMs))
+}
+
+function keyOf({ from, to }: BrokenLink): string {
+  return from < to ? `${from} ${to}` : `${to} ${from}`
+}

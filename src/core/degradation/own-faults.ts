@@ -1,0 +1,121 @@
+// Turns this broker's observations of its disk and its links into its fault report.
+//
+//   link: working ──connection fails──> probed ──probes fail for `LINK_FAULT_MS`──> broken
+//            ^                            │                                           │
+//            └──────── a probe succeeds ──┴───────── and the quiet period has passed ─┘
+//
+// Only a failed connection, here or elsewhere, starts the probes. An overloaded link is late, but it
+// keeps answering pings.
+
+import { getOrAdd } from '../../base/collections/maps.ts'
+import { RecentPeak } from '../../base/recent-peak.ts'
+import type { FaultReport, PeerPort } from '../../model/cluster/faults.ts'
+import type { NodeId } from '../../model/ids.ts'
+import { quietPeriodMs } from './quiet-period.ts'
+import { PEER_FACTOR } from './slowness.ts'
+
+/** Gossip usually suspects a crashed broker sooner, which distinguishes it from a broken link. */
+const LINK_FAULT_MS = 3000
+const SYNC_WINDOW_MS = 5000
+
+/** A first fault ends with its cause, so a single pause keeps nobody out. A relapse lasts longer. */
+class Fault {
+  isActive = false
+  private quietMs = 0
+  private endsAtMs = Number.NEGATIVE_INFINITY
+
+  onFailing(nowMs: number): void {
+    if (!this.isActive) this.quietMs = quietPeriodMs(this.quietMs, nowMs - this.endsAtMs, 0)
+    this.isActive = true
+    this.endsAtMs = Number.POSITIVE_INFINITY
+  }
+
+  onWorking(nowMs: number): void {
+    if (!this.isActive) return
+    this.endsAtMs = Math.min(this.endsAtMs, nowMs + this.quietMs)
+    this.isActive = nowMs < this.endsAtMs
+  }
+}
+
+interface Link {
+  readonly fault: Fault
+  /** Undefined if a probe has succeeded since the last failure of a connection. */
+  failingSinceMs: number | undefined
+  ports: readonly PeerPort[]
+}
+
+export class OwnFaults {
+  private readonly hungMs: number
+  private readonly disk = new Fault()
+  private readonly syncs = new RecentPeak(SYNC_WINDOW_MS)
+  private longestSyncMs = 0
+  private readonly links = new Map<NodeId, Link>()
+
+  /** A disk hangs once a sync has run for `hungMs`. */
+  constructor(hungMs: number) {
+    this.hungMs = hungMs
+  }
+
+  /** `ageMs` is that of the oldest unfinished sync; 0 if there is none. */
+  onSyncAge(ageMs: number, nowMs: number): void {
+    const peakMs = Math.round(this.syncs.record(ageMs, nowMs))
+    const isHung = ageMs >= this.hungMs
+    if (isHung) this.disk.onFailing(nowMs)
+    else this.disk.onWorking(nowMs)
+    if (this.disk.isActive && !isHung) return
+    // A shorter sync could neither count against this broker nor excuse another.
+    this.longestSyncMs = PEER_FACTOR * peakMs < this.hungMs ? 0 : peakMs
+  }
+
+  /** A connection was lost or could not be made. The peer had been silent since `sinceMs`. */
+  onConnectionFailed(node: NodeId, sinceMs: number): void {
+    this.linkTo(node).failingSinceMs ??= sinceMs
+  }
+
+  /** Another broker has found a link of this peer broken, so one failed probe confirms that. */
+  onAccused(node: NodeId): void {
+    if (this.links.get(node)?.fault.isActive === true) return
+    this.linkTo(node).failingSinceMs = Number.NEGATIVE_INFINITY
+  }
+
+  /** `failed` are the ports that did not answer. A peer that gossip suspects may simply be down. */
+  onProbed(node: NodeId, failed: readonly PeerPort[], isSuspect: boolean, nowMs: number): void {
+    const link = this.links.get(node)
+    if (link === undefined) return
+    if (failed.length === 0) {
+      link.failingSinceMs = undefined
+      return link.fault.onWorking(nowMs)
+    }
+    const hasLasted = nowMs - (link.failingSinceMs ?? nowMs) >= LINK_FAULT_MS
+    if (!link.fault.isActive && (isSuspect || !hasLasted)) return
+    link.ports = failed
+    link.fault.onFailing(nowMs)
+  }
+
+  /** Forgets the links to brokers that are down or have restarted. */
+  retain(isSame: (node: NodeId) => boolean): void {
+    for (const node of this.links.keys()) if (!isSame(node)) this.links.delete(node)
+  }
+
+  /** The peers to probe. */
+  doubtful(): readonly NodeId[] {
+    return [...this.links].flatMap(([node, { fault, failingSinceMs }]) =>
+      fault.isActive || failingSinceMs !== undefined ? node : [],
+    )
+  }
+
+  report(): FaultReport {
+    const unreachable = [...this.links].flatMap(([node, { fault, ports }]) =>
+      fault.isActive ? { node, ports } : [],
+    )
+    return { longestSyncMs: this.longestSyncMs, isDiskHung: this.disk.isActive, unreachable }
+  }
+
+  private linkTo(node: NodeId): Link {
+    return getOrAdd(this.links, node, () => ({
+      fault: new Fault(),
+      failingSinceMs: undefined,
+      ports: [],
+    }))
+  }
+}
