@@ -8,6 +8,7 @@ import { CONSUMER_PROTOCOL_MUTATIONS } from './consumer-protocol.ts'
 import { ELASTIC_MUTATIONS } from './elastic.ts'
 import { EXACTLY_ONCE_MUTATIONS } from './exactly-once.ts'
 import { GROUP_MUTATIONS } from './groups.ts'
+import { HALF_FAILURE_MUTATIONS } from './half-failures.ts'
 import {
   CLUSTER,
   COMBINED,
@@ -47,6 +48,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   cluster: judgedBy(CLUSTER, CLUSTER_MUTATIONS),
   membership: judgedBy(MEMBERSHIP, MEMBERSHIP_MUTATIONS),
   zones: judgedBy(ZONES, ZONES_MUTATIONS),
+  'half-failures': HALF_FAILURE_MUTATIONS,
   recovery: judgedBy(RECOVERY, RECOVERY_MUTATIONS),
   offsets: OFFSETS_MUTATIONS,
   replication: REPLICATION_MUTATIONS,

@@ -8,6 +8,7 @@ import { test } from 'node:test'
 import { OFFSETS_TOPIC } from '../../src/model/topic/system-topics.ts'
 import type { GroupPlan } from '../../src/sim/checkers/group-history.ts'
 import { combinedPlan, widePlan } from '../../src/sim/scenarios/combined/plan.ts'
+import { halfFailuresPlan } from '../../src/sim/scenarios/half-failures/plan.ts'
 import type { Plan } from '../../src/sim/scenarios/run.ts'
 import type { TimedStep } from '../../src/sim/scenarios/storage/plan.ts'
 import { zonesPlan } from '../../src/sim/scenarios/zones/plan.ts'
@@ -165,6 +166,28 @@ const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
       'losses of 2',
     ],
   },
+  'half-failures': {
+    promise: 'topics pause once and the margin stays true while a broker or a link half works',
+    seeds: 60,
+    sample: [
+      {
+        ...halfFailuresPlan(7),
+        steps: halfFailuresPlan(7)
+          .steps.slice(0, 1)
+          .map((step) => ({ ...step, forMs: 15_000 })),
+      },
+    ],
+    perRun: { acknowledged: 1000, 'Kafka writes': 10 },
+    inSoak: [
+      'hung-disk',
+      'closed-port',
+      'large-packets',
+      'partial-cut',
+      'cut-off',
+      'no-datagrams',
+      'stops during a fault',
+    ],
+  },
   recovery: {
     promise: 'after a lost majority, every record is readable, exported or reported',
     seeds: 42,
@@ -245,7 +268,7 @@ const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
       'exports',
       'revocations',
     ],
-    inSoak: ['unknown outcomes'],
+    inSoak: ['unknown outcomes', 'excluded brokers'],
   },
   wide: {
     promise: 'brokers that keep only some topics serve all of them, and delete none',

@@ -8,6 +8,8 @@ import { compactionPlan } from '../../src/sim/scenarios/combined/compaction-plan
 import { groupPlan } from '../../src/sim/scenarios/combined/groups-plan.ts'
 import { combinedPlan, widePlan } from '../../src/sim/scenarios/combined/plan.ts'
 import { CombinedRun } from '../../src/sim/scenarios/combined/scenario.ts'
+import { halfFailuresPlan } from '../../src/sim/scenarios/half-failures/plan.ts'
+import { HalfFailuresRun } from '../../src/sim/scenarios/half-failures/scenario.ts'
 import { membershipPlan } from '../../src/sim/scenarios/membership/plan.ts'
 import { MembershipRun } from '../../src/sim/scenarios/membership/scenario.ts'
 import { recoveryPlan } from '../../src/sim/scenarios/recovery/plan.ts'
@@ -31,6 +33,7 @@ export type ScenarioName =
   | 'replication'
   | 'elastic'
   | 'zones'
+  | 'half-failures'
   | 'recovery'
   | 'combined'
   | 'wide'
@@ -57,6 +60,7 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   replication: scenario(replicationPlan, ReplicationRun),
   elastic: scenario(elasticPlan, ReplicationRun),
   zones: scenario(zonesPlan, ZonesRun),
+  'half-failures': scenario(halfFailuresPlan, HalfFailuresRun),
   recovery: scenario(recoveryPlan, RecoveryRun),
   combined: scenario(combinedPlan, CombinedRun),
   wide: scenario(widePlan, CombinedRun),

@@ -16,6 +16,7 @@ import { exempt } from '../checkers/exemptions.ts'
 import { SESSION_MS } from '../checkers/ownership.ts'
 import type { Settings } from '../cluster.ts'
 import { addBroker, METADATA_TIMING } from '../context.ts'
+import { injectHalfFailure } from '../faults/half-failures.ts'
 import { FaultInjector } from '../faults/injector.ts'
 import { Machine } from '../machine.ts'
 import { newestTopic } from '../newest-topics.ts'
@@ -117,6 +118,7 @@ export class Brokers implements Workload {
     const { context } = this
     if (step.kind === 'fault') this.faults.take(step.fault)
     else if (step.kind === 'slow-broker') this.slowBroker(step)
+    else if (step.kind === 'half-failure') this.halfFail(step)
     else if (step.kind === 'full' || step.kind === 'drain')
       this.faults.take({ ...step, kind: step.kind })
     else if (step.kind === 'crash-at-output') this.crashAtOutput(step.broker, step.afterMs)
@@ -182,6 +184,16 @@ export class Brokers implements Workload {
     this.faults.take({ ...step, kind: 'slow-disk' })
     this.context.world.clock.after(step.forMs, () => {
       if (this.machines[step.broker]?.isDegraded === true) this.context.count('degraded brokers')
+    })
+  }
+
+  private halfFail({ fault, forMs }: Extract<Step, { kind: 'half-failure' }>): void {
+    const { context } = this
+    context.trace(`half-failure: ${JSON.stringify(fault)}`)
+    const { end } = injectHalfFailure(context, fault)
+    context.world.clock.after(forMs, () => {
+      if (this.machines.some(({ isDegraded }) => isDegraded)) context.count('excluded brokers')
+      end()
     })
   }
 

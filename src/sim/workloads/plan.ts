@@ -3,6 +3,7 @@
 import type { PoolName } from '../../model/memory-limits.ts'
 import type { GroupPlan } from '../checkers/group-history.ts'
 import type { Cleanup, TopicPlan } from '../checkers/topic-history.ts'
+import type { HalfFailure } from '../faults/half-failures.ts'
 import type { Fault } from '../faults/steps.ts'
 import type { ClockPlan } from '../ports/machine-clock.ts'
 
@@ -100,6 +101,7 @@ type BrokerStep =
       readonly latencyMs: number
       readonly forMs: number
     }
+  | { readonly kind: 'half-failure'; readonly fault: HalfFailure; readonly forMs: number }
   /** Every write to a metadata journal takes `journalMs`. */
   | { readonly kind: 'slow-metadata'; readonly journalMs: number; readonly forMs: number }
   /** The wall clock of one broker, the same throughout a run, is wrong by `byMs`. */

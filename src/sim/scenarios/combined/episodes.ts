@@ -6,6 +6,7 @@ import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../../model/topic/system-to
 import { exempt } from '../../checkers/exemptions.ts'
 import type { GroupPlan } from '../../checkers/group-history.ts'
 import type { Cleanup, TopicPlan } from '../../checkers/topic-history.ts'
+import { drawHalfFailure, HALF_FAILURES } from '../../faults/half-failures.ts'
 import { oneOf, randomFault } from '../../faults/random.ts'
 import type { MemberStep, Setup, TimedStep } from '../../workloads/plan.ts'
 import { FAULTS_END_MS } from '../../workloads/plan.ts'
@@ -172,6 +173,13 @@ export function drawSlowBroker(rng: Prng, setup: Setup): TimedStep {
     latencyMs: 200 + rng.below(400),
     forMs: 6000 + rng.below(10_000),
   }
+}
+
+export function drawHalfFailureStep(rng: Prng, setup: Setup): TimedStep {
+  const zones = 'abc'.repeat(setup.brokers.length).slice(0, setup.brokers.length)
+  const fault = drawHalfFailure(rng, zones, oneOf(rng, HALF_FAILURES))
+  const forMs = exempt('short-outages', 6000 + rng.below(4000))
+  return { atMs: rng.below(FAULTS_END_MS - forMs), kind: 'half-failure', fault, forMs }
 }
 
 /** A member that restarts may change its protocol. */

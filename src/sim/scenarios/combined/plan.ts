@@ -11,6 +11,7 @@ import { drawnClock } from '../../ports/machine-clock.ts'
 import type { CombinedPlan, Setup } from '../../workloads/plan.ts'
 import { DEAD_LETTER_TOPIC, OUTPUT_TOPIC } from '../../workloads/plan.ts'
 import {
+  drawHalfFailureStep,
   drawMemberSteps,
   drawSlowBroker,
   drawSteps,
@@ -77,6 +78,8 @@ function drawPlan(seed: number, isWide: boolean): CombinedPlan {
   const slow = prng(seed * 7919 + 634)
   if (slow.below(2) === 0 && brokers > 2 && featureLevel === undefined)
     steps.push(drawSlowBroker(slow, setup))
+  const half = prng(seed * 7919 + 730)
+  if (half.below(3) > 0 && brokers > 2) steps.push(drawHalfFailureStep(half, setup))
   steps.sort((a, b) => a.atMs - b.atMs)
   const hasChain = prng(seed * 7919 + 560).below(2) === 0 && !isLevel1
   return { seed, ...setup, steps, hasTransactions: !isLevel1, hasChain, ...pools, ...objectStore }
