@@ -9,6 +9,7 @@ export type FaultCommand =
   /** No failure is planned any more. */
   | { readonly kind: 'well' }
   | { readonly kind: 'slow-syncs'; readonly ms: number }
+  | { readonly kind: 'hung-syncs'; readonly hung: boolean }
   | { readonly kind: 'full'; readonly full: boolean }
   | { readonly kind: 'read-only'; readonly readOnly: boolean }
   | {
@@ -26,6 +27,8 @@ export function applyFault(faults: Faults, command: FaultCommand): void {
       return faults.clearFailures()
     case 'slow-syncs':
       return faults.slowSyncs(command.ms)
+    case 'hung-syncs':
+      return faults.setSyncsHung(command.hung)
     case 'full':
       return faults.setFull(command.full)
     case 'read-only':

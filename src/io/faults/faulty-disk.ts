@@ -3,6 +3,7 @@
 //   full          files cannot grow, but allocated blocks can be overwritten
 //   read-only     reads succeed and changes fail, as after a remount
 //   failed sync   the bytes can be read back but may not survive a power loss
+//   hung sync     the call neither returns nor fails, as on a volume that has lost its server
 //
 // A write to a file opened as `durable` also counts as a sync, for both delays and failures.
 
@@ -19,6 +20,8 @@ interface DiskFaults {
   slowDown(ms: number): void
   /** Delays every file or directory sync by `ms`; 0 disables the delay. */
   slowSyncs(ms: number): void
+  /** While set, no sync returns. Those that wait go on when it is cleared. */
+  setSyncsHung(hung: boolean): void
   /** The next `times` operations of this kind on paths that begin with `prefix` fail. */
   failNext(operation: DiskOperation, fault: DiskFault, times?: number, prefix?: string): void
   /** Cancels the pending failures of `failNext`. */
@@ -143,6 +146,8 @@ class FaultInjector implements DiskFaults {
   private readOnly = false
   private delayMs = 0
   private syncDelayMs = 0
+  /** The syncs that wait. Undefined unless syncs are hung. */
+  private hungSyncs: (() => void)[] | undefined
   private plans: Plan[] = []
 
   constructor(clock: Clock) {
@@ -155,6 +160,12 @@ class FaultInjector implements DiskFaults {
 
   slowSyncs(ms: number): void {
     this.syncDelayMs = ms
+  }
+
+  setSyncsHung(hung: boolean): void {
+    const waiting = this.hungSyncs ?? []
+    this.hungSyncs = hung ? waiting : undefined
+    if (!hung) for (const resume of waiting) resume()
   }
 
   failNext(
@@ -183,6 +194,9 @@ class FaultInjector implements DiskFaults {
     const { operation, path } = act
     const delayMs = this.delayMs + (act.syncs === true ? this.syncDelayMs : 0)
     if (delayMs > 0) await sleep(clock, delayMs)
+    const { hungSyncs } = this
+    if (hungSyncs !== undefined && act.syncs === true)
+      await new Promise<void>((resume) => hungSyncs.push(resume))
     const planned = this.planned(operation, path)
     if (planned !== undefined) throw faultOf(planned, operation, path)
     if (this.readOnly && act.changes === true) throw faultOf('read-only', operation, path)

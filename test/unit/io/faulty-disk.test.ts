@@ -100,3 +100,18 @@ test('a disk set to read-only allows reads and refuses all changes', async () =>
   await refused('read-only', disk.lock('lock'))
   assert.equal(await (await disk.open('a', { mode: 'read' })).read(new Uint8Array(9), 0), 1)
 })
+
+test('a hung sync returns only when the fault ends, and other calls go on', async () => {
+  const { disk, faults, clock } = faulty()
+  const file = await disk.open('a', { mode: 'create' })
+  faults.setSyncsHung(true)
+  let isSynced = false
+  const sync = file.sync().then(() => {
+    isSynced = true
+  })
+  await file.write([Uint8Array.of(1)], 0)
+  await clock.advance(3_600_000, settle)
+  assert.equal(isSynced, false)
+  faults.setSyncsHung(false)
+  await sync
+})

@@ -78,6 +78,17 @@ export class Host implements Place {
     )
   }
 
+  /** Replaces this host's firewall by these nftables rules for the packets that arrive. */
+  filter(rules: readonly string[]): Promise<void> {
+    const commands = [
+      'flush ruleset',
+      'add table inet faults',
+      'add chain inet faults input { type filter hook input priority 0; }',
+      ...rules.map((rule) => `add rule inet faults input ${rule}`),
+    ]
+    return this.run('nft', [commands.join('\n')])
+  }
+
   private async run(command: string, args: readonly string[]): Promise<void> {
     const [nsenter = '', ...words] = this.enter
     await run(nsenter, [...words, command, ...args])

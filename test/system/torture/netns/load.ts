@@ -6,8 +6,6 @@ import { pause } from '../../../support/time.ts'
 import { Oracle } from '../oracle.ts'
 import { makeValue, readValue } from '../records.ts'
 
-const PRODUCERS = 2
-const IN_FLIGHT_EACH = 2
 const PARTITION = 0
 /** Longer than any fault, and its end, takes. */
 const DELIVERY_MS = 120_000
@@ -20,22 +18,41 @@ export interface Gap {
   readonly toMs: number
 }
 
+export function lengthOf({ fromMs, toMs }: Gap): number {
+  return toMs - fromMs
+}
+
+/** The intervals into which the ascending `timesMs` divide a period. */
+export function gapsIn(timesMs: readonly number[], fromMs: number, toMs: number): readonly Gap[] {
+  const inside = timesMs.filter((ms) => ms > fromMs && ms < toMs)
+  return [...inside, toMs].map((ms, i) => ({ fromMs: inside[i - 1] ?? fromMs, toMs: ms }))
+}
+
 export class TopicLoad {
   readonly topic: string
-  readonly oracle: Oracle = new Oracle(PRODUCERS)
+  readonly oracle: Oracle
+  /** When each record was acknowledged. */
+  readonly acknowledgedMs: number[] = []
   private readonly seed: number
   private readonly isCalm: () => boolean
   private readonly loops: Promise<void>[] = []
-  private readonly acknowledgedMs: number[] = []
   private stopped = false
 
-  constructor(topic: string, seed: number, client: EastGuard, isCalm: () => boolean) {
+  /** `width` is both the number of producers and the records that each has in flight. */
+  constructor(
+    topic: string,
+    seed: number,
+    client: EastGuard,
+    isCalm: () => boolean,
+    width: number = 2,
+  ) {
+    this.oracle = new Oracle(width)
     this.isCalm = isCalm
     this.topic = topic
     this.seed = seed
-    for (let i = 0; i < PRODUCERS; i++) {
+    for (let i = 0; i < width; i++) {
       const producer = client.producer({ acks: 'all', deliveryTimeoutMs: DELIVERY_MS, lingerMs: 0 })
-      for (let n = 0; n < IN_FLIGHT_EACH; n++) this.loops.push(this.loop(producer, i))
+      for (let n = 0; n < width; n++) this.loops.push(this.loop(producer, i))
     }
   }
 
@@ -63,13 +80,8 @@ export class TopicLoad {
 
   /** Between two acknowledgements; a gap that goes on counts until `toMs`. */
   longestGap(fromMs: number, toMs: number): Gap {
-    const inside = this.acknowledgedMs.filter((ms) => ms > fromMs && ms < toMs)
-    let [longest, last]: [Gap, number] = [{ fromMs, toMs: fromMs }, fromMs]
-    for (const ms of [...inside, toMs]) {
-      if (ms - last > longest.toMs - longest.fromMs) longest = { fromMs: last, toMs: ms }
-      last = ms
-    }
-    return longest
+    const gaps = gapsIn(this.acknowledgedMs, fromMs, toMs)
+    return gaps.reduce((longest, gap) => (lengthOf(gap) > lengthOf(longest) ? gap : longest))
   }
 
   /** All of it, from the start, by a client that may go to any broker. */

@@ -7,7 +7,13 @@
 // Requires root or unprivileged user namespaces, and reports when neither is available.
 
 import { spawn, spawnSync } from 'node:child_process'
-import { platform } from 'node:os'
+import { rmSync } from 'node:fs'
+import { mkdtemp, rmdir } from 'node:fs/promises'
+import { platform, tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const INSIDE = '--inside'
 
 /** What hosts.ts makes. */
 const PROBE = [
@@ -18,14 +24,22 @@ const PROBE = [
   'nsenter --version',
 ].join(' && ')
 
-/** Why nothing can be run so here; undefined: it can. */
-export function sandboxUnavailable(): string | undefined {
+/** What `Host.filter` needs besides. */
+export const FIREWALL_PROBE: string = [
+  'nft add table inet probe',
+  "nft 'add chain inet probe input { type filter hook input priority 0; }'",
+  'nft add rule inet probe input tcp dport 1 reject with tcp reset',
+].join(' && ')
+
+/** Why nothing can be run so here; undefined: it can. `probe` is a further command that must work. */
+export function sandboxUnavailable(probe: string = 'true'): string | undefined {
   if (platform() !== 'linux') return `network namespaces are Linux's, this is ${platform()}`
-  const { status, stderr, error } = spawnSync('unshare', [...words(), 'sh', '-c', PROBE], {
+  const script = `${PROBE} && ${probe}`
+  const { status, stderr, error } = spawnSync('unshare', [...words(), 'sh', '-c', script], {
     encoding: 'utf8',
   })
   if (status === 0) return undefined
-  return `no network namespaces can be made here: ${error?.message ?? stderr.trim()}`
+  return `the test's network namespaces cannot be set up here: ${error?.message ?? stderr.trim()}`
 }
 
 /** Node, with this program; resolves with the exit code when it has ended. */
@@ -44,6 +58,40 @@ export async function runSandboxed(
     child.once('error', reject)
     child.once('close', (code, signal) => resolve(code ?? signal ?? 'unknown'))
   })
+}
+
+/**
+ * The whole of a program that runs `inside` in a sandbox, with a directory for its data. It exits
+ * with the result of `inside`, or with 2 if there can be no sandbox.
+ */
+export async function sandboxedMain(
+  moduleUrl: string,
+  inside: (args: readonly string[], dir: string) => Promise<number>,
+  probe?: string,
+): Promise<void> {
+  const args = process.argv.slice(2)
+  if (args[0] === INSIDE) {
+    const dir = await mkdtemp(join(tmpdir(), 'eastguard-apart-'))
+    // The parent process has exited. Exiting here also ends all brokers.
+    process.stdin.once('close', () => {
+      rmSync(dir, { recursive: true, force: true, maxRetries: 3 })
+      process.exit(1)
+    })
+    process.stdin.resume()
+    const code = await inside(args.slice(1), dir)
+    // Data kept after a violation is not removed.
+    await rmdir(dir).catch(() => {})
+    process.exit(code)
+  }
+  const trouble = sandboxUnavailable(probe)
+  if (trouble !== undefined) {
+    console.log(trouble)
+    process.exitCode = 2
+    return
+  }
+  const print = (text: string): void => void process.stdout.write(text)
+  const code = await runSandboxed(fileURLToPath(moduleUrl), [INSIDE, ...args], print)
+  process.exitCode = typeof code === 'number' ? code : 1
 }
 
 function words(): readonly string[] {
