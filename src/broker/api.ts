@@ -55,6 +55,7 @@ export {
   ACKS_LEADER,
   ACKS_NONE,
   KEY_HASH_MAX,
+  ORDERED_LEASE_WAIT_MS,
   type ProduceSink,
   type TransactionalWrite,
 } from './common/sinks.ts'

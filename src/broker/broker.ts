@@ -133,7 +133,7 @@ export class Broker {
     this.kafkaGroups = new KafkaGroupCoordinator(ports, offsets, systemTopics, metadata, topicList)
     this.systemMaintenance = new SystemMaintenance({ ...parts, options, systemTopics, offsets })
     this.lifecycle.start()
-    const router = new Router(calls, clock)
+    const router = new Router(calls, clock, options.contact)
     const outcomes = new TransactionOutcomes(router, runtimes)
     const compaction = { ...parts, control: this.control, outcomes, offloaded }
     this.compactor = new Compactor(options, compaction, context, runtimes, calls)

@@ -112,6 +112,7 @@ async function startAdminListener(startup: Startup): Promise<Address> {
       httpApi: startup.httpApi,
       notReady: () => fatal.reason ?? startup.notReady ?? startup.removal?.reason,
       notCaughtUp: () => startup.arrival?.obstacle,
+      isCutOff: () => startup.contact?.isCutOff === true,
     },
   )
   shutdown.add(() => {
@@ -240,6 +241,7 @@ async function serve(
   startup.httpApi?.open(started.broker.api)
   discovery.advertiseListeners(listeners.addresses)
   startup.arrival = started.broker.margins?.arrival
+  startup.contact = metadata.log.shards.contact
   startup.removal = watchRemoval(startup, dataDir, metadata.log)
   shutdown.add(async () => startup.removal?.stop())
   // The first shutdown step transfers range leadership, so that no produce request fails.

@@ -7,6 +7,7 @@ const MOVE_TESTS = 'test/integration/listeners/kafka/moves.test.js'
 const DRAIN_TESTS = 'test/integration/listeners/kafka/drains.test.js'
 const LATE_TESTS = 'test/integration/listeners/kafka/late-batches.test.js'
 const HANDOVER_TESTS = 'test/integration/listeners/kafka/handovers.test.js'
+const CUT_OFF_TESTS = 'test/integration/listeners/kafka/cut-off.test.js'
 const ORDERED = 'src/broker/forwarding/ordered'
 
 export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
@@ -114,5 +115,47 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
     find: 'this.usesNoAcks !== true ||',
     replace: 'true ||',
     judge: { file: MOVE_TESTS, test: 'before it saw the close' },
+  },
+  {
+    name: 'a broker that is cut off lists only itself',
+    file: 'src/broker/service/cluster-service.js',
+    find: '!trustsGossip',
+    replace: 'false',
+    judge: { file: CUT_OFF_TESTS, test: 'that start later' },
+  },
+  {
+    name: 'a broker that is cut off keeps the connection of a producer',
+    file: 'src/listeners/kafka/cut-off.js',
+    find: 'key === PRODUCE.key ||',
+    replace: '',
+    judge: { file: CUT_OFF_TESTS, test: 'neither controller nor coordinator' },
+  },
+  {
+    name: 'a broker that is cut off keeps a connection that gets no records',
+    file: 'src/listeners/kafka/cut-off.js',
+    find: 'this.now() - this.progressMs >= READER_MS',
+    replace: 'false',
+    judge: { file: CUT_OFF_TESTS, test: 'that start later' },
+  },
+  {
+    name: 'a broker keeps a connection to which it gives stale metadata',
+    file: 'src/listeners/kafka/cut-off.js',
+    find: "response === 'stale' ||",
+    replace: '',
+    judge: { file: CUT_OFF_TESTS, test: 'quorum of other shards' },
+  },
+  {
+    name: 'a survivor disconnects a slow reader',
+    file: 'src/listeners/kafka/cut-off.js',
+    find: 'key === METADATA.key && this.isReading',
+    replace: 'false',
+    judge: { file: CUT_OFF_TESTS, test: 'a survivor' },
+  },
+  {
+    name: 'a broker that has lost only the shard leader counts as cut off',
+    file: 'src/broker/metadata/shards/quorum-contact.js',
+    find: 'this.host.ask(node, shard)',
+    replace: 'void shard',
+    judge: { file: 'test/integration/server/cut-off.test.js', test: 'lost only the leader' },
   },
 ]

@@ -52,6 +52,13 @@ export function secured(brokers: number, settings?: TestSetup['settings']): Test
   return { ...unsecured(brokers, settings), auth: REQUIRED }
 }
 
+/** Five brokers with the product's default of five voters for each shard. */
+export const FIVE_VOTERS: TestSetup = {
+  brokers: 5,
+  warmUpMs: 20_000,
+  settings: { membership: { ...membershipOf([0], 60_000), metadataReplicationFactor: 5 } },
+}
+
 /** Three brokers with Kafka listeners. Each broker's rack is its host name. */
 export const KAFKA_CLUSTER: TestSetup = {
   diskLatencyMs: 2,

@@ -13,7 +13,7 @@ import type { Alert, BrokerResources, BrokerSample } from '../../model/cluster/m
 import type { QuorumProgress, QuorumStatus } from '../../model/cluster/raft-status.ts'
 import type { OrphanPage, OrphanPosition, RecoveryReport } from '../../model/cluster/recovery.ts'
 import type { UpgradeStatus } from '../../model/cluster/upgrade.ts'
-import type { NodeId } from '../../model/ids.ts'
+import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { ScrubStatus } from '../../model/segment/scrub.ts'
 import type { NodeRole } from '../../model/topic/metadata.ts'
 import type { ResizeRequest } from '../../model/topic/resize.ts'
@@ -24,7 +24,10 @@ export interface BrokerEndpoint {
   readonly nodeId: NodeId
   /** The broker id in the Kafka protocol. */
   readonly nodeNumber: number
+  /** By gossip. */
   readonly isAlive: boolean
+  /** Whether clients should try it: it is alive, or this broker cannot trust the gossip that it is dead. */
+  readonly mayBeAlive: boolean
   readonly isRemoved: boolean
   readonly rackLabel: string
   /** The advertised address of the caller's Kafka listener. Undefined if it is off or unknown. */
@@ -34,6 +37,10 @@ export interface BrokerEndpoint {
 export interface ClusterApi {
   /** All registered brokers, from local state. Cheap enough for routing. */
   brokers(context: RequestContext): readonly BrokerEndpoint[]
+  /** Whether this broker reaches no metadata quorum. The others may be serving clients without it. */
+  isCutOff(): boolean
+  /** Whether the latest attempt to catch up with the topic's metadata shard has timed out. */
+  isStale(topicId: TopicId): boolean
   /** This broker's view of the Raft group of metadata shard 0. */
   quorum(context: RequestContext): QuorumStatus
   /** That group as its leader sees it. Rejects with a retriable error if no leader responds. */

@@ -146,6 +146,8 @@ export const CLUSTER_RULES: Rules<ClusterApi> = {
     return { ...cluster, issues }
   },
   brokers: requiresSync(() => []),
+  isCutOff: unrestricted,
+  isStale: unrestricted,
   quorum: requiresSync(() => []),
   quorumProgress: requires(() => []),
   // Kafka clients get them before they log in.

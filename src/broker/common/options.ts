@@ -46,6 +46,16 @@ export interface PeerInfo extends Omit<Profile, 'name' | 'capacityBytes' | 'load
   readonly boot: number | undefined
 }
 
+/** What this broker hears from its peers over TCP. */
+export interface PeerContact {
+  /** Whether it is in touch with the leader of some metadata shard. */
+  readonly hasLeader: boolean
+  /** Whether it has reached no shard's leader or majority for several seconds. */
+  readonly isCutOff: boolean
+  /** Whether the peer has sent a message within those seconds. An idle one may send none. */
+  hasHeardFrom(node: NodeId): boolean
+}
+
 /** Replication timing. */
 export interface ReplicationOptions {
   readonly segmentTiming: SegmentTiming
@@ -118,6 +128,10 @@ export interface BrokerOptions extends ReplicationOptions, ReloadableOptions {
   shards(): readonly ShardMembers[]
   /** Absent if the metadata is not replicated by Raft. */
   quorum?(): QuorumStatus
+  /** Absent if the metadata is not replicated by Raft. */
+  readonly contact?: PeerContact
+  /** Whether the shard's latest read barrier has timed out. */
+  isShardStale?(shard: number): boolean
   /** The default topic policy for a replication factor. */
   readonly defaultPolicy: (replicationFactor: number) => TopicPolicy
   readonly defaultReplicationFactor: number

@@ -22,6 +22,7 @@ export async function findRemoteOffset(
   const outcome = await router.run<FoundOffset | number>({
     what: `the offset lookup in ${partitionName(ref)}`,
     timeoutMs: LOOKUP_MS,
+    isRead: true,
     candidates: () =>
       typeof at === 'number' ? replicasFrom(ref, fromSegment) : openReplicas(ref).slice(0, 1),
     attempt: (node, timeoutMs) =>

@@ -180,6 +180,7 @@ export class RoutedReader implements PartitionReader {
     const read = router.run({
       what,
       timeoutMs: READ_MS,
+      isRead: true,
       candidates: () =>
         readersOf(cursor, segmentAt(cursor.runtime.topic, cursor.partition, offset)?.segment),
       attempt: async (node, timeoutMs) => {

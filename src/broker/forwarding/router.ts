@@ -6,6 +6,7 @@ import type { NodeId } from '../../model/ids.ts'
 import { redirectIn } from '../../model/topic/redirect.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { toEastGuardError } from '../common/errors.ts'
+import type { PeerContact } from '../common/options.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 
 /** Timeout of the first attempt. It doubles after each timeout, for slow links and disks. */
@@ -19,6 +20,11 @@ export interface RoutedCall<T> {
   /** Names the operation in the timeout error. */
   readonly what: string
   readonly timeoutMs: number
+  /**
+   * Whether a broker that is cut off gives up after one round. It learns of no fail-over, and a
+   * reader loses nothing by trying another broker at once.
+   */
+  readonly isRead?: true
   /** The brokers to try, best first. Evaluated for each round; throwing ends the call. */
   candidates(): readonly NodeId[]
   /** Must be safe to repeat. */
@@ -28,9 +34,11 @@ export interface RoutedCall<T> {
 export class Router {
   readonly calls: PeerCalls
   readonly clock: Clock
+  readonly isCutOff: () => boolean
   private readonly skipUntil = new Map<NodeId, number>()
 
-  constructor(calls: PeerCalls, clock: Clock) {
+  constructor(calls: PeerCalls, clock: Clock, contact?: PeerContact) {
+    this.isCutOff = () => contact?.isCutOff === true
     this.calls = calls
     this.clock = clock
   }
@@ -58,6 +66,14 @@ export class Router {
           reason = error.message
         }
       }
+      if (call.isRead && this.isCutOff())
+        throw new EastGuardError(
+          'TIMEOUT',
+          `${call.what} failed, and this broker reaches no metadata quorum: ${reason}`,
+          {
+            hint: 'try another broker; if they are all down, start them',
+          },
+        )
       const delayMs = backoffMs(round, BACKOFF_MS_MIN, BACKOFF_MS_MAX)
       await sleep(this.clock, Math.min(delayMs, Math.ceil(leftMs())))
     }

@@ -19,6 +19,7 @@ import { RESIZE_REQUEST, type ResizeRequest } from '../../model/topic/resize.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import type { NamedListener } from '../api/request-context.ts'
+import type { PeerInfo } from '../common/options.ts'
 import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
 import { Router } from '../forwarding/router.ts'
 import { recordedLevel, requireFeatureLevel } from '../metadata/feature-level.ts'
@@ -61,6 +62,7 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
   const brokers: ClusterApi['brokers'] = ({ listener }) => {
     const self = { state: 'alive', rackLabel: options.rackLabel, kafka: options.advertisedKafka }
     const peers = new Map(options.others().map((peer) => [peer.nodeId, peer]))
+    const trustsGossip = isGossipReliable(deps, [...peers.values()])
     return Array.from(metadata.state.nodes, ([nodeId, { number: nodeNumber, role }]) => {
       const known = nodeId === options.nodeId ? self : peers.get(nodeId)
       const isAlive = known?.state === 'alive' || known?.state === 'suspect'
@@ -68,6 +70,7 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
         nodeId,
         nodeNumber,
         isAlive,
+        mayBeAlive: isAlive || (known?.state === 'dead' && role !== 'removed' && !trustsGossip),
         isRemoved: role === 'removed',
         rackLabel: known?.rackLabel ?? '',
         kafka: listener?.addressOf === undefined ? known?.kafka : listener.addressOf(nodeId),
@@ -92,6 +95,8 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
   }
   return {
     brokers,
+    isCutOff: () => options.contact?.isCutOff === true,
+    isStale: (topicId) => options.isShardStale?.(metadata.shardOf(topicId)) === true,
     ...clusterReports(deps.calls, deps.monitor, brokers, hasLevel2),
     ...configApi(deps, brokers),
     ...upgradeApi(deps, brokers),
@@ -135,6 +140,18 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
       return scrubber.start(scrubId, topic)
     },
   }
+}
+
+/** Gossip also declares live brokers dead if this one is in a minority, or if UDP is dropped. */
+function isGossipReliable({ options, metadata }: ServiceDeps, peers: readonly PeerInfo[]): boolean {
+  const { contact } = options
+  if (contact === undefined) return true
+  const members = peers.filter(({ nodeId }) => metadata.state.nodes.get(nodeId)?.role !== 'removed')
+  const silent = members.filter(({ state }) => state === 'dead' || state === 'suspect')
+  const isContradicted = silent.some(
+    ({ nodeId, state }) => state === 'dead' && contact.hasHeardFrom(nodeId),
+  )
+  return contact.hasLeader && !isContradicted && 2 * silent.length <= members.length + 1
 }
 
 function recoveryOf({ recovery }: ServiceDeps): Recovery {

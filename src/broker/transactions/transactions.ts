@@ -102,7 +102,8 @@ export class Transactions {
   }
 
   private retrying<R>(context: RequestContext, call: () => Promise<R>): Promise<R> {
-    return withHiddenRetries(this.deps.router.clock, context, call, HIDDEN_RETRY_MS)
+    const { router } = this.deps
+    return withHiddenRetries(router.clock, context, call, router.isCutOff() ? 0 : HIDDEN_RETRY_MS)
   }
 
   private producerCalls(): Pick<

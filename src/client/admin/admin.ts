@@ -23,7 +23,6 @@ import {
 } from '../../model/topic/system-topics.ts'
 import { checkTransactionalId } from '../../model/transaction/types.ts'
 import {
-  describeCluster,
   describeMargin,
   describeUsage,
   forceEnd,
@@ -309,7 +308,12 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
 
   async describeConfig(options: CallOptions = {}): Promise<ClusterConfig> {
     const deadline = this.deadline('describeConfig', options)
-    return await this.cluster.call('describing the settings', config.describeConfig, {}, deadline)
+    return await this.cluster.callForView(
+      'describing the settings',
+      config.describeConfig,
+      {},
+      deadline,
+    )
   }
 
   async alterConfig(given: ConfigChanges, options: CallOptions = {}): Promise<void> {
@@ -326,7 +330,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
   async describeUpgrade(options: CallOptions = {}): Promise<UpgradeStatus> {
     const deadline = this.deadline('describeUpgrade', options)
     const what = 'describing the upgrade'
-    return await this.cluster.call(what, config.finalizeUpgrade, { dryRun: true }, deadline)
+    return await this.cluster.callForView(what, config.finalizeUpgrade, { dryRun: true }, deadline)
   }
 
   async finalizeUpgrade(options: CallOptions = {}): Promise<UpgradeStatus> {
@@ -338,7 +342,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
   async describeCluster(options: CallOptions = {}): Promise<ClusterInfo> {
     const { cluster } = this
     const deadline = this.deadline('describeCluster', options)
-    const answer = await cluster.call('describing the cluster', describeCluster, {}, deadline)
+    const answer = await cluster.describe('describing the cluster', deadline)
     const hello = cluster.at(undefined).hello
     return {
       ...answer,
@@ -349,12 +353,13 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
 
   async listAlerts(options: CallOptions = {}): Promise<readonly Alert[]> {
     const deadline = this.deadline('listAlerts', options)
-    return (await this.cluster.call('listing alerts', listAlerts, {}, deadline)).alerts
+    return (await this.cluster.callForView('listing alerts', listAlerts, {}, deadline)).alerts
   }
 
   async describeUsage(options: CallOptions = {}): Promise<readonly BrokerUsage[]> {
     const deadline = this.deadline('describeUsage', options)
-    return (await this.cluster.call('describing broker usage', describeUsage, {}, deadline)).brokers
+    return (await this.cluster.callForView('describing broker usage', describeUsage, {}, deadline))
+      .brokers
   }
 
   async describeMargin(nodes: readonly NodeId[] = [], options: CallOptions = {}): Promise<Margin> {
@@ -362,7 +367,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     if (!Array.isArray(nodes))
       throw new EastGuardError('INVALID_ARGUMENT', 'describeMargin takes an array of node ids')
     const request = { stopping: nodes.map(nodeIdArgument) }
-    return await this.cluster.call('measuring the margin', describeMargin, request, deadline)
+    return await this.cluster.callForView('measuring the margin', describeMargin, request, deadline)
   }
 
   async setBrokerRole(nodeId: NodeId, role: NodeRole, options: CallOptions = {}): Promise<void> {
@@ -533,7 +538,9 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     const names: string[] = []
     for (let after = ''; ; after = names.at(-1) ?? '') {
       const request = { after, limit: LIST_TOPICS_MAX }
-      const page = await this.cluster.call('listing topics', listTopics, request, deadline)
+      const page = await (after === ''
+        ? this.cluster.callForView('listing topics', listTopics, request, deadline)
+        : this.cluster.call('listing topics', listTopics, request, deadline))
       for (const topic of page.topics) names.push(topic.name)
       if (!page.more || page.topics.length === 0) return names
     }
@@ -623,7 +630,7 @@ async function queryReplicas(
   topic: TopicView,
   deadline: Deadline,
 ): Promise<ReadonlyMap<NodeId, TopicView>> {
-  const { brokers } = await cluster.call('describing the cluster', describeCluster, {}, deadline)
+  const { brokers } = await cluster.describe('describing the cluster', deadline)
   const segments = topic.ranges.flatMap((range) => range.segments)
   const holders = new Set(segments.flatMap(({ replicas }) => replicas))
   const targets = brokers.filter(

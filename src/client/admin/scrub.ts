@@ -6,12 +6,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { type Deadline, sleep } from '../../base/timing.ts'
 import type { ScrubCounts, ScrubStatus } from '../../model/segment/scrub.ts'
 import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
-import {
-  describeCluster,
-  SCRUB_ID_BYTES,
-  type ScrubRequest,
-  scrub,
-} from '../../wire/native/cluster.ts'
+import { SCRUB_ID_BYTES, type ScrubRequest, scrub } from '../../wire/native/cluster.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { BrokerScrub, ScrubOptions, ScrubReport } from './scrub-api.ts'
 
@@ -29,7 +24,7 @@ export async function scrubCluster(
 ): Promise<ScrubReport> {
   const { clock, random } = cluster.ports
   const { signal } = deadline
-  const { brokers } = await cluster.call('describing the cluster', describeCluster, {}, deadline)
+  const { brokers } = await cluster.describe('describing the cluster', deadline)
   const replicas = new Set(topic?.ranges.flatMap((r) => r.segments.flatMap((s) => s.replicas)))
   const asksAll = topic === undefined || topic.isPartial === true
   const pollers = brokers

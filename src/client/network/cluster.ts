@@ -4,7 +4,7 @@
 
 import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
-import { aborted, Backoff, type Deadline, sleep, within } from '../../base/timing.ts'
+import { aborted, Backoff, type Deadline, remainingMs, sleep, within } from '../../base/timing.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import { CHANGE_MS_MAX } from '../../model/limits.ts'
 import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
@@ -148,9 +148,48 @@ export class Cluster {
   /** Discovers the other brokers, unless a topic lookup already has. */
   async discover(what: string, deadline: Deadline): Promise<void> {
     this.membership ??= await this.call(what, describeCluster, {}, deadline).then((cluster) => {
-      this.remember(cluster.brokers)
+      this.remember(cluster)
       return cluster
     })
+  }
+
+  /**
+   * Describes the cluster as a broker with a quorum sees it, and sends later calls to that broker.
+   * If no known broker has one, the description is that of the first to respond.
+   */
+  async describe(what: string, deadline: Deadline): Promise<DescribeClusterResponse> {
+    const first = await this.call(what, describeCluster, {}, deadline)
+    if (!mayBeCutOff(first)) return first
+    const asked = this.seedAddress()
+    const waitMs = Math.min(SEED_HELLO_MS, remainingMs(this.ports.clock, deadline) / 2)
+    const ask = async (address: Address, seed: number) => {
+      const cluster = await this.at(address).request(
+        describeCluster,
+        {},
+        waitMs,
+        deadline.signal,
+        waitMs,
+      )
+      if (mayBeCutOff(cluster)) throw new EastGuardError('METADATA_UNAVAILABLE', 'it has no quorum')
+      return { cluster, seed }
+    }
+    const others = this.addresses.flatMap((address, seed) =>
+      address === asked ? [] : ask(address, seed),
+    )
+    const found = await Promise.any(others).catch(() => undefined)
+    if (found !== undefined) this.seed = found.seed
+    return found?.cluster ?? first
+  }
+
+  /** Like `call`, for a request that a broker without a quorum would answer from its own view. */
+  async callForView<Request, Response>(
+    what: string,
+    message: Message<Request, Response>,
+    request: Request,
+    deadline: Deadline,
+  ): Promise<Response> {
+    if (this.addresses.length > 1) await this.describe(what, deadline)
+    return await this.call(what, message, request, deadline)
   }
 
   /** The connection to `address`, or without one to the broker currently used for metadata. */
@@ -374,10 +413,12 @@ export class Cluster {
     return (at < seeds.length ? seeds[at] : this.discovered[at - seeds.length]) as Address
   }
 
-  private remember(brokers: readonly BrokerView[]): void {
+  private remember(cluster: DescribeClusterResponse): void {
     const seeds = new Set(this.settings.seeds.map(addressName))
-    this.discovered = brokers
-      .filter(({ state, host }) => state === 'alive' && host !== '')
+    const mayBeAlive = ({ state }: BrokerView): boolean =>
+      state === 'alive' || (state !== 'left' && mayBeCutOff(cluster))
+    this.discovered = cluster.brokers
+      .filter((broker) => mayBeAlive(broker) && broker.host !== '')
       .map(({ host, clientPort: port }) => ({ host, port }))
       .filter((address) => !seeds.has(addressName(address)))
   }
@@ -472,7 +513,7 @@ export class Cluster {
     this.membership = cluster
     const brokers = brokerTable(cluster.brokers)
     const nowMs = this.ports.clock.monotonic()
-    if (descriptions.some((description) => 'topic' in description)) this.remember(cluster.brokers)
+    if (descriptions.some((description) => 'topic' in description)) this.remember(cluster)
     for (const [i, lookup] of lookups.entries()) {
       const { topic } = lookup
       const description = descriptions[i] ?? {
@@ -543,6 +584,11 @@ class BrokerConnections {
     this.forGroups ??= this.create()
     this.forGroups.connect()
   }
+}
+
+/** A broker that knows no shard's leader may be the only one that has lost them. */
+function mayBeCutOff({ shards, shardsLed }: DescribeClusterResponse): boolean {
+  return shards > 0 && shardsLed === 0
 }
 
 /** A broker's own TIMEOUT names a shard, and it has stopped proposing by then. */

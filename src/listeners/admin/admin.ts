@@ -3,6 +3,7 @@
 //   /healthz            200 while the process runs
 //   /readyz             200 when requests are taken; 503 while starting or stopping
 //   /readyz/caught-up   the same, once the broker has its votes and copies
+//   /readyz/connected   the same as /readyz, but 503 while the broker reaches no metadata quorum
 //   /metrics            the Prometheus text format
 
 import { utf8 } from '../../base/bytes.ts'
@@ -12,7 +13,9 @@ import type { Metrics } from '../../ports/metrics.ts'
 import type { Address, Listener } from '../../ports/streams.ts'
 import { memoryOfRequest } from '../common/http-memory.ts'
 
-const PATHS = ['/healthz', '/readyz', '/readyz/caught-up', '/metrics']
+const PATHS = ['/healthz', '/readyz', '/readyz/caught-up', '/readyz/connected', '/metrics']
+const CUT_OFF =
+  'the broker reaches no metadata quorum: it is cut off from the other brokers, or they are down'
 
 export interface AdminState {
   /** Serves all other paths. Undefined unless `http_api` is on. */
@@ -23,6 +26,7 @@ export interface AdminState {
   notReady(): string | undefined
   /** What a ready broker still waits for, or undefined if it has caught up. */
   notCaughtUp(): string | undefined
+  isCutOff(): boolean
 }
 
 export function serveAdmin(http: Http, address: Address, state: AdminState): Promise<Listener> {
@@ -33,7 +37,14 @@ export function serveAdmin(http: Http, address: Address, state: AdminState): Pro
   state.metrics.gauge('eastguard_caught_up', '1 while /readyz/caught-up answers 200', () =>
     Number((state.notReady() ?? state.notCaughtUp()) === undefined),
   )
+  state.metrics.gauge('eastguard_connected', '1 while /readyz/connected answers 200', () =>
+    Number(notConnected(state) === undefined),
+  )
   return http.serve(address, (request) => answer(state, request))
+}
+
+function notConnected(state: AdminState): string | undefined {
+  return state.notReady() ?? (state.isCutOff() ? CUT_OFF : undefined)
 }
 
 async function answer(state: AdminState, request: HttpRequest): Promise<HttpResponse> {
@@ -51,6 +62,10 @@ async function answer(state: AdminState, request: HttpRequest): Promise<HttpResp
     case '/readyz/caught-up': {
       const reason = state.notReady() ?? state.notCaughtUp()
       return reason === undefined ? text(200, 'caught up\n') : text(503, `${reason}\n`)
+    }
+    case '/readyz/connected': {
+      const reason = notConnected(state)
+      return reason === undefined ? text(200, 'connected\n') : text(503, `${reason}\n`)
     }
     case '/metrics':
       return {

@@ -42,15 +42,28 @@ export class Brokers {
     ))
   }
 
-  /** Every broker serves admin requests, so each names itself as the controller. */
-  get controllerId(): number {
+  get ownId(): number {
     return this.node(this.session.broker.identity.nodeId)?.nodeId ?? -1
   }
 
-  /** Undefined unless the broker is alive and has the client's listener. */
+  /**
+   * Every broker serves admin requests, so each names itself as the controller. One that is cut off
+   * cannot, and names one of the brokers that it has lost. It picks at random, since some may be down.
+   */
+  get controllerId(): number {
+    const { broker, ports } = this.session
+    if (!broker.cluster.isCutOff()) return this.ownId
+    const others = this.nodes().filter(({ nodeId }) => nodeId !== this.ownId)
+    const dead = new Set([...this.all.values()].flatMap((b) => (b.isAlive ? [] : b.nodeNumber)))
+    const lost = others.filter(({ nodeId }) => dead.has(nodeId))
+    const candidates = lost.length > 0 ? lost : others
+    return candidates[Math.floor(ports.random.float() * candidates.length)]?.nodeId ?? this.ownId
+  }
+
+  /** Undefined unless the broker may be alive and has the client's listener. */
   node(id: NodeId | undefined): KafkaNode | undefined {
     const known = id === undefined ? undefined : this.all.get(id)
-    if (known?.kafka === undefined || !known.isAlive) return undefined
+    if (known?.kafka === undefined || !known.mayBeAlive) return undefined
     return { nodeId: known.nodeNumber, ...known.kafka, rack: known.rackLabel || null }
   }
 
@@ -88,11 +101,11 @@ export class Brokers {
         .reverse()
         .flatMap(({ replicas }) => replicas)
       const members = [...this.all.values()].filter(({ isRemoved }) => !isRemoved)
-      const down = members.filter(({ isAlive }) => !isAlive)
+      const down = members.filter(({ mayBeAlive }) => !mayBeAlive)
       const others = [...down, ...members, ...this.all.values()].map(({ nodeId }) => nodeId)
       for (const id of [...earlier, ...others]) if (listed.size < replicationFactor) listed.add(id)
     }
-    const isAlive = (id: NodeId): boolean => this.all.get(id)?.isAlive === true
+    const isAlive = (id: NodeId): boolean => this.all.get(id)?.mayBeAlive === true
     return {
       replicaNodes: this.ids([...listed]),
       isrNodes: this.ids(open.filter(isAlive)),

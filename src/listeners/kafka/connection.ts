@@ -27,6 +27,7 @@ import { OFFSET_FOR_LEADER_EPOCH } from '../../wire/kafka/messages/offset-for-le
 import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
 import { ClientConnection } from '../common/client-connection.ts'
 import { frameMemory, RequestReader } from '../common/request-reader.ts'
+import { CutOffRule } from './cut-off.ts'
 import type { KafkaClientSession, Services } from './handler.ts'
 import { measure } from './requests.ts'
 import { SaslState } from './sasl.ts'
@@ -39,6 +40,8 @@ const FRAME_BYTES_BEFORE_LOGIN = 8 * 1024
 const THROTTLE_CHECK_MS = 1000
 
 interface InFlight {
+  readonly key: number
+  readonly startedMs: number
   readonly isProduce: boolean
   /** The size of the request, plus that of its response while it waits for earlier ones. */
   bytes: number
@@ -79,6 +82,7 @@ export class KafkaConnection extends ClientConnection {
   /** Whether all of its produce requests had acks=0. Undefined before the first. */
   private usesNoAcks: boolean | undefined
   private hasUsedNoAcks = false
+  private hasOnlySequences = true
   /** Whether it has discarded input that may hold batches, or closed before answering one. */
   private hasDropped = false
   /** Set once the broker has closed its end but still takes batches; see `drain`. */
@@ -119,6 +123,7 @@ export class KafkaConnection extends ClientConnection {
       ...services,
       context,
       sasl: new SaslState(login),
+      cutOff: new CutOffRule(services, socket.remote.host),
       memory: this.memory,
       responseCharge: this.memory.charge('responses'),
       isPreparingBatches: false,
@@ -136,6 +141,7 @@ export class KafkaConnection extends ClientConnection {
         if (!isIdempotent || context.hidesMoves === true) this.forwardableRequestAt = this.now()
         this.usesNoAcks = acks === 0 && this.usesNoAcks !== false
         this.hasUsedNoAcks ||= acks === 0
+        this.hasOnlySequences &&= isIdempotent
       },
       close: (reason) => this.reject(reason),
     }
@@ -252,15 +258,23 @@ export class KafkaConnection extends ClientConnection {
       const isProduce = isProduceFrame(frame)
       if (this.inFlight.size > 0 && !(isProduce && this.mayOverlap())) break
       if (isProduce && this.lingering === undefined && this.isThrottled()) break
-      if (this.session.sasl.isTooLateFor(getI16(frame, 0))) {
+      const key = getI16(frame, 0)
+      if (this.session.sasl.isTooLateFor(key)) {
         // Earlier requests are still answered, or the client would repeat them.
         this.reject(this.session.sasl.login.reject().message)
         break
       }
+      if (this.session.cutOff.delays(key) || this.refusesAsCutOff(key)) break
       this.backlog.shift()
       this.backlogBytes -= frameMemory(frame.length)
       if (isProduce) this.producesInBacklog--
-      this.start(frame, { isProduce, bytes: frame.length, frameBytes: frame.length })
+      this.start(frame, {
+        key,
+        startedMs: this.now(),
+        isProduce,
+        bytes: frame.length,
+        frameBytes: frame.length,
+      })
       produced ||= isProduce
     }
     if (produced) this.session.broker.records.commit()
@@ -275,6 +289,14 @@ export class KafkaConnection extends ClientConnection {
     // Time spent paused does not count towards the frame timeout.
     if (this.paused && !pauses && !this.blocked) this.activeAt = this.now()
     this.setPaused(pauses)
+  }
+
+  /** Closes the connection if so. The frames of a login have no API key. */
+  private refusesAsCutOff(key: number): boolean {
+    const { cutOff, sasl } = this.session
+    if (this.inFlight.size > 0 || !cutOff.refuses(key) || sasl.phase === 'bare-tokens') return false
+    this.evict(cutOff.dismiss())
+    return true
   }
 
   /** A producer with acks=0 closes without waiting, and its batches must still be stored. */
@@ -418,6 +440,8 @@ export class KafkaConnection extends ClientConnection {
     this.memory.setUnsent(this.socket.queuedBytes)
     this.session.responseCharge.release()
     this.activeAt = this.now()
+    const { cutOff } = this.session
+    if (cutOff.closesAfter(request.key)) this.reject(cutOff.dismiss())
     this.advance()
   }
 
@@ -442,6 +466,10 @@ export class KafkaConnection extends ClientConnection {
 
   checkTimeouts(now: number): void {
     const { frameTimeoutMs, answerTimeoutMs } = this.session.settings
+    const { cutOff } = this.session
+    const oldest = this.inFlight.peek()
+    if (oldest?.isProduce && cutOff.abandonsProduce(oldest.startedMs, this.hasOnlySequences))
+      return this.evict(cutOff.dismiss())
     // Other clients may have released the memory whose lack stopped this one.
     if (this.backlog.size > 0) this.advance()
     const inactiveMs = this.inactiveMs(now)

@@ -12,6 +12,7 @@ import type {
 import { decodeRequest, encodeResponse, type RequestHeader } from '../../wire/kafka/frame.ts'
 import type { ApiSchema, RequestOf, ResponseOf } from '../../wire/kafka/schema.ts'
 import { costOf } from './costs.ts'
+import type { CutOffRule, Dismissals } from './cut-off.ts'
 import type { SaslState } from './sasl.ts'
 import type { DescribedSettings, KafkaSettings, RequestLimits } from './settings.ts'
 
@@ -22,6 +23,7 @@ export interface Services {
   readonly broker: BrokerApi
   readonly ports: KafkaPorts
   readonly settings: KafkaSettings & RequestLimits & DescribedSettings
+  readonly dismissals: Dismissals
 }
 
 /** A request that is waiting for an event, such as a long poll. */
@@ -38,6 +40,7 @@ interface DelayedRequest {
 export interface KafkaClientSession extends Services {
   readonly context: RequestContext
   readonly sasl: SaslState
+  readonly cutOff: CutOffRule
   readonly memory: ClientMemory
   /** Covers the response of the current request. The connection releases it. */
   readonly responseCharge: Charge

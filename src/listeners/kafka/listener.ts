@@ -6,6 +6,7 @@ import type { BrokerApi } from '../../broker/api.ts'
 import type { Address, Connection } from '../../ports/streams.ts'
 import { type ListenerPorts, TcpListener } from '../common/tcp-listener.ts'
 import { KafkaConnection } from './connection.ts'
+import { newDismissals } from './cut-off.ts'
 import type { KafkaPorts, Services } from './handler.ts'
 
 const LOG_EVERY_MS = 10_000
@@ -28,7 +29,7 @@ export class KafkaListener extends TcpListener<KafkaConnection, Ports, Services[
 
   open(broker: BrokerApi): void {
     const { ports, settings } = this
-    this.services = { broker, ports, settings }
+    this.services = { broker, ports, settings, dismissals: newDismissals() }
     this.scheduleTimeoutChecks()
   }
 

@@ -149,6 +149,8 @@ function brokerOptions(
     hostLabel: settings.hostLabel,
     rackLabel: settings.membership?.rackLabel ?? '',
     shards: () => metadata.shards.memberships(),
+    contact: metadata.shards.contact,
+    isShardStale: (shard) => metadata.shards.isStale(shard),
     quorum() {
       const addresses = new Map(discovery.known().map((peer) => [peer.nodeId, peer.cluster]))
       const port = discovery.address?.port

@@ -1,5 +1,6 @@
 // The state shared by all start-up phases.
 
+import type { PeerContact } from '../../broker/common/options.ts'
 import type { Arrival } from '../../broker/margin/arrival.ts'
 import type { MemoryBudget } from '../../broker/memory/budget.ts'
 import type { HttpApi } from '../../listeners/http/http-api.ts'
@@ -16,5 +17,6 @@ export interface Startup extends ServerOptions {
   readonly memory: MemoryBudget
   httpApi?: HttpApi | undefined
   arrival?: Arrival | undefined
+  contact?: PeerContact | undefined
   removal?: DecommissionWatcher | undefined
 }

@@ -2,26 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Cluster } from '../../../src/sim/cluster.ts'
 import { readAll } from '../../support/client/read.ts'
 import { simulate, timed } from '../../support/simulate.ts'
+import { statusAt } from './probes.ts'
 
 const SYNC_MS = 500
-
-async function health({ world, machines }: Cluster): Promise<number> {
-  const [path, remote] = ['/healthz', { host: 'probe', port: 1 }]
-  const request = { method: 'GET', path, rawPath: path, headers: {}, query: {}, remote }
-  const address = { host: machines[0]?.host ?? '', port: 2924 }
-  return (
-    await world.network.request(address, {
-      ...request,
-      closed: new Promise(() => {}),
-      transfers: () => [],
-      disconnect: () => {},
-      readBody: async () => undefined,
-    })
-  ).status
-}
 
 test('a new single broker waits for no timer before it is ready and takes a record', () =>
   simulate({ brokers: 0, settings: { metadataShards: 256 } }, async (cluster) => {
@@ -59,7 +44,7 @@ for (const [title, prefix, readMs] of [
         Promise.all(Array.from({ length: 4 }, () => slowest(send))).then((all) => Math.max(...all)),
         slowest(async () => assert.equal((await readAll(client, 'read')).length, 1)),
         slowest(() => admin.describeTopics()),
-        slowest(async () => assert.equal(await health(cluster), 200)),
+        slowest(async () => assert.equal(await statusAt(cluster, 0, '/healthz'), 200)),
       ])
       assert.ok(sendMs >= SYNC_MS && sendMs < 2 * SYNC_MS + 50, `a send took ${sendMs} ms`)
       assert.ok(Math.max(consumeMs, describeMs) < readMs, `${consumeMs} and ${describeMs} ms`)

@@ -33,6 +33,8 @@ interface Read {
 }
 
 export class ReadBarriers {
+  /** The shards whose latest barrier has timed out. */
+  readonly timedOut: Set<number> = new Set()
   private readonly host: ReadBarriersHost
   private readonly reads = new Map<number, Read>()
   /** Reads not yet sent, by shard. */
@@ -55,6 +57,11 @@ export class ReadBarriers {
     return new Promise((resolve, reject) => {
       this.readOf(shard).waiting.push({ resolve, reject })
     })
+  }
+
+  /** Sends a request that no barrier waits for, only so that the broker responds. */
+  probe(node: NodeId, shard: number): void {
+    this.host.ask(node, shard, ++this.last)
   }
 
   private readOf(shard: number): Read {
@@ -100,6 +107,7 @@ export class ReadBarriers {
     for (const [id, read] of this.reads) {
       if (now >= read.deadlineMs) {
         this.forget(id, read)
+        this.timedOut.add(read.shard)
         this.host.countTimeout('metadata_read')
         const reason = read.index === undefined ? 'no leader responded' : 'this broker lags behind'
         const error = unavailable(read.shard, reason)
@@ -137,6 +145,7 @@ export class ReadBarriers {
   private settle(id: number, read: Read): void {
     if (read.index === undefined || this.host.appliedOf(read.shard) < read.index) return
     this.forget(id, read)
+    this.timedOut.delete(read.shard)
     for (const waiter of read.waiting) waiter.resolve()
   }
 

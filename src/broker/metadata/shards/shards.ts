@@ -31,6 +31,7 @@ import { timeoutCounter } from '../../common/timeouts.ts'
 import { LeaderlessMonitor } from './leaderless-monitor.ts'
 import { InvalidMessageReporter, TERMS_AHEAD_MAX } from './message-validation.ts'
 import { type Offer, Proposals, proposalId } from './proposals.ts'
+import { QuorumContact } from './quorum-contact.ts'
 import { RaftGroups } from './raft-groups.ts'
 import { ReadBarriers } from './read-barriers.ts'
 import { ShardCopies } from './shard-copies.ts'
@@ -47,6 +48,7 @@ const FIRST_ID_MAX = 2 ** 40
 
 export class Shards {
   readonly copies: ShardCopies
+  readonly contact: QuorumContact
   private readonly options: ShardsOptions
   readonly groups: RaftGroups
   private readonly leaders: LeaderCache
@@ -125,6 +127,7 @@ export class Shards {
     })
     this.groups.restore()
     this.leaderless = this.registerMetrics()
+    this.contact = this.watchContact()
     // Lets a sole voter become leader immediately.
     this.groups.tick(0)
     this.ticker.wake()
@@ -162,6 +165,22 @@ export class Shards {
       () => (this.groups.isElecting ? withoutLeader() : 0),
       () => timeoutCounter(metrics)('election'),
     )
+  }
+
+  private watchContact(): QuorumContact {
+    const { copies, groups, options } = this
+    return new QuorumContact({
+      ...options.ports,
+      nodeId: options.nodeId,
+      electionTimeoutMs: options.electionTimeoutMs,
+      *shards() {
+        for (const { current } of copies.all)
+          yield { shard: current.shard, voters: current.members?.voters ?? [] }
+      },
+      hasRaftLeader: (shard) => groups.view(shard)?.leader !== undefined,
+      presumedLeaderOf: (shard) => this.leaderOf(shard)?.node,
+      ask: (node, shard) => this.reads.probe(node, shard),
+    })
   }
 
   // Public methods.
@@ -216,6 +235,11 @@ export class Shards {
     if (this.ended !== undefined) return Promise.reject(this.ended)
     this.ticker.wake()
     return this.reads.readBarrier(shard)
+  }
+
+  /** Whether the shard's latest read barrier has timed out. */
+  isStale(shard: number): boolean {
+    return this.reads.timedOut.has(shard)
   }
 
   /** Starts a membership change on the leader. It is complete when `view` shows it as settled. */
@@ -349,6 +373,7 @@ export class Shards {
   // Events.
 
   receive(from: NodeId, messages: readonly PeerMessage[]): void {
+    this.contact.onMessage(from)
     for (const message of messages) {
       if (this.ended !== undefined) return
       if (isHeartbeatMessage(message)) {
@@ -418,6 +443,7 @@ export class Shards {
     this.copies.tick()
     proposals.tick()
     reads.tick()
+    this.contact.tick(lateMs)
     this.leaderless.tick(this.options.ports.clock.monotonic())
     return groups.isElecting || proposals.size > 0 || reads.size > 0
   }

@@ -78,7 +78,7 @@ async function lookUp(
   // The empty name asks for cluster-wide dynamic configs, of which there are none.
   if (name === '') return () => []
   const brokers = new Brokers(session)
-  const id = brokers.controllerId
+  const id = brokers.ownId
   if (name !== String(id))
     throw new EastGuardError('INVALID_ARGUMENT', `this is broker ${id}, not '${name}'`)
   const configs = describeBroker(session, brokers.node(session.broker.identity.nodeId))

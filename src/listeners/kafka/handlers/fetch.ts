@@ -103,6 +103,7 @@ async function readAll(
     spans.push(span)
     if (hasOldEpoch(session, read)) stale.push(span)
   }
+  if (spans.length > 0) session.cutOff.onRecords()
   staleFetchesOf(session).onFetch(stale)
   if (session.context.hidesMoves === true) session.broker.records.endFetch(session.context, spans)
 }

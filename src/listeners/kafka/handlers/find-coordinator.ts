@@ -1,6 +1,7 @@
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { FIND_COORDINATOR } from '../../../wire/kafka/messages/find-coordinator.ts'
 import { Brokers, type KafkaNode } from '../brokers.ts'
+import { CUT_OFF } from '../cut-off.ts'
 import { type Failure, failure } from '../errors.ts'
 import { groupFailure } from '../groups.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
@@ -13,6 +14,11 @@ const TRANSACTION_KEY = 1
 export const findCoordinator: Handler = handler(
   FIND_COORDINATOR,
   async (request, session, { version }) => {
+    // A producer has nothing to read here, and kcat gives up on its transaction within seconds.
+    if (request.keyType === TRANSACTION_KEY && session.broker.cluster.isCutOff()) {
+      session.close(session.cutOff.dismiss())
+      return undefined
+    }
     const brokers = new Brokers(session)
     const keys = version >= 4 ? request.coordinatorKeys : [request.key]
     const coordinators = await mapInChunks(session, keys, async (key) => ({
@@ -33,6 +39,7 @@ async function find(
 ): Promise<KafkaNode | Failure> {
   if (keyType !== GROUP_KEY && keyType !== TRANSACTION_KEY)
     return failure('INVALID_REQUEST', `key type ${keyType} is not supported`)
+  if (broker.cluster.isCutOff()) return failure('COORDINATOR_NOT_AVAILABLE', CUT_OFF)
   const isGroup = keyType === GROUP_KEY
   try {
     const { nodeId } = await (isGroup ? broker.offsets : broker.transactions).findCoordinator(

@@ -80,8 +80,11 @@ async function respond(
         ? { name: requested.name ?? '' }
         : { topicId: topicId(requested.topicId) }
     try {
-      return await find(ref)
+      const topic = await find(ref)
+      if (broker.cluster.isStale(topic.topicId)) session.cutOff.onStaleMetadata()
+      return topic
     } catch (error) {
+      if (hasCode(error, 'METADATA_UNAVAILABLE')) session.cutOff.onStaleMetadata()
       const failed = topicFailure(ref, error, 'LEADER_NOT_AVAILABLE')
       return { topicAuthorizedOperations: operationsOn(ref.name), ...requested, ...failed }
     }
@@ -124,7 +127,7 @@ export function topicFinder(
 ): (ref: TopicRef) => Promise<TopicSummary> {
   const { broker, context } = session
   const { clock } = session.ports
-  const freshUntilMs = clock.monotonic() + FRESH_MS_MAX
+  const freshUntilMs = clock.monotonic() + (broker.cluster.isCutOff() ? 0 : FRESH_MS_MAX)
   const creations = { left: CREATIONS_MAX }
   return async (ref) => {
     const local = clock.monotonic() < freshUntilMs ? undefined : broker.topics.local(context, ref)

@@ -76,6 +76,7 @@ export const produce: Handler = handler(PRODUCE, async (request, session, { vers
       write.failed &&= transactionalFailure(session, transactionalId, write.failed, version)
   }
   const firstFailure = all.find(({ failed }) => failed !== undefined)?.failed
+  if (firstFailure === undefined) session.cutOff.onRecords()
   if (request.acks === 0) {
     // Closing the connection is the only way to make this client refresh its metadata.
     if (firstFailure !== undefined)

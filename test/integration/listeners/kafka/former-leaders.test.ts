@@ -23,7 +23,7 @@ import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
 import { cutOff, delayBrokerLinks, reconnect } from '../../links.ts'
 import { NaiveConsumer, NaiveProducer, PRODUCER_MODES, Routes } from './naive-clients.ts'
-import { afterMove, assertError, connectTo, sendWithin } from './support.ts'
+import { afterMove, assertError, connectTo, neverCountAsCutOff, sendWithin } from './support.ts'
 
 const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
 const PARTITIONS = 4
@@ -233,8 +233,9 @@ test('batches without a sequence wait in order for a leader whose lease has laps
     )
   }))
 
-test('a former leader that is cut off sends the producer elsewhere before its request times out', () =>
+test('a former leader that cannot forward sends the producer elsewhere before its request times out', (t) =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
+    neverCountAsCutOff(t)
     const { former, formerHost } = await afterMove(cluster)
     cutOff(cluster, formerHost)
     for (const timeoutMs of [5000, 5000, 10_000])

@@ -57,6 +57,7 @@ async function fetchLost(...after: Uint8Array[]): Promise<number[][]> {
     broker,
     context: {},
     ports: { clock: new SimClock() },
+    cutOff: { onRecords() {} },
     delay() {},
   } as unknown as KafkaClientSession
   const request = requestFrame(FETCH, 4, {

@@ -26,7 +26,7 @@ import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
 import { cutOff, delayBrokerLinks } from '../../links.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
-import { assertError, listOffset, sendWithin } from './support.ts'
+import { assertError, listOffset, neverCountAsCutOff, sendWithin } from './support.ts'
 
 const HOSTS = [0, 1, 2].map(brokerHost)
 const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
@@ -277,8 +277,9 @@ test('a former leader waits as long for the lease of the new one', (t) =>
     assert.deepEqual([errorCode, baseOffset], [0, 1])
   }))
 
-test('a leader that stays without a lease sends the producer away before its time-out', () =>
+test('a leader that stays without a lease sends the producer away before its time-out', (t) =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
+    neverCountAsCutOff(t)
     const { leader, node } = await withTopic(cluster, {})
     await send(leader, batchAt([1]))
     dropMessagesTo(cluster, node)

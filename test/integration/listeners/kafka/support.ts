@@ -1,6 +1,8 @@
 // Connections, requests about partition 0 of the topic `t`, and checks of Kafka's error codes.
 
 import assert from 'node:assert/strict'
+import type { TestContext } from 'node:test'
+import { QuorumContact } from '../../../../src/broker/metadata/shards/quorum-contact.ts'
 import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import type { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
@@ -57,6 +59,14 @@ export async function afterMove(cluster: Cluster, policy: Partial<TopicPolicy> =
 }
 
 /** As `send` with acks=all, but with the request's time-out. */
+/**
+ * Lets a cut stand for any fault that keeps a batch from its leader. A broker that knows that it is
+ * cut off closes the connection instead, which cut-off.test.ts covers.
+ */
+export function neverCountAsCutOff(t: TestContext): void {
+  t.mock.method(QuorumContact.prototype, 'tick', () => {})
+}
+
 export async function sendWithin(client: RawClient, batch: Uint8Array, timeoutMs: number) {
   const { responses } = await client.call(PRODUCE, { ...produceRequest(batch), timeoutMs })
   return first(first(responses).partitionResponses)

@@ -11,18 +11,28 @@ interface Output {
   readonly text: string
 }
 
-/** Also prints the command and its output. */
-export function egCli(seeds: readonly string[], ...words: readonly string[]): Promise<Output> {
+/** The same list, beginning with another element. */
+export function rotated(seeds: readonly string[], by: number): readonly string[] {
+  return seeds.map((_, i) => seeds[(i + by) % seeds.length] as string)
+}
+
+/** Runs the command with each broker as the first seed, and prints the different outputs. */
+export async function askEach(
+  seeds: readonly string[],
+  ...words: readonly string[]
+): Promise<readonly Output[]> {
+  const outputs = await Promise.all(seeds.map((_, i) => egCli(rotated(seeds, i), words)))
+  for (const text of new Set(outputs.map((output) => output.text))) {
+    const at = outputs.flatMap((output, i) => (output.text === text ? `broker-${i + 1}` : []))
+    console.log(`eg-cli ${words.join(' ')}, at ${at.join(', ')}:\n${text.replace(/^/gm, '  ')}`)
+  }
+  return outputs
+}
+
+function egCli(seeds: readonly string[], words: readonly string[]): Promise<Output> {
   return new Promise((resolve) => {
-    execFile(
-      process.execPath,
-      [EG_CLI, ...words, '--seeds', seeds.join(',')],
-      (error, out, err) => {
-        const text = `${out}${err}`.trim()
-        const code = error === null ? 0 : error.code
-        console.log(`eg-cli ${words.join(' ')} exits with ${code}:\n${text.replace(/^/gm, '  ')}`)
-        resolve({ isSuccess: error === null, text })
-      },
+    execFile(process.execPath, [EG_CLI, ...words, '--seeds', seeds.join(',')], (error, out, err) =>
+      resolve({ isSuccess: error === null, text: `${out}${err}`.trim() }),
     )
   })
 }

@@ -1,8 +1,9 @@
 // Judges the pauses in a client's progress from the times of its own results.
 
-import { gapsIn, lengthOf } from '../netns/load.ts'
+import type { Waits } from '../metadata/cpu-starvation.ts'
+import { type Gap, gapsIn, lengthOf } from '../netns/load.ts'
 
-/** Clients write ten records a second, and a busy machine can delay one by a good part of this. */
+/** Ten times the interval between a client's records. */
 const PAUSE_MS_MIN = 1000
 
 export interface Progress {
@@ -16,6 +17,8 @@ export interface Period {
   readonly pauseMsMax: number
   /** Default: 1. */
   readonly pausesMax?: number
+  /** The time in which brokers or clients waited for a processor is printed, and is not held against them. */
+  readonly waits: Waits
 }
 
 export function seconds(ms: number): string {
@@ -24,25 +27,25 @@ export function seconds(ms: number): string {
 
 /** Prints every pause, and returns the violations. */
 export function judgePauses(what: string, all: readonly Progress[], period: Period): string[] {
-  const { fromMs, toMs, pauseMsMax, pausesMax = 1 } = period
+  const { fromMs, toMs, pauseMsMax, pausesMax = 1, waits } = period
+  const starvedMs = (gap: Gap): number => waits.between(gap.fromMs, gap.toMs)
+  const show = (gap: Gap): string =>
+    `${seconds(lengthOf(gap))} at ${seconds(gap.fromMs - fromMs)}` +
+    (starvedMs(gap) < PAUSE_MS_MIN / 2 ? '' : ` (${seconds(starvedMs(gap))} for a processor)`)
   const violations: string[] = []
   const lines: string[] = []
   let longestMs = 0
   for (const { name, timesMs } of all) {
     const gaps = gapsIn(timesMs, fromMs, toMs)
-    const ownLongestMs = Math.max(...gaps.map(lengthOf))
-    longestMs = Math.max(longestMs, ownLongestMs)
-    const pauses = gaps.filter((gap) => lengthOf(gap) >= PAUSE_MS_MIN)
-    if (pauses.length === 0) continue
-    const listed = pauses.map(
-      (gap) => `${seconds(lengthOf(gap))} at ${seconds(gap.fromMs - fromMs)}`,
-    )
-    lines.push(`  ${name}: ${listed.join(', ')}`)
-    if (pauses.length > pausesMax) violations.push(`${what}: ${name} paused ${pauses.length} times`)
-    if (ownLongestMs > pauseMsMax)
-      violations.push(
-        `${what}: ${name} paused for ${seconds(ownLongestMs)}, over ${seconds(pauseMsMax)}`,
-      )
+    longestMs = Math.max(longestMs, ...gaps.map(lengthOf))
+    const seen = gaps.filter((gap) => lengthOf(gap) >= PAUSE_MS_MIN)
+    if (seen.length > 0) lines.push(`  ${name}: ${seen.map(show).join(', ')}`)
+    // The waits of all processes add up and could excuse any gap, so they excuse at most half.
+    const ownMs = seen.map((gap) => Math.max(lengthOf(gap) / 2, lengthOf(gap) - starvedMs(gap)))
+    const pauses = ownMs.filter((ms) => ms >= PAUSE_MS_MIN).length
+    if (pauses > pausesMax) violations.push(`${what}: ${name} paused ${pauses} times`)
+    if (ownMs.some((ms) => ms > pauseMsMax))
+      violations.push(`${what}: ${name} paused for more than ${seconds(pauseMsMax)}`)
   }
   const summary = `${what}: ${lines.length} of ${all.length} paused; the longest pause was ${seconds(longestMs)}`
   console.log([summary, ...lines].join('\n'))

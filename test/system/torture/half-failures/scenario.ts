@@ -9,6 +9,7 @@ import { EastGuard } from '../../../../src/index.ts'
 import { statusOf } from '../../../support/broker-process.ts'
 import { LocalCluster, SMALL_WAL } from '../../../support/local-cluster.ts'
 import { pause, within } from '../../../support/time.ts'
+import { Waits } from '../metadata/cpu-starvation.ts'
 import { Hosts } from '../netns/hosts.ts'
 import { TopicLoad } from '../netns/load.ts'
 import { endFaults, FAULTS, type Fault, type FaultName, type Member } from './faults.ts'
@@ -19,7 +20,7 @@ import {
   NEW_KAFKA_CLIENTS,
   type NewClient,
 } from './kafka-clients.ts'
-import { egCli, namesAll } from './operator.ts'
+import { askEach, namesAll, rotated } from './operator.ts'
 import { judgePauses, type Progress, seconds } from './pauses.ts'
 
 const WRITERS = 4
@@ -29,8 +30,10 @@ const WARM_UP_MS = 3000
 const SET_UP_MS = 60_000
 /** A new client starts when every pause is over, and has this long for its first result. */
 const NEW_CLIENT_MS = 20_000
-/** A Kafka client must also find its group's coordinator again, and rejoin. */
-const KAFKA_PAUSE_MS_MAX = 20_000
+/** A batch without a sequence waits 15 s at a broker that is cut off, and a group must rejoin. */
+const KAFKA_PAUSE_MS_MAX = 25_000
+/** Between two kinds of new clients, so that their starts do not overload the machine. */
+const STAGGER_MS = 2000
 const AFTER_STOP_MS = 15_000
 const AFTER_STOP_PAUSE_MS_MAX = 10_000
 
@@ -78,11 +81,6 @@ const readInNewGroup: NewClient = async (seeds, topic, group) => {
   }
 }
 
-/** The same list, beginning with another element. */
-function rotated(seeds: readonly string[], by: number): readonly string[] {
-  return seeds.map((_, i) => seeds[(i + by) % seeds.length] as string)
-}
-
 class Run {
   readonly violations: string[] = []
   private readonly options: Options
@@ -90,6 +88,7 @@ class Run {
   private readonly cluster: LocalCluster
   private readonly members: readonly Member[]
   private readonly client: EastGuard
+  private readonly waits: Waits
   private readonly loads: TopicLoad[] = []
   private readonly flows: KafkaFlow[] = []
   /** In the order of `members`. */
@@ -101,6 +100,7 @@ class Run {
     this.fault = FAULTS[options.fault]
     this.cluster = cluster
     this.members = members
+    this.waits = new Waits(() => cluster.brokers.map(({ process }) => process?.child.pid))
     this.client = new EastGuard({ seeds: cluster.seeds })
   }
 
@@ -109,11 +109,18 @@ class Run {
     await this.startWriters()
     if (fault.isolates) await this.startKafkaClients()
     await pause(WARM_UP_MS)
+    // This creates the system topics of groups, whose segments are then new and idle.
+    await readInNewGroup(this.cluster.seeds, 'topic-0', 'first')
     const fromMs = performance.now()
     await fault.begin(members[0] as Member, members.slice(1))
     const newClients = pause(fault.pauseMsMax).then(() => this.startNewClients())
     await Promise.all([newClients, pause(this.options.seconds * 1000)])
-    const period = { fromMs, toMs: performance.now(), pauseMsMax: fault.pauseMsMax }
+    const period = {
+      fromMs,
+      toMs: performance.now(),
+      pauseMsMax: fault.pauseMsMax,
+      waits: this.waits,
+    }
     violations.push(...judgePauses('topics', this.progress, period))
     if (fault.isolates) {
       // The producer and the member pause separately.
@@ -180,7 +187,10 @@ class Run {
     const kafka = this.fault.isolates ? Object.entries(NEW_KAFKA_CLIENTS) : []
     await Promise.all([
       this.startNew('groups', readInNewGroup, this.cluster.seeds, 'topic'),
-      ...kafka.map(([what, task]) => this.startNew(what, task, this.kafkaSeeds, 'new')),
+      ...kafka.map(async ([what, task], i) => {
+        await pause((i + 1) * STAGGER_MS)
+        await this.startNew(what, task, this.kafkaSeeds, 'new')
+      }),
     ])
   }
 
@@ -225,9 +235,10 @@ class Run {
   }
 
   private async checkHealth(): Promise<void> {
-    const { text } = await egCli(this.cluster.seeds, 'health')
+    const outputs = await askEach(this.cluster.seeds, 'health')
     const lists = this.fault.named.map((list) => this.infos.filter((_, i) => list.includes(i)))
-    if (!namesAll(text, lists)) this.violations.push('`health` does not name what has failed')
+    if (!outputs.every(({ text }) => namesAll(text, lists)))
+      this.violations.push('`health` does not name what has failed')
   }
 
   /** Kills the last broker that may be stopped, because a yes for the failed one proves least. */
@@ -235,7 +246,10 @@ class Run {
     const { violations, fault, cluster } = this
     const allowed: number[] = []
     for (const [i, { nodeNumber, displayName }] of this.infos.entries()) {
-      if (!(await egCli(cluster.seeds, 'can-stop', String(nodeNumber))).isSuccess) continue
+      const outputs = await askEach(cluster.seeds, 'can-stop', String(nodeNumber))
+      if (outputs.some(({ isSuccess, text }) => !isSuccess && !text.includes('do not stop')))
+        violations.push(`\`can-stop\` gives no answer for ${displayName}`)
+      if (!outputs.some(({ isSuccess }) => isSuccess)) continue
       allowed.push(i)
       if (fault.needed.includes(i)) violations.push(`\`can-stop\` allows ${displayName}`)
     }
@@ -245,7 +259,12 @@ class Run {
     const fromMs = performance.now()
     await victim.end('SIGKILL')
     await pause(AFTER_STOP_MS)
-    const period = { fromMs, toMs: performance.now(), pauseMsMax: AFTER_STOP_PAUSE_MS_MAX }
+    const period = {
+      fromMs,
+      toMs: performance.now(),
+      pauseMsMax: AFTER_STOP_PAUSE_MS_MAX,
+      waits: this.waits,
+    }
     violations.push(...judgePauses(`topics without ${victim.name}`, this.progress, period))
     await cluster.start(victim)
   }
