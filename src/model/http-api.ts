@@ -172,10 +172,17 @@ export interface ApiRecordPage {
   readonly scanned: number
   /** Those of them that could not be decoded, so that the filter may have missed them. */
   readonly undecoded?: { readonly count: number; readonly reason: string } | undefined
+  readonly lost?: readonly ApiLostOffsets[] | undefined
   readonly cursor: string
   readonly atEnd: boolean
   /** Where the read has reached an open transaction that holds back acknowledged records. */
   readonly openTransactions?: readonly ApiHeldBack[] | undefined
+}
+
+export interface ApiLostOffsets {
+  readonly partition: number
+  readonly offset: number
+  readonly nextOffset: number
 }
 
 interface ApiHeldBack {

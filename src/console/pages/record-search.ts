@@ -60,7 +60,8 @@ async function run(
     const undecoded = page.undecoded
       ? { ...page.undecoded, count: page.undecoded.count + (found.undecoded?.count ?? 0) }
       : found.undecoded
-    found = { ...page, records, matched, scanned, undecoded, isLoading: true }
+    const lost = [...(found.lost ?? []), ...(page.lost ?? [])]
+    found = { ...page, records, matched, scanned, undecoded, lost, isLoading: true }
     show(found)
   }
   const query = (limit: number): string =>

@@ -30,7 +30,14 @@ function searchOf({
   ignoreCase = '',
   live,
 }: Query): Search {
-  const query = { partition, contains, ignoreCase, searchHeaders: 'true', decode: 'true' }
+  const query = {
+    partition,
+    contains,
+    ignoreCase,
+    searchHeaders: 'true',
+    decode: 'true',
+    skipLost: 'true',
+  }
   if (live) return { mode: 'live', query }
   if (from + offset + timestamp === '')
     return { mode: 'latest', query: { ...query, last: RECORDS_MAX } }
@@ -154,10 +161,18 @@ function RecordTable({
 }
 
 function Notices({ found, isSearch }: { found: Found; isSearch: boolean }): VNode {
+  const partitions = new Set(found.lost?.map(({ partition }) => partition))
   return (
     <>
       {found.openTransactions !== undefined && (
         <p class="notice muted">An open transaction holds back newer records until it ends.</p>
+      )}
+      {partitions.size > 0 && (
+        <p class="notice warn">
+          Offsets are lost between these records, in{' '}
+          {partitions.size === 1 ? 'partition' : 'partitions'}{' '}
+          {[...partitions].sort((a, b) => a - b).join(', ')}.
+        </p>
       )}
       {found.undecoded !== undefined && (
         <p class="notice warn">

@@ -42,3 +42,9 @@ export function fetchEntries(
     })
   })
 }
+
+/** The next offset that can be read, if the fetch has met lost records. */
+export function offsetAfterLoss({ error }: FetchedPartition): number | undefined {
+  const next = error?.code === 'RECORDS_LOST' ? error.detail['nextOffset'] : undefined
+  return typeof next === 'number' ? next : undefined
+}

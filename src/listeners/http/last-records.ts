@@ -7,7 +7,7 @@ import { batchCodec, recordCount } from '../../model/batch/header.ts'
 import { LastRecords } from '../../model/last-records.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { isMarker } from '../../model/transaction/marker.ts'
-import { fetchEntries, type ReadTopic } from './fetch-entries.ts'
+import { fetchEntries, offsetAfterLoss, type ReadTopic } from './fetch-entries.ts'
 import type { Positions } from './read-cursor.ts'
 import type { Call } from './route.ts'
 
@@ -32,27 +32,40 @@ export async function startOfLast(
   for (let i = 0; positions.size > 0 && bytes < SCAN_BYTES_MAX && i < FETCHES_MAX; i++) {
     const order = [...positions.keys()]
     const fetched = await fetchEntries(call, topic, positions, 0)
-    for (const [index, { error, entries }] of fetched.entries()) {
+    for (const [index, result] of fetched.entries()) {
+      const { error, entries } = result
       const partition = order[index] as number
       const search = searches.get(partition) as LastRecords
+      const afterLoss = offsetAfterLoss(result)
+      if (afterLoss !== undefined) advance(search, positions, partition, afterLoss)
       // The read itself reports the error, if it gets there.
-      if (error !== undefined) positions.delete(partition)
+      else if (error !== undefined) positions.delete(partition)
       for (const entry of entries) {
         if (bytes >= SCAN_BYTES_MAX) break
         bytes += await addRecords(call, entry, search, positions.get(partition) as number)
-        const next = entry.baseOffset + entry.recordCount
-        positions.set(partition, next)
-        if (next < (search.span?.to ?? 0)) continue
-        search.finishSpan()
-        if (search.span === undefined) positions.delete(partition)
-        else positions.set(partition, search.span.from)
-        break
+        if (!advance(search, positions, partition, entry.baseOffset + entry.recordCount)) break
       }
     }
     call.responseCharge.release()
-    if (fetched.every(({ entries }) => entries.length === 0)) break
+    if (fetched.every((each) => each.entries.length === 0 && offsetAfterLoss(each) === undefined))
+      break
   }
   return new Map(Array.from(searches, ([partition, { start }]) => [partition, start]))
+}
+
+/** Moves the search to `next`. Returns false if that has finished its span. */
+function advance(
+  search: LastRecords,
+  positions: Positions,
+  partition: number,
+  next: number,
+): boolean {
+  positions.set(partition, next)
+  if (next < (search.span?.to ?? 0)) return true
+  search.finishSpan()
+  if (search.span === undefined) positions.delete(partition)
+  else positions.set(partition, search.span.from)
+  return false
 }
 
 /** Adds the entry's records from offset `from` on. Returns the bytes that this took. */

@@ -6,11 +6,11 @@ import { runStepsYielding, type Steps } from '../../base/steps.ts'
 import { disconnected, memoryOf } from '../../broker/api.ts'
 import { RecordReader, recordsSection, type StoredRecord } from '../../model/batch/decode.ts'
 import { batchCodec } from '../../model/batch/header.ts'
-import type { ApiRecord, ApiRecordPage } from '../../model/http-api.ts'
+import type { ApiLostOffsets, ApiRecord, ApiRecordPage } from '../../model/http-api.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { isMarker } from '../../model/transaction/marker.ts'
 import type { SchemaDecoder } from '../../ports/schemas.ts'
-import { fetchEntries, PAGE_BYTES, type ReadTopic } from './fetch-entries.ts'
+import { fetchEntries, offsetAfterLoss, PAGE_BYTES, type ReadTopic } from './fetch-entries.ts'
 import { toJsonBytes } from './json-bytes.ts'
 import { type Candidate, type DecodedPage, decodePage } from './page-decoding.ts'
 import { formatCursor, type ReadCursor } from './read-cursor.ts'
@@ -55,6 +55,7 @@ interface PagerOptions {
   readonly ignoreCase: boolean
   readonly searchHeaders: boolean
   readonly decode: boolean
+  readonly skipLost: boolean
   /** Undefined for a tail, which does not look for open transactions. */
   readonly onOpenTransaction?: 'wait' | 'stop'
 }
@@ -75,6 +76,7 @@ export class RecordPager {
   readonly cursor: ReadCursor
   private readonly onOpenTransaction: PagerOptions['onOpenTransaction']
   private readonly limit: number
+  private readonly skipsLost: boolean
   private readonly filter: RecordFilter
   private readonly searchesHeaders: boolean
   private readonly decoder: SchemaDecoder | undefined
@@ -85,6 +87,7 @@ export class RecordPager {
     this.cursor = cursor
     this.onOpenTransaction = options.onOpenTransaction
     this.limit = options.limit
+    this.skipsLost = options.skipLost
     this.filter = new RecordFilter(options.contains, options.ignoreCase)
     this.searchesHeaders = options.searchHeaders && !this.filter.isEmpty
     this.decoder = options.decode ? call.ports.schemaDecoder : undefined
@@ -126,11 +129,15 @@ export class RecordPager {
     }
     let atEnd = true
     let storeError: EastGuardError | undefined
-    for (const [i, { error, entries, highWatermark }] of fetched.entries()) {
-      // While the object store is down, the partitions with local records go on.
-      if (error?.detail['isOffloaded'] === true) storeError = error
-      else if (error !== undefined) throw error
+    const lost: ApiLostOffsets[] = []
+    for (const [i, result] of fetched.entries()) {
+      const { error, entries, highWatermark } = result
       const [partition, start] = starts[i] as [number, number]
+      const nextOffset = this.skipsLost ? offsetAfterLoss(result) : undefined
+      if (nextOffset !== undefined) lost.push({ partition, offset: start, nextOffset })
+      // While the object store is down, the partitions with local records go on.
+      else if (error?.detail['isOffloaded'] === true) storeError = error
+      else if (error !== undefined) throw error
       let offset = start
       for (const entry of entries) {
         if (this.isFull(page)) break
@@ -148,6 +155,7 @@ export class RecordPager {
       this.rewind(starts, rest.record)
       atEnd = false
     }
+    for (const { partition, nextOffset } of lost) positions.set(partition, nextOffset)
     const { scanned, unsearched } = rest ?? page
     const count = failures + unsearched
     const undecoded = count > 0 && { undecoded: { count, reason } }
@@ -159,7 +167,14 @@ export class RecordPager {
           return { atEnd: false }
         })
       : { atEnd }
-    return { records, scanned, cursor: formatCursor(topic.topicId, cursor), ...end, ...undecoded }
+    return {
+      records,
+      scanned,
+      cursor: formatCursor(topic.topicId, cursor),
+      ...end,
+      ...undecoded,
+      ...(lost.length > 0 && { lost }),
+    }
   }
 
   private async decode({ candidates, usedBytes }: Page): Promise<DecodedPage> {

@@ -38,6 +38,7 @@ const HINTS: Partial<Record<ErrorCode, string>> = {
   AUTHENTICATION_REQUIRED: 'send "Authorization: Bearer TOKEN", or Basic credentials over TLS',
   IDEMPOTENCE_REQUIRED: "write with another client, or set the topic's idempotence to optional",
   INVALID_TRANSACTION_STATE: 'check the list of open transactions',
+  RECORDS_LOST: 'add skipLost=true to continue after the lost offsets',
   UNKNOWN_TRANSACTIONAL_ID: 'check the id in the list of open transactions',
   TOPIC_EXISTS: 'use another name, or "ifNotExists": true to accept the existing topic',
 }

@@ -255,6 +255,10 @@ export const RECORD_PAGE: z.ZodType<Api.ApiRecordPage> = z.object({
     .object({ count: int, reason: text })
     .optional()
     .describe('The scanned records that could not be decoded, and the reason for one of them.'),
+  lost: z
+    .array(z.object({ partition: int, offset: int, nextOffset: int }))
+    .optional()
+    .describe('The lost offsets that `skipLost` has passed.'),
   cursor: text,
   atEnd: z.boolean(),
   openTransactions: z

@@ -44,6 +44,9 @@ const QUERY = z.strictObject({
   decode: SWITCH.describe(
     'With `true` and `schema_registry_url`, adds the JSON of records that name a schema. `contains` searches it too.',
   ),
+  skipLost: SWITCH.describe(
+    'With `true`, lost offsets are listed in `lost` and do not fail the page.',
+  ),
   limit: wholeNumber(1, 10_000).default(500).describe('Records per page.'),
   isolation: z
     .enum(['read-committed', 'read-uncommitted'])
