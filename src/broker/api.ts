@@ -24,6 +24,8 @@ export interface BrokerApi {
     readonly nodeId: NodeId
     readonly clusterId: string
     readonly version: string
+    /** The brokers that recoveries have given up, which clients must not use. */
+    lostBrokers?(): readonly NodeId[]
   }
   readonly memory: MemoryBudget
   readonly records: RecordsApi

@@ -1,4 +1,4 @@
-// A survivor's bans, suspension and orphans. The file exists only after a recovery.
+// A broker's bans, and a survivor's suspension and orphans. The file exists only after a recovery.
 
 import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import * as s from '../../base/schema.ts'
@@ -45,8 +45,17 @@ export class RecoveryFile {
     return this.content.orphans
   }
 
+  get banned(): readonly NodeId[] {
+    return this.content.banned
+  }
+
   isBanned(node: NodeId): boolean {
     return this.content.banned.includes(node)
+  }
+
+  async ban(nodes: readonly NodeId[]): Promise<void> {
+    if (nodes.every((node) => this.isBanned(node))) return
+    await this.change(({ banned }) => ({ banned: [...new Set([...banned, ...nodes])] }))
   }
 
   banAndSuspend(nodes: readonly NodeId[]): Promise<void> {

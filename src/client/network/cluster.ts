@@ -22,7 +22,7 @@ import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from 
 import { FailedAttempts, mostInformative, retriesTimedOut } from './failures.ts'
 import { LookupBatcher } from './lookup-batcher.ts'
 import { addressName, brokerTable, routeOf, type TopicRoute } from './route.ts'
-import { type Membership, SeedCheck } from './seed-check.ts'
+import { SeedCheck } from './seed-check.ts'
 import { StallWarningLimit } from './stall-reporter.ts'
 
 const GROUP_OPERATIONS: ReadonlySet<number> = new Set([
@@ -110,7 +110,7 @@ export class Cluster {
   readonly callOptions: CallOptionsReader
   private readonly seedCheck: SeedCheck
   /** From the latest topic lookup. */
-  private membership: Membership | undefined
+  private membership: DescribeClusterResponse | undefined
   private readonly identity: ClusterIdentity = { clusterId: undefined }
   private readonly connections = new Map<string, BrokerConnections>()
   private readonly routes = new Map<string, KnownRoute>()
@@ -340,6 +340,15 @@ export class Cluster {
     await within(this.ports.clock, deadline, what, this.seedCheck.run(membership))
   }
 
+  /** The addresses of the brokers that answer at any of these, by node id. */
+  brokersAt(
+    addresses: readonly Address[],
+    deadline: Deadline,
+  ): Promise<ReadonlyMap<string, string>> {
+    const answers = this.seedCheck.identify(addresses)
+    return within(this.ports.clock, deadline, 'asking the known brokers', answers)
+  }
+
   /** The most informative failure of the topic's pending lookup. */
   lookupError(topic: string): EastGuardError | undefined {
     return this.errorOf(this.lookups.get(topic))
@@ -510,6 +519,7 @@ export class Cluster {
     seedIndex: number,
   ): number {
     let unchanged = 0
+    this.learnLostBrokers(cluster)
     this.membership = cluster
     const brokers = brokerTable(cluster.brokers)
     const nowMs = this.ports.clock.monotonic()
@@ -533,6 +543,15 @@ export class Cluster {
       lookup.resolve(route)
     }
     return unchanged
+  }
+
+  /** Only a handshake names them, so one is repeated when a broker has been removed. */
+  private learnLostBrokers({ brokers }: DescribeClusterResponse): void {
+    const members = (all: DescribeClusterResponse['brokers'] = []): readonly string[] =>
+      all.filter(({ role }) => role !== 'removed').map(({ nodeId }) => nodeId)
+    const now = new Set(members(brokers))
+    if (members(this.membership?.brokers).every((node) => now.has(node))) return
+    void this.seedCheck.greet(this.seedAddress(), this.identity)
   }
 
   private fail({ topic, reject }: Lookup, error: unknown): void {

@@ -46,6 +46,8 @@ export interface ConnectionSettings {
 /** The cluster id from the first handshake. Brokers of any other cluster are rejected. */
 export interface ClusterIdentity {
   clusterId: string | undefined
+  /** The brokers that a recovery has given up. They have the cluster's id, and are rejected too. */
+  lostBrokers?: ReadonlySet<string>
 }
 
 /** Maximum requests queued while the connection is opening or at capacity. */
@@ -392,7 +394,13 @@ export class BrokerConnection {
       this.drop(stream, new EastGuardError('CLUSTER_MISMATCH', message))
       return
     }
+    if (this.dropIfLost(stream, response)) return
     this.cluster.clusterId = response.clusterId
+    if (response.lostBrokers !== undefined)
+      this.cluster.lostBrokers = new Set([
+        ...(this.cluster.lostBrokers ?? []),
+        ...response.lostBrokers,
+      ])
     this.hello = response
     const { logIn } = this.settings
     if (logIn === undefined) return this.onReady(stream, response)
@@ -408,6 +416,16 @@ export class BrokerConnection {
     )
   }
 
+  /** The error is retriable, because the recovered cluster may only be restarting. */
+  private dropIfLost(stream: Stream, hello: HelloResponse | undefined): boolean {
+    if (this.cluster.lostBrokers?.has(hello?.nodeId ?? '') !== true) return false
+    const code = this.state === 'ready' ? 'CONNECTION_LOST' : 'CONNECTION_FAILED'
+    const message = `the broker at ${this.name} was given up by recover-metadata, so what it stores would be lost`
+    const hint = 'switch that broker off, and start it again only with an empty data directory'
+    this.drop(stream, new EastGuardError(code, message, { hint }))
+    return true
+  }
+
   private onReady(stream: Stream, response: HelloResponse): void {
     if (this.stream !== stream) return
     this.inFlightMax = Math.max(1, response.requestsInFlightMax)
@@ -418,6 +436,7 @@ export class BrokerConnection {
   }
 
   private read(stream: Stream, frames: FrameReader, chunk: Uint8Array): void {
+    if (this.state === 'ready' && this.dropIfLost(stream, this.hello)) return
     let answered = false
     try {
       frames.push(chunk, (frame) => {

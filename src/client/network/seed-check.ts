@@ -8,7 +8,7 @@ import type { Address } from '../../ports/streams.ts'
 import { describeCluster } from '../../wire/native/cluster.ts'
 import { describeTopics } from '../../wire/native/describe-topics.ts'
 import type { ClientPorts } from '../ports.ts'
-import { BrokerConnection, type ConnectionSettings } from './connection.ts'
+import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
 import { addressName } from './route.ts'
 
 /** Long enough for one retransmission of a lost SYN. */
@@ -16,13 +16,14 @@ const PROBE_MS = 2000
 /** How long a check holds that could not confirm a majority of the seeds. */
 const RECHECK_MS = 10_000
 
-export interface Membership {
+interface Membership {
   readonly clusterId: string
   readonly brokers: readonly BrokerView[]
 }
 
 interface SeedAnswer extends Membership {
   readonly seed: string
+  readonly nodeId: string
 }
 
 export class SeedCheck {
@@ -85,14 +86,30 @@ export class SeedCheck {
     )
   }
 
+  /** The addresses of the brokers that answer a handshake, by node id. */
+  async identify(addresses: readonly Address[]): Promise<ReadonlyMap<string, string>> {
+    const unique = new Map(addresses.map((address) => [addressName(address), address]))
+    const answers = await Promise.all(Array.from(unique.values(), (address) => this.probe(address)))
+    return new Map(answers.flatMap((answer) => (answer ? [[answer.nodeId, answer.seed]] : [])))
+  }
+
+  /** Updates `identity` with the handshake of a new connection. Never rejects. */
+  async greet(address: Address, identity: ClusterIdentity): Promise<void> {
+    const probe = new BrokerConnection(address, this.ports, this.settings, identity)
+    this.probes.add(probe)
+    await probe.request(describeTopics, { names: [], brief: true }, PROBE_MS).catch(() => {})
+    probe.close()
+    this.probes.delete(probe)
+  }
+
   /** Undefined when no broker answers. Only a broker of another cluster is asked for members. */
-  private async probe(seed: Address, expected: string): Promise<SeedAnswer | undefined> {
+  private async probe(seed: Address, expected?: string): Promise<SeedAnswer | undefined> {
     const probe = new BrokerConnection(seed, this.ports, this.settings, { clusterId: undefined })
     this.probes.add(probe)
     let brokers: readonly BrokerView[] = []
     try {
       await probe.request(describeTopics, { names: [], brief: true }, PROBE_MS)
-      if (probe.hello?.clusterId !== expected) {
+      if (expected !== undefined && probe.hello?.clusterId !== expected) {
         brokers = (await probe.request(describeCluster, {}, PROBE_MS)).brokers
       }
     } catch (error) {
@@ -101,8 +118,8 @@ export class SeedCheck {
       probe.close()
       this.probes.delete(probe)
     }
-    const clusterId = probe.hello?.clusterId ?? ''
-    return clusterId === '' ? undefined : { seed: addressName(seed), clusterId, brokers }
+    const { clusterId = '', nodeId = '' } = probe.hello ?? {}
+    return clusterId === '' ? undefined : { seed: addressName(seed), nodeId, clusterId, brokers }
   }
 }
 

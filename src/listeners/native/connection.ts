@@ -222,6 +222,7 @@ export class NativeConnection extends ClientConnection {
         brokerVersion: identity.version,
         frameBytesMax: this.settings.frameBytesMax,
         requestsInFlightMax: this.settings.requestsInFlightMax,
+        lostBrokers: identity.lostBrokers?.() ?? [],
       }),
     )
   }

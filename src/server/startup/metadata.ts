@@ -263,14 +263,27 @@ export async function joinMetadata(options: MetadataOptions, log: ShardedLog): P
   checkFeatureLevel(log, featureLevel)
   reportFeatureLevel(options.ports.metrics, log, featureLevel)
   await (isForRecovery(options) ? log.startForRecovery() : log.catchUpAll(true))
-  if (!log.deferred.has(CLUSTER_SHARD)) return await register(options, log)
+  const join = async (): Promise<void> => {
+    await storeBans(options, log)
+    await register(options, log)
+  }
+  if (!log.deferred.has(CLUSTER_SHARD)) return await join()
   log
     .catchUp(CLUSTER_SHARD)
-    .then(() => register(options, log))
+    .then(join)
     .catch((error: unknown) => {
       if (hasCode(error, 'BROKER_STOPPED')) return
       options.onFailed(error as Error)
     })
+}
+
+/** A broker that joins after a recovery must refuse the lost ones even when it restarts without a quorum. */
+async function storeBans({ recovery }: MetadataOptions, log: ShardedLog): Promise<void> {
+  try {
+    await recovery.ban(log.state.cluster?.recovery?.banned ?? [])
+  } catch (error) {
+    if (!isFull(error)) throw error
+  }
 }
 
 /** An empty broker has nothing to contribute, so it waits for the recovery like any new one. */

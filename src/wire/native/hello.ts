@@ -2,7 +2,19 @@
 // the highest common version, or responds with UNSUPPORTED_VERSION and closes.
 
 import * as s from '../../base/schema.ts'
+import { NODE_ID } from '../../model/id-bytes.ts'
+import type { NodeId } from '../../model/ids.ts'
 import { OPERATION } from './operations.ts'
+
+const NODES = s.list(NODE_ID)
+/** Left out of the message while there are none, as it is by brokers before release 0.4.0. */
+const LOST_BROKERS: s.Schema<readonly NodeId[] | undefined> = {
+  minBytes: 0,
+  write(w, nodes = []) {
+    if (nodes.length > 0) NODES.write(w, nodes)
+  },
+  read: (r) => (r.left === 0 ? undefined : NODES.read(r)),
+}
 
 export const hello = {
   operation: OPERATION.HELLO,
@@ -23,6 +35,8 @@ export const hello = {
       brokerVersion: s.text,
       frameBytesMax: s.u32,
       requestsInFlightMax: s.u32,
+      /** The brokers that recoveries have given up. */
+      lostBrokers: s.omittable(LOST_BROKERS),
     }),
   ),
 }
