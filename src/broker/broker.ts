@@ -96,6 +96,7 @@ export class Broker {
   private readonly unlisten: () => void
   private readonly lifecycle: TopicLifecycle
   private readonly monitor: Monitor
+  private readonly recovery: Recovery | undefined
   private stopped = false
 
   /** Requires caught-up metadata, a recovered store and a completed `settleRecovered`. */
@@ -162,6 +163,9 @@ export class Broker {
       offsets,
       objectStorage: () => objectStorage.state(),
     })
+    const { collector, replicas } = this
+    this.recovery =
+      parts.recovery && new Recovery({ ...shared, ...parts.recovery, calls, collector, replicas })
     const services = this.makeServices(shared, creator, systemTopics)
     this.audit = new AuditLog(parts.auth?.auditLog ?? parts.ports.log, clock)
     this.jwts = parts.auth?.oidc && new JwtVerifier(parts.auth.oidc, parts.ports)
@@ -287,9 +291,7 @@ export class Broker {
       scrubber: this.scrubber,
       monitor: this.monitor,
       margin: this.margins?.meter,
-      recovery:
-        parts.recovery &&
-        new Recovery({ ...shared, ...parts.recovery, calls, collector: this.collector }),
+      recovery: this.recovery,
       dropping: this.lifecycle.dropping,
     }
     const offsetsService = offsetsApi(
@@ -297,7 +299,12 @@ export class Broker {
       offsets,
     )
     return {
-      identity: { nodeId: options.nodeId, clusterId: options.clusterId, version: options.version },
+      identity: {
+        nodeId: options.nodeId,
+        clusterId: options.clusterId,
+        version: options.version,
+        lostBrokers: () => parts.recovery?.file.banned ?? [],
+      },
       memory: parts.memory,
       records,
       topics: topicsApi(deps),
@@ -399,6 +406,7 @@ export class Broker {
       this.compactor.stop(),
       this.objectStorage.stop(),
       this.jwts?.keys.stop(),
+      this.recovery?.stop(),
     ])
     this.control.stop()
     this.repairs.stop()

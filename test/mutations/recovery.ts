@@ -30,7 +30,31 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'reuse the offsets of a lost open segment',
     file: 'src/core/metadata/recovery/topic-plan.js',
-    find: 'used + OFFSET_GAP',
-    replace: 'used',
+    find: '.firstOffsets]) + length',
+    replace: '.firstOffsets])',
+  },
+  {
+    name: 'trust the end of a survivor that had crashed earlier',
+    file: 'src/core/metadata/recovery/topic-plan.js',
+    find: 'else if (!hasQuorum || ',
+    replace: 'else if (later.length > 0 || ',
+  },
+  {
+    name: "leave no gap after a survivor's copy",
+    file: 'src/core/metadata/recovery/gaps.js',
+    find: ' + gap.length',
+    replace: '',
+  },
+  {
+    name: 'truncate a longer copy of an open segment',
+    file: 'src/core/metadata/recovery/topic-plan.js',
+    find: 'end === longest && ',
+    replace: '',
+  },
+  {
+    name: 'record a contact without a majority',
+    file: 'src/broker/recovery/last-contact.js',
+    find: 'await metadata.readBarrierOnAll();',
+    replace: '',
   },
 ]

@@ -193,8 +193,8 @@ const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
     seeds: 42,
     sample: [1],
     perRun: {},
-    inSample: ['lost', 'exported', 'refused returns'],
-    inSoak: ['interrupted recoveries'],
+    inSample: ['lost', 'exported', 'refused returns', 'earlier crashes'],
+    inSoak: ['interrupted recoveries', 'earlier cuts'],
   },
   groups: {
     promise: 'a group has one owner per partition and skips nothing while members and brokers fail',

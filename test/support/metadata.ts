@@ -105,14 +105,7 @@ export function randomCommand(state: MetadataView, chance: Prng): Command {
         ? { kind: 'DeleteTopic', topicId, ...(one.version % 2 === 0 && { reserveEpochs: true }) }
         : alter(topicId, chance)
     case 1:
-      return {
-        kind: 'AddPartitions',
-        topicId,
-        partitions: one.policy.partitions + chance.below(5) - 1,
-        placement: randomPlacement(chance),
-        timeMs,
-        ...(chance.below(2) === 0 && { scaleRetention: true as const }),
-      }
+      return randomGrowth(one, timeMs, chance)
     case 2:
       return { kind: 'AllocateProducerIds', count: chance.below(2000) }
     case 3:
@@ -275,6 +268,15 @@ function randomPlacement(chance: Prng): Placement {
 
 function pick<T>(chance: Prng, from: readonly T[]): T | undefined {
   return from[chance.below(from.length)]
+}
+
+function randomGrowth({ topicId, policy, version }: Topic, timeMs: number, chance: Prng): Command {
+  const partitions = policy.partitions + chance.below(5) - 1
+  const growth = { topicId, partitions, placement: randomPlacement(chance), timeMs }
+  const scaleRetention = chance.below(2) === 0
+  if (version % 4 === 0)
+    return { kind: 'AddPartitionsAt', ...growth, scaleRetention, firstOffset: 7 }
+  return { kind: 'AddPartitions', ...growth, ...(scaleRetention && { scaleRetention }) }
 }
 
 function randomRecovery(topicId: TopicId, { range, segments }: Range, chance: Prng): Command {

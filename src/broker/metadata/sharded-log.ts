@@ -36,6 +36,7 @@ export type ShardedLogOptions = Omit<ShardsOptions, 'isGrowing'> & {
 const GROWING: ReadonlySet<CommandKind> = new Set<CommandKind>([
   'CreateTopic',
   'AddPartitions',
+  'AddPartitionsAt',
   'RestoreTopic',
   'RestoreReservedTopic',
 ])
@@ -64,6 +65,7 @@ export function openShardedLog(options: ShardedLogOptions): ShardedLog {
 /** The commands whose effect depends on their order, and that no version or attempt guards. */
 const OPERATOR_CHANGES: ReadonlySet<Command['kind']> = new Set([
   'AddPartitions',
+  'AddPartitionsAt',
   'AlterAccess',
   'AlterConfig',
   'AlterTopic',

@@ -22,9 +22,11 @@ export interface LoadDeps {
 }
 
 interface OpenSegment {
-  readonly topic: Topic
-  readonly range: Range
-  readonly open: Segment
+  readonly topic: Pick<Topic, 'name'> & {
+    readonly policy: Pick<Topic['policy'], 'producerIdExpiryMs'>
+  }
+  readonly range: Pick<Range, 'firstPartition'>
+  readonly open: Pick<Segment, 'token' | 'firstOffsets'>
   readonly key: SegmentKey
 }
 

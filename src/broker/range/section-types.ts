@@ -20,6 +20,6 @@ const BY_TOPIC = new Map<string, readonly SectionType[]>([
 ])
 const OF_USER_TOPIC = [SOURCES_SECTION, PARTITION_TRANSACTIONS_SECTION]
 
-export function sectionTypesOf(topic: Topic): readonly SectionType[] {
+export function sectionTypesOf(topic: Pick<Topic, 'name'>): readonly SectionType[] {
   return BY_TOPIC.get(topic.name) ?? OF_USER_TOPIC
 }

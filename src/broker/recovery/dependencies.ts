@@ -3,6 +3,8 @@
 import type { Disk } from '../../ports/disk.ts'
 import type { StorageGarbageCollector } from '../maintenance/storage-garbage-collector.ts'
 import type { Shards } from '../metadata/shards/shards.ts'
+import type { LoadDeps } from '../range/load.ts'
+import type { Replicas } from '../range/types.ts'
 import type { Uses } from '../rpc/service-parts.ts'
 import type { RecoveryFile } from './recovery-file.ts'
 
@@ -18,4 +20,6 @@ export interface Dependencies
   extends RecoveryParts,
     Uses<'options' | 'ports' | 'wallClocks' | 'metadata' | 'store' | 'calls'> {
   readonly collector: StorageGarbageCollector
+  readonly context: LoadDeps
+  readonly replicas: Pick<Replicas, 'fence'>
 }

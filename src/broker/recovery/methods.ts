@@ -3,7 +3,7 @@
 import { concatBytes } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
-import { NODE_ROLE } from '../../core/metadata/fields.ts'
+import { NODE_ROLE, OFFSETS } from '../../core/metadata/fields.ts'
 import { COPY_KINDS } from '../../core/metadata/recovery/shard-plan.ts'
 import { NODE_ID } from '../../model/id-bytes.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -79,6 +79,48 @@ export const EXTENT = {
   name: 'recovery.extent',
   request: s.struct({ key: KEY, isWhole: s.bool }),
   response: s.optional(s.struct({ lowest: s.u32, highest: s.u32, offset: s.u53 })),
+}
+
+// Release 0.3.0 lacks the next three methods.
+
+export const CONTACT = s.struct({
+  timeMs: s.u53,
+  applied: s.list(s.struct({ term: s.u53, index: s.u53 })),
+})
+
+export const LAST_CONTACT = {
+  name: 'recovery.lastContact',
+  request: s.empty,
+  response: s.optional(CONTACT),
+}
+
+/** What the holder of an open segment needs from the metadata, which it may lack. */
+const OPEN_COPY = s.struct({
+  key: KEY,
+  topic: s.struct({
+    name: s.text,
+    policy: s.struct({ producerIdExpiryMs: s.omittable(s.optional(s.i64)) }),
+  }),
+  firstPartition: s.u32,
+  firstOffsets: OFFSETS,
+  token: s.text,
+})
+export type OpenCopy = s.ValueOf<typeof OPEN_COPY>
+
+/** Absent if the copy is unusable. */
+const COPY_END = s.optional(
+  s.struct({ endEntry: s.u53, endOffsets: OFFSETS, token: s.text, stateDigest: s.text }),
+)
+
+export const MEASURE_COPY = { name: 'recovery.measureCopy', request: OPEN_COPY, response: COPY_END }
+
+export const END_COPY = {
+  name: 'recovery.endCopy',
+  request: s.struct({
+    copy: OPEN_COPY,
+    gap: s.struct({ successor: s.u53, usedOffset: s.u53, length: s.u53 }),
+  }),
+  response: COPY_END,
 }
 
 export const ADD_ORPHANS = { name: 'recovery.addOrphans', request: s.list(KEY), response: s.empty }

@@ -2,13 +2,23 @@
 
 import { assert } from '../../base/assert.ts'
 import { appendTo } from '../../base/collections/maps.ts'
+import { forEachConcurrently } from '../../base/concurrently.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { nextTurn } from '../../base/timing.ts'
 import type { CommandOf } from '../../core/metadata/commands.ts'
+import { rangeByNumber } from '../../core/metadata/lookup.ts'
 import { emptyState, putTopic } from '../../core/metadata/machine.ts'
 import { recreateAssignments, withLaterEpochs } from '../../core/metadata/recovery/assignments.ts'
 import { recoverTopic } from '../../core/metadata/recovery/commands.ts'
+import { type CopyEnd, sealBeforeGap, type UnprovenEnd } from '../../core/metadata/recovery/gaps.ts'
 import { lossesOf } from '../../core/metadata/recovery/losses.ts'
-import { addView, type ShardPlan } from '../../core/metadata/recovery/shard-plan.ts'
+import {
+  addView,
+  type Contact,
+  completeAsOf,
+  type ShardPlan,
+} from '../../core/metadata/recovery/shard-plan.ts'
 import {
   type HeldSegment,
   isUnlisted,
@@ -18,10 +28,11 @@ import {
   type TopicFacts,
 } from '../../core/metadata/recovery/topic-plan.ts'
 import { decodeSnapshot } from '../../core/metadata/snapshot.ts'
-import type { MetadataState, Topic } from '../../core/metadata/types.ts'
+import { lastSegment } from '../../core/metadata/topic.ts'
+import type { MetadataState, Range, Topic } from '../../core/metadata/types.ts'
 import type { RecoveryReport } from '../../model/cluster/recovery.ts'
 import {
-  hashOfTopic,
+  CLUSTER_SHARD,
   newTopicId,
   shardOfName,
   TOPIC_ID_RANDOM_BYTES,
@@ -31,14 +42,25 @@ import { GENERATION_BASE, keyText } from '../../model/segment/key.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { Census } from './census.ts'
 import type { Dependencies } from './dependencies.ts'
-import { CALL_MS, callInParts, EXTENT, HOLDINGS, READ_COPY } from './methods.ts'
+import {
+  CALL_MS,
+  callInParts,
+  END_COPY,
+  EXTENT,
+  HOLDINGS,
+  LAST_CONTACT,
+  MEASURE_COPY,
+  READ_COPY,
+} from './methods.ts'
 
 const REPORTED_LOSSES_MAX = 10_000
+const CONCURRENT_TOPICS = 8
+/** For a call that reads a whole segment. */
+const READ_SEGMENT_MS = 120_000
 
 export interface LoadedShard extends ShardPlan {
   readonly state: MetadataState
-  /** The name hashes that came from views. */
-  readonly viewed: ReadonlySet<number>
+  readonly completeAsOfMs: number
 }
 
 export interface RecoveryPlan {
@@ -51,10 +73,15 @@ export interface RecoveryPlan {
   readonly report: RecoveryReport
 }
 
-/** Changes nothing in the cluster. */
-export async function planRecovery(deps: Dependencies, census: Census): Promise<RecoveryPlan> {
-  const shards: LoadedShard[] = []
-  for (const plan of census.shards) shards.push(await loadShard(deps, plan))
+/** A preview changes nothing. The final plan fences the open segments that it seals. */
+type Purpose = 'preview' | 'final'
+
+export async function planRecovery(
+  deps: Dependencies,
+  census: Census,
+  purpose: Purpose,
+): Promise<RecoveryPlan> {
+  const shards = await loadShards(deps, census)
   ensureAssignments(deps, shards)
   // After the metadata, so that every segment that it lists as sealed has all its entries.
   const holdings = await loadHoldings(deps, census)
@@ -65,18 +92,17 @@ export async function planRecovery(deps: Dependencies, census: Census): Promise<
   }
   const commands: CommandOf<'RecoverTopic'>[] = []
   const orphaned: (readonly HeldSegment[])[] = []
-  for (const shard of shards) {
-    for (const topic of shard.state.topics.values()) {
+  const common = { survivors: census.survivors, nowMs: deps.wallClocks.latest() }
+  for (const { state, hasQuorum, completeAsOfMs } of shards) {
+    await forEachConcurrently([...state.topics.values()], CONCURRENT_TOPICS, async (topic) => {
       const held = holdings.get(topic.topicId) ?? []
       holdings.delete(topic.topicId)
-      const facts = { topic, held, survivors: census.survivors, metadata: ageOf(shard, topic) }
-      const command = await commandFor(deps, facts)
-      const { result, topic: recovered = topic } = recoverTopic(topic, command)
-      assert(result.ok, 'a recovery applies to the topic that it was planned for')
-      if (shard.hasQuorum && recovered !== topic) commands.push(command)
-      putTopic(shard.state, reserveNumbers(recovered, held))
+      const facts = { topic, held, hasQuorum, completeAsOfMs, ...common }
+      const { command, recovered } = await recover(deps, facts, purpose)
+      if (hasQuorum && recovered !== topic) commands.push(command)
+      putTopic(state, reserveNumbers(recovered, held))
       if (topic.name !== ASSIGNMENTS_TOPIC) orphaned.push(orphansOf(facts, recovered))
-    }
+    })
     await nextTurn(deps.ports.clock)
   }
   for (const [topicId, held] of holdings) {
@@ -95,9 +121,10 @@ export async function planRecovery(deps: Dependencies, census: Census): Promise<
   const report = {
     isNeeded: restarts.length + commands.length > 0,
     brokers: census.named,
-    shards: restarts.map(({ shard, source, state }) => ({
+    shards: restarts.map(({ shard, source, state, completeAsOfMs }) => ({
       shard,
       source,
+      completeAsOfMs,
       topics: state.topics.size,
     })),
     losses: losses.slice(0, REPORTED_LOSSES_MAX),
@@ -107,16 +134,45 @@ export async function planRecovery(deps: Dependencies, census: Census): Promise<
   return { restarts, commands, orphans, report }
 }
 
-async function loadShard({ calls }: Dependencies, plan: ShardPlan): Promise<LoadedShard> {
+async function loadShards(deps: Dependencies, census: Census): Promise<LoadedShard[]> {
+  const contacts = await loadContacts(deps, census)
+  const shards: LoadedShard[] = []
+  for (const plan of census.shards) {
+    const state = await loadState(deps, plan)
+    const foundedAtMs = (shards[CLUSTER_SHARD]?.state ?? state).cluster?.foundedAtMs ?? 0
+    shards.push({ state, completeAsOfMs: completeAsOf(plan, contacts, foundedAtMs), ...plan })
+  }
+  return shards
+}
+
+async function loadState({ calls }: Dependencies, plan: ShardPlan): Promise<MetadataState> {
   const base = plan.base && (await callInParts(calls, plan.base.node, READ_COPY, plan.base))
   const state = base === undefined ? emptyState() : decodeSnapshot(base.state)
-  const viewed = new Set<number>()
   for (const copy of plan.views) {
     const view = await callInParts(calls, copy.node, READ_COPY, copy)
     addView(state, new Set(view.hashes), decodeSnapshot(view.state).topics.values())
-    for (const hash of view.hashes) viewed.add(hash)
   }
-  return { state, viewed, ...plan }
+  return state
+}
+
+/** Refuses if a survivor runs release 0.3.0 and would have to end open segments, which it cannot. */
+async function loadContacts({ calls }: Dependencies, census: Census): Promise<readonly Contact[]> {
+  const contacts: Contact[] = []
+  for (const node of census.survivors) {
+    try {
+      const contact = await calls.call(node, LAST_CONTACT, {}, CALL_MS)
+      if (contact !== undefined) contacts.push(contact)
+    } catch (cause) {
+      if (!hasCode(cause, 'UNKNOWN_OPERATION')) throw cause
+      if (census.shards.every(({ hasQuorum }) => hasQuorum)) continue
+      throw new EastGuardError(
+        'UNSUPPORTED_VERSION',
+        `the surviving broker ${node} runs release 0.3.0, whose recovery can use offsets twice`,
+        { cause, hint: 'restart it with this release and --metadata-recovery=on, and try again' },
+      )
+    }
+  }
+  return contacts
 }
 
 function ensureAssignments({ ports }: Dependencies, shards: readonly LoadedShard[]): void {
@@ -164,33 +220,48 @@ function isBehind(
   )
 }
 
-function ageOf(
-  { hasQuorum, source, viewed }: LoadedShard,
-  { topicId, name }: Topic,
-): TopicFacts['metadata'] {
-  if (hasQuorum) return 'complete'
-  if (name === ASSIGNMENTS_TOPIC) return 'outdated'
-  return source === 'current' || viewed.has(hashOfTopic(topicId)) ? 'recent' : 'outdated'
-}
-
-async function commandFor(
-  { calls, wallClocks }: Dependencies,
+async function recover(
+  deps: Dependencies,
   facts: TopicFacts,
-): Promise<CommandOf<'RecoverTopic'>> {
-  const { topic, held, metadata } = facts
-  for (const copy of metadata === 'complete' ? [] : held) {
+  purpose: Purpose,
+): Promise<{ command: CommandOf<'RecoverTopic'>; recovered: Topic }> {
+  const { topic, held, hasQuorum, nowMs: timeMs } = facts
+  for (const copy of hasQuorum ? [] : held) {
     if (!isUnlisted(topic, copy)) continue
     // Only its entries tell which partitions an unknown range has.
     const request = { key: copy.key, isWhole: copy.key.range >= topic.nextRange }
-    copy.extent = await calls.call(copy.node, EXTENT, request, CALL_MS)
+    copy.extent = await deps.calls.call(copy.node, EXTENT, request, CALL_MS)
   }
-  const command: CommandOf<'RecoverTopic'> = {
-    kind: 'RecoverTopic',
-    topicId: topic.topicId,
-    timeMs: wallClocks.latest(),
-    ...planTopic(facts),
+  const plan = planTopic(facts)
+  const isAssignments = topic.name === ASSIGNMENTS_TOPIC
+  const open = [...plan.open]
+  let sealed = topic
+  for (const unproven of plan.unproven) {
+    const end = isAssignments ? undefined : await endOfCopy(deps, topic, unproven, purpose)
+    if (end === undefined) open.push(unproven.ifLost)
+    else sealed = sealBeforeGap(sealed, unproven, end, timeMs)
   }
-  return topic.name === ASSIGNMENTS_TOPIC ? withLaterEpochs(command) : command
+  const { topicId } = topic
+  const losses = { kind: 'RecoverTopic', topicId, timeMs, sealed: plan.sealed, open } as const
+  const command = isAssignments ? withLaterEpochs(losses) : losses
+  const { result, topic: recovered = sealed } = recoverTopic(sealed, command)
+  assert(result.ok, 'a recovery applies to the topic that it was planned for')
+  return { command, recovered }
+}
+
+function endOfCopy(
+  { calls }: Dependencies,
+  topic: Topic,
+  { holder, gap, ifLost }: UnprovenEnd,
+  purpose: Purpose,
+): Promise<CopyEnd | undefined> {
+  const range = rangeByNumber(topic, ifLost.range) as Range
+  const { segment, firstOffsets, token } = lastSegment(range)
+  const key = { topicId: topic.topicId, range: range.range, segment }
+  const copy = { key, topic, firstPartition: range.firstPartition, firstOffsets, token }
+  return purpose === 'preview'
+    ? calls.call(holder, MEASURE_COPY, copy, READ_SEGMENT_MS)
+    : calls.call(holder, END_COPY, { copy, gap }, READ_SEGMENT_MS)
 }
 
 function longestCopies(copies: readonly HeldSegment[]): readonly HeldSegment[] {

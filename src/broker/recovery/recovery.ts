@@ -1,6 +1,7 @@
 // Runs a recovery on the broker that the operator has called (docs/internals/recovery.md).
 //
-//   plan ─> ban, suspend ─> wait out leases ─> plan again ─> list orphans ─> shard 0 ─> other shards
+//   plan ─> ban, suspend ─> wait out leases ─> plan again, ending the open copies
+//        ─> list orphans ─> shard 0 ─> other shards
 
 import { toHex } from '../../base/bytes.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
@@ -18,6 +19,7 @@ import type { NodeId } from '../../model/ids.ts'
 import { type Census, takeCensus } from './census.ts'
 import type { Dependencies } from './dependencies.ts'
 import { serveHeldSegments } from './held-segments.ts'
+import { LastContact } from './last-contact.ts'
 import {
   ADD_ORPHANS,
   CALL_MS,
@@ -27,6 +29,7 @@ import {
   RELEASE,
   SURVEY,
 } from './methods.ts'
+import { serveOpenCopies } from './open-copies.ts'
 import { type LoadedShard, planRecovery, type RecoveryPlan } from './plan.ts'
 import { interrupted, Survivor } from './survivor.ts'
 
@@ -38,19 +41,26 @@ const FIRST_LEARNERS = 2
 export class Recovery {
   private readonly deps: Dependencies
   private readonly survivor: Survivor
+  private readonly lastContact: LastContact
   private readonly runs = new PrioritySemaphore(1)
 
   constructor(deps: Dependencies) {
     this.deps = deps
     this.survivor = new Survivor(deps)
+    this.lastContact = new LastContact(deps)
     serveHeldSegments(deps)
+    serveOpenCopies(deps)
+  }
+
+  stop(): Promise<void> {
+    return this.lastContact.stop()
   }
 
   async recover(names: readonly string[], dryRun: boolean): Promise<RecoveryReport> {
     if (names.length === 0) throw new EastGuardError('INVALID_ARGUMENT', 'name the lost brokers')
     return await this.runs.run(async () => {
       const census = await takeCensus(this.deps, names)
-      const { report } = await planRecovery(this.deps, census)
+      const { report } = await planRecovery(this.deps, census, 'preview')
       return dryRun || !report.isNeeded ? report : await this.run(census)
     })
   }
@@ -121,7 +131,7 @@ export class Recovery {
       this.deps,
       preview.named.map(({ nodeId }) => nodeId),
     )
-    const plan = await planRecovery(this.deps, census)
+    const plan = await planRecovery(this.deps, census, 'final')
     // A broker that restarted after its survey has supplied less than it reported.
     for (const node of census.survivors) {
       if (

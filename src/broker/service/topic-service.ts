@@ -6,9 +6,10 @@ import { EastGuardError } from '../../base/errors.ts'
 import { requirementOf } from '../../core/metadata/command-codec.ts'
 import type { CommandOf } from '../../core/metadata/commands.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
+import { offsetAboveGaps } from '../../core/metadata/recovery/gaps.ts'
 import { alterTopic, policyConflict } from '../../core/metadata/topics.ts'
 import type { Topic } from '../../core/metadata/types.ts'
-import { FEATURE_LEVEL_2, FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_2, FEATURE_LEVEL_3, FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { storageNumber } from '../../model/segment/key.ts'
 import { COMPACTION_PHASES } from '../../model/topic/compaction.ts'
@@ -154,6 +155,11 @@ async function addPartitions(
   assert(placement !== undefined, 'there is a placement for each range')
   const timeMs = wallClocks.latest()
   const command = { kind: 'AddPartitions', topicId, partitions, placement, timeMs } as const
+  const firstOffset = metadata.state.cluster?.recovery === undefined ? 0 : offsetAboveGaps(topic)
+  if (firstOffset > 0 && featureLevel(metadata.state) >= FEATURE_LEVEL_4) {
+    const kind = 'AddPartitionsAt'
+    return await proposeGrowth(metadata, { ...command, kind, scaleRetention, firstOffset })
+  }
   if (!scaleRetention) return await proposeGrowth(metadata, command)
   if (featureLevel(metadata.state) >= FEATURE_LEVEL_2)
     return await proposeGrowth(metadata, { ...command, scaleRetention })
@@ -162,7 +168,7 @@ async function addPartitions(
 
 async function proposeGrowth(
   metadata: MetadataLog,
-  command: CommandOf<'AddPartitions'>,
+  command: CommandOf<'AddPartitions' | 'AddPartitionsAt'>,
 ): Promise<Topic> {
   const result = await metadata.propose(command)
   if (!result.ok) throw refused(result)

@@ -3,6 +3,7 @@
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import { RECOVERY_RUNBOOK, type RecoveryReport } from '../../model/cluster/recovery.ts'
+import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { CommandContext } from '../context.ts'
@@ -11,6 +12,7 @@ import { requireConsent } from './consent.ts'
 import { recordJson } from './consume.ts'
 
 const LOSSES_SHOWN = 50
+const TOPICS_NAMED = 10
 
 interface Flags {
   readonly yes?: true
@@ -116,11 +118,13 @@ async function show(out: Output, report: RecoveryReport): Promise<void> {
   if (isNeeded) for (const warning of warningsOf(report)) out.warn(warning)
 }
 
-async function showLosses(out: Output, { losses, omittedLosses }: RecoveryReport): Promise<void> {
-  if (losses.length === 0)
-    return await out.line('every segment that the survivors know of has a copy')
+async function showLosses(out: Output, report: RecoveryReport): Promise<void> {
+  const { shards, losses, omittedLosses } = report
+  if (losses.length === 0 && shards.length > 0)
+    return await out.line('the survivors know of no lost records, but may have missed some')
+  if (losses.length === 0) return await out.line('every segment has a copy')
   if (losses.length + omittedLosses > LOSSES_SHOWN) {
-    await out.table(['topic', 'partitions', 'lost records', 'lost ends'], lossesByTopic(losses))
+    await out.table(['topic', 'partitions', 'lost records', 'unknown ends'], lossesByTopic(losses))
     if (omittedLosses > 0) out.warn(`the report lacks ${plural(omittedLosses, 'further span')}`)
     return await out.line('--json lists the spans of lost offsets')
   }
@@ -152,10 +156,13 @@ function lossesByTopic(losses: RecoveryReport['losses']): (string | number)[][] 
 }
 
 function* warningsOf({ shards, losses }: RecoveryReport): Generator<string> {
-  if (shards.length > 0) {
-    yield 'if the survivors were down or cut off before the loss, what happened without them is undone and cannot be listed: records are lost, and their offsets are used again'
-    yield `recent changes of ${shards.some(({ shard }) => shard === 0) ? 'users, grants, tokens, ' : ''}topics and policies may be undone`
-  }
+  if (shards.some(({ completeAsOfMs }) => completeAsOfMs === undefined))
+    yield 'this broker runs release 0.3.0: if the survivors were down or cut off before the loss, records are lost without being listed, and their offsets are used again; upgrade the survivors first'
+  if (shards.length > 0)
+    yield `changes ${since(shards)} may be missing: records, committed offsets, topics, added partitions and policies`
+  const access = shards.filter(({ shard }) => shard === CLUSTER_SHARD)
+  if (access.length > 0)
+    yield `changes of users, grants and tokens ${since(access)} may be undone: revoked grants and tokens, deleted users and old passwords may work again`
   for (const [source, what] of [
     ['outdated', 'only an old copy'],
     ['none', 'no copy'],
@@ -166,13 +173,32 @@ function* warningsOf({ shards, losses }: RecoveryReport): Generator<string> {
   }
   if (shards.some(({ shard, source }) => shard === 0 && source === 'outdated'))
     yield 'the copy of the users and grants is old too, so check all of them'
-  if (losses.some(({ topic, offset, isExact }) => !isExact && offset > 0 && !isSystemTopic(topic)))
-    yield 'where the number of lost records is unknown, all earlier transactional records lose their outcome, and can be read only with --isolation read-uncommitted'
-  const lostEnd = (name: string): boolean =>
-    losses.some(({ topic, isExact }) => topic === name && !isExact)
+  const stateless = losses.filter(({ isStateLost }) => isStateLost)
+  const topics = stateless.filter(({ topic, offset }) => offset > 0 && !isSystemTopic(topic))
+  if (topics.length > 0)
+    yield `in ${showTopics(topics)}, transactional records before a gap may lose their outcome, and can then be read only with --isolation read-uncommitted`
+  const lostEnd = (name: string): boolean => stateless.some(({ topic }) => topic === name)
   if (lostEnd(OFFSETS_TOPIC)) yield 'some consumer groups may lose their committed offsets'
   if (lostEnd(TRANSACTIONS_TOPIC))
     yield 'unfinished transactions are forgotten, and need abort-transaction'
+}
+
+/** The earliest of the shards' times. Undefined if there is no shard, or a time is not known. */
+function missingSinceMs(shards: RecoveryReport['shards']): number | undefined {
+  const timeMs = Math.min(...shards.map(({ completeAsOfMs = Number.NaN }) => completeAsOfMs))
+  return Number.isFinite(timeMs) ? timeMs : undefined
+}
+
+function since(shards: RecoveryReport['shards']): string {
+  const timeMs = missingSinceMs(shards)
+  if (timeMs === undefined) return 'of any age'
+  return `since ${new Date(timeMs).toISOString().replace(/\.\d+/, '')}`
+}
+
+function showTopics(losses: RecoveryReport['losses']): string {
+  const names = [...new Set(losses.map(({ topic }) => topic))]
+  const others = names.splice(TOPICS_NAMED).length
+  return names.join(', ') + (others > 0 ? ` and ${plural(others, 'other topic')}` : '')
 }
 
 function documentOf(report: RecoveryReport, recovered: boolean): Json {
@@ -184,11 +210,16 @@ function documentOf(report: RecoveryReport, recovered: boolean): Json {
       number: nodeNumber,
       name,
     })),
-    shards: report.shards.map((shard) => ({ ...shard })),
-    losses: report.losses.map(({ nextOffset, isExact, ...loss }) => ({
+    missing_since_ms: missingSinceMs(report.shards) ?? null,
+    shards: report.shards.map(({ completeAsOfMs, ...shard }) => ({
+      ...shard,
+      complete_as_of_ms: completeAsOfMs ?? null,
+    })),
+    losses: report.losses.map(({ nextOffset, isExact, isStateLost, ...loss }) => ({
       ...loss,
       next_offset: nextOffset,
       exact: isExact,
+      state_lost: isStateLost,
     })),
     omitted_losses: report.omittedLosses,
     orphaned_segments: report.orphanedSegments,

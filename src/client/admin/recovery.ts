@@ -1,12 +1,15 @@
 // Implements the recovery calls of Admin.
 
-import { messageOf } from '../../base/errors.ts'
+import { EastGuardError, messageOf } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
+import type { Deadline } from '../../base/timing.ts'
 import { attributes, CONTROL, isTransactional } from '../../model/batch/header.ts'
 import {
   LOST_BROKERS_MAX,
   type OrphanPage,
   type RecoveryReport,
 } from '../../model/cluster/recovery.ts'
+import { describeCluster } from '../../wire/native/cluster.ts'
 import * as wire from '../../wire/native/recovery.ts'
 import { isMissingAddon, unpack } from '../consumer/batch-decoder.ts'
 import { invalidArgument, TEXT_LENGTH_MAX } from '../validation/arguments.ts'
@@ -16,6 +19,12 @@ import type { OrphanedRecords, RecoveryAdmin } from './recovery-api.ts'
 
 const CALL_OPTIONS = ['timeoutMs', 'signal']
 const RECOVERY_MS = 300_000
+const RECOVERING = 'recovering the metadata'
+
+interface RecoveryRequest {
+  readonly brokers: readonly string[]
+  readonly dryRun: boolean
+}
 
 export abstract class ClusterRecovery extends ClusterBackups implements RecoveryAdmin {
   async recoverMetadata(
@@ -37,11 +46,53 @@ export abstract class ClusterRecovery extends ClusterBackups implements Recovery
         lost,
         `1 to ${LOST_BROKERS_MAX} broker numbers, names or node ids are needed`,
       )
-    const request = { brokers: lost.map(String), dryRun: flagArgument('dryRun', input['dryRun']) }
-    const what = 'recovering the metadata'
-    await this.cluster.checkSeeds(what, this.deadlineOf(input))
+    const brokers = lost.map(String)
+    const dryRun = flagArgument('dryRun', input['dryRun'])
+    await this.cluster.checkSeeds(RECOVERING, this.deadlineOf(input))
     const deadline = this.deadlineOf({ ...input, timeoutMs: input['timeoutMs'] ?? RECOVERY_MS })
-    return await this.cluster.call(what, wire.recoverMetadata, request, deadline)
+    await this.refuseIfRunning(brokers, deadline)
+    return await this.recover({ brokers, dryRun }, deadline)
+  }
+
+  private async recover(request: RecoveryRequest, deadline: Deadline): Promise<RecoveryReport> {
+    const { cluster } = this
+    const full = await cluster
+      .call(RECOVERING, wire.recoverAndReport, request, deadline)
+      .catch((error: unknown) => {
+        if (!hasCode(error, 'UNKNOWN_OPERATION')) throw error
+      })
+    if (full !== undefined) return full
+    const report = await cluster.call(RECOVERING, wire.recoverMetadata, request, deadline)
+    const losses = report.losses.map((loss) => ({ isStateLost: !loss.isExact, ...loss }))
+    return { ...report, losses }
+  }
+
+  /** The survivors cannot tell a lost broker from one that is cut off, but this client may reach it. */
+  private async refuseIfRunning(names: readonly string[], deadline: Deadline): Promise<void> {
+    const { cluster } = this
+    const { brokers } = await cluster.call(RECOVERING, describeCluster, {}, deadline)
+    const lastKnown = brokers
+      .filter(({ host }) => host !== '')
+      .map(({ host, clientPort: port }) => ({ host, port }))
+    const answering = await cluster.brokersAt([...cluster.addresses, ...lastKnown], deadline)
+    // The survivors themselves refuse to give up a broker that they see alive.
+    const alive = new Set<string>(
+      brokers.flatMap(({ nodeId, state }) => (state === 'alive' ? nodeId : [])),
+    )
+    if ([...answering.keys()].every((node) => alive.has(node))) return
+    const { brokers: lost } = await this.recover({ brokers: names, dryRun: true }, deadline)
+    const running = lost
+      .filter(({ nodeId }) => answering.has(nodeId))
+      .map(
+        ({ nodeId, nodeNumber, name }) =>
+          `${nodeNumber} (${name || nodeId}) at ${answering.get(nodeId)}`,
+      )
+    if (running.length === 0) return
+    throw new EastGuardError(
+      'RECOVERY_REFUSED',
+      `these brokers are running, although the survivors cannot reach them: ${running.join(', ')}`,
+      { hint: 'repair the network between the brokers; a recovery would discard their records' },
+    )
   }
 
   async *readOrphanedRecords(options: object = {}): AsyncIterable<OrphanedRecords> {

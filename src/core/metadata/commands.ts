@@ -8,6 +8,7 @@ import {
   BASE_FEATURE_LEVEL as BASE,
   FEATURE_LEVEL_2,
   FEATURE_LEVEL_3,
+  FEATURE_LEVEL_4,
 } from '../../model/cluster/versions.ts'
 import { CLUSTER_ID, NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
@@ -114,6 +115,13 @@ export type SealedRecovery = s.ValueOf<typeof SEALED_RECOVERY>
 const OPEN_RECOVERY = s.struct({ ...RECOVERY, successor: s.u53, offset: s.u53 })
 export type OpenRecovery = s.ValueOf<typeof OPEN_RECOVERY>
 
+const ADD_PARTITIONS = {
+  ...TOPIC,
+  partitions: s.u32,
+  placement: s.struct(PLACEMENT),
+  timeMs: s.u53,
+}
+
 export const COMMANDS = {
   CreateTopic: command({
     number: 1,
@@ -143,7 +151,7 @@ export const COMMANDS = {
   AddPartitions: command({
     number: 4,
     level: BASE,
-    fields: { ...TOPIC, partitions: s.u32, placement: s.struct(PLACEMENT), timeMs: s.u53 },
+    fields: ADD_PARTITIONS,
     // Also raises `retention_bytes` in proportion, as Kafka's limit is per partition.
     extension: { level: FEATURE_LEVEL_2, fields: { scaleRetention: s.constant(true) } },
   }),
@@ -369,6 +377,12 @@ export const COMMANDS = {
       timeMs: s.u53,
     },
   }),
+  /** AddPartitions after a recovery, which may have undone partitions with the same numbers. */
+  AddPartitionsAt: command({
+    number: 86,
+    level: FEATURE_LEVEL_4,
+    fields: { ...ADD_PARTITIONS, scaleRetention: s.bool, firstOffset: s.u53 },
+  }),
 }
 
 export type CommandKind = keyof typeof COMMANDS
@@ -384,6 +398,7 @@ interface Answers {
   DeleteTopic: { readonly topic: Topic }
   AlterTopic: { readonly topic: Topic }
   AddPartitions: { readonly topic: Topic }
+  AddPartitionsAt: { readonly topic: Topic }
   /** Describes the first committed roll, whose token may differ from that of a retry. */
   RollSegment: {
     readonly topic: Topic

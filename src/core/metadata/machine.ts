@@ -123,6 +123,7 @@ function stepOf(state: MetadataState, command: Command): Step {
     case 'AlterTopic':
       return alterTopic(topic, command)
     case 'AddPartitions':
+    case 'AddPartitionsAt':
       return addPartitions(topic, command)
     case 'RollSegment':
       return rollSegment(topic, command)

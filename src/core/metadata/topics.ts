@@ -164,7 +164,7 @@ export function policyConflict(topic: Topic, seen: StoredPolicy | undefined): Re
 
 export function addPartitions(
   topic: Topic,
-  command: CommandOf<'AddPartitions'>,
+  command: CommandOf<'AddPartitions' | 'AddPartitionsAt'>,
 ): Step<ResultOf<'AddPartitions'>> {
   const { partitions, rangeMode, ranges } = topic.policy
   const requested = command.partitions
@@ -178,7 +178,8 @@ export function addPartitions(
   const placement = placementFault(command.placement, topic.policy)
   if (placement !== undefined) return { result: placement }
   const added = requested - partitions
-  const opened = addedRanges(topic, command)
+  const firstOffset = command.kind === 'AddPartitionsAt' ? command.firstOffset : 0
+  const opened = addedRanges(topic, command, firstOffset)
   const scales = command.scaleRetention === true || topic.policy.retentionScope === 'range'
   // Unless the limit grows too, each partition's share of it shrinks.
   const limits = SIZE_LIMITS.filter((key) => (topic.policy[key] ?? -1) >= 0)
@@ -197,7 +198,7 @@ export function addPartitions(
     ...withRanges(topic, [...topic.ranges, ...opened]),
     policy,
     nextRange: topic.nextRange + opened.length,
-    logStartOffsets: [...topic.logStartOffsets, ...zeros(added)],
+    logStartOffsets: [...topic.logStartOffsets, ...zeros(added).map(() => firstOffset)],
   }
   requireTiles(changed)
   return { result: { ok: true, answer: { topic: changed } }, topic: changed }
@@ -206,13 +207,15 @@ export function addPartitions(
 /** The ranges start on the same brokers, and the balancer spreads them. */
 function addedRanges(
   { policy, nextRange }: Topic,
-  { partitions, placement, timeMs }: CommandOf<'AddPartitions'>,
+  { partitions, placement, timeMs }: CommandOf<'AddPartitions' | 'AddPartitionsAt'>,
+  firstOffset: number,
 ): Range[] {
   const ownBelow = policy.retentionScope === 'range' ? OWN_RANGE_PARTITIONS_MAX : 0
   const ranges: Range[] = []
   for (let at = policy.partitions; at < partitions; ) {
     const width = at < ownBelow ? 1 : partitions - at
-    const first = openSegment(1, zeros(width), placement, timeMs)
+    const offsets = zeros(width).map(() => firstOffset)
+    const first = openSegment(1, offsets, placement, timeMs)
     ranges.push(openRange(nextRange + ranges.length, at, [], first))
     at += width
   }

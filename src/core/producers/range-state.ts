@@ -243,6 +243,15 @@ export class RangeState {
     this.commitEntry = fromEntry
   }
 
+  /** Leaves a gap before each partition's next offset, in a recovery. Nothing may be pending. */
+  skipTo(offsets: readonly number[]): void {
+    assert(this.waiting === 0, 'offsets skip with nothing pending')
+    const isAhead = this.next.every((next, i) => next <= (offsets[i] ?? -1))
+    assert(isAhead, 'offsets skip forwards')
+    this.next.set(offsets)
+    this.committed.set(offsets)
+  }
+
   private at(partition: number): number {
     assert(
       partition >= this.firstPartition && partition < this.endPartition,

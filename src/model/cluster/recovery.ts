@@ -12,6 +12,11 @@ export interface RecoveredShard {
   readonly shard: number
   readonly source: (typeof SHARD_SOURCES)[number]
   readonly topics: number
+  /**
+   * The shard has every change up to this wall time, and may lack later ones. Absent if the broker
+   * runs release 0.3.0, which does not know the time and may use offsets again.
+   */
+  readonly completeAsOfMs?: number
 }
 
 /** Offsets of a partition that the log no longer has. No record will get them again. */
@@ -20,8 +25,10 @@ export interface LostOffsets {
   readonly partition: number
   readonly offset: number
   readonly nextOffset: number
-  /** False if the partition's end was lost. Most of the offsets then never had a record. */
+  /** False if the partition's end is not known. Most or all of the offsets then never had a record. */
   readonly isExact: boolean
+  /** The partition's producers and the outcomes of its earlier transactions are lost too. */
+  readonly isStateLost: boolean
 }
 
 export interface RecoveryReport {

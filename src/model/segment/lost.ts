@@ -1,10 +1,11 @@
 // A segment without a usable copy stays in the metadata as a settled one with no entries and no
 // replicas, so that its offsets are never reused. One of these values takes the place of its digest.
 
+/** The range state has survived. The number of records is known unless it is `OFFSET_GAP` or more. */
 export const LOST_SEALED = 'lost'
 /** The segment was open, so its end and the range state are lost too. */
 export const LOST_OPEN = 'lost-open'
-/** How far offsets skip after a lost open segment. */
+/** The least that offsets skip where the end of a partition is not known. */
 export const OFFSET_GAP = 1_000_000_000
 
 export function isLost({ digest }: { readonly digest?: string | undefined }): boolean {

@@ -35,8 +35,6 @@ export const EXEMPTIONS = {
     'After a flipped bit, a lone broker may answer DAMAGED or refuse to start (reference/damaged-files.md).',
   'damaged-disk':
     'A disk that was wiped, rolled back or damaged counts as having every record, and damaged files are not compared.',
-  'no-survivor-knew':
-    'A recovery loses what reached no survivor, and may use its offsets again (operate/recover-metadata.md).',
   'reported-loss':
     'A recovery may lose a record if it reports the loss (operate/recover-metadata.md).',
   'state-lost-in-recovery':

@@ -4,6 +4,7 @@ import { deadlineIn } from '../../base/timing.ts'
 import type { Client, ConsumerRecord, Producer } from '../../client/api.ts'
 import type { EastGuardClient } from '../../client/client.ts'
 import type { RecoveryReport } from '../../model/cluster/recovery.ts'
+import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import { OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { allocateProducerId } from '../../wire/native/records.ts'
@@ -20,7 +21,7 @@ export interface Loss {
   readonly brokers: number
   readonly voters: number
   readonly survivors: number
-  /** How many survivors are cut off for a while before the loss. */
+  /** How many survivors are down or cut off for a while before the loss. */
   readonly lagging: number
 }
 
@@ -31,6 +32,8 @@ interface Acknowledged {
   readonly value: string
   /** No survivor can know of it. */
   readonly isUnwitnessed: boolean
+  /** When it was acknowledged. */
+  readonly wallMs: number
 }
 
 function valueOf({ value }: ConsumerRecord): string {
@@ -45,7 +48,7 @@ function isEverywhere(topic: string): boolean {
 export class RecoveryHistory {
   readonly counts = { acknowledged: 0, exported: 0, lost: 0 }
   readonly missingTopics: string[] = []
-  /** Set while every survivor is cut off. */
+  /** Set while every survivor is down or cut off. */
   isUnwitnessed = false
   private readonly clock: Clock
   private readonly plan: Loss
@@ -55,6 +58,8 @@ export class RecoveryHistory {
   private readonly producerIds = new Set<number>()
   private readonly committed: string[] = []
   private readonly users: string[] = []
+  /** The wall times at which users were created. */
+  private readonly created = new Map<string, number>()
   private groupOffset = 0
   private values = 0
 
@@ -77,6 +82,7 @@ export class RecoveryHistory {
     if (phase === 'late') await client.admin().splitRange('everywhere-early-0', 0)
     await this.writeAll(client.producer(), 4)
     await client.access().createUser(phase)
+    this.created.set(phase, this.clock.wall())
     if (phase === 'early' || this.keepsMetadata) this.users.push(phase)
     await this.transact(client)
     await client
@@ -107,9 +113,9 @@ export class RecoveryHistory {
       Array.from(this.topics, async (topic) => {
         for (let i = 0; i < rounds; i++) {
           const record = { topic, partition: i % 2, value: String(this.values++) }
-          const { isUnwitnessed } = this
           const { offset } = await producer.send(record)
-          this.records.push({ offset, isUnwitnessed, ...record })
+          const wallMs = this.clock.wall()
+          this.records.push({ offset, isUnwitnessed: this.isUnwitnessed, wallMs, ...record })
           this.counts.acknowledged++
         }
       }),
@@ -179,8 +185,7 @@ export class RecoveryHistory {
     for (const [i, record] of this.records.entries()) {
       const found = log.get(`${record.topic} ${record.partition} ${record.offset}`)
       if (found === record.value) continue
-      const fault =
-        i < before ? this.faultOfMissing(record, found !== undefined, report) : 'is missing'
+      const fault = i < before ? this.faultOfMissing(record, found, report) : 'is missing'
       if (fault !== undefined) throw new Error(`${JSON.stringify(record)} ${fault}`)
       this.counts.lost++
     }
@@ -190,20 +195,18 @@ export class RecoveryHistory {
 
   private faultOfMissing(
     record: Acknowledged,
-    isReused: boolean,
-    { losses }: RecoveryReport,
+    found: string | undefined,
+    { losses, shards }: RecoveryReport,
   ): string | undefined {
     const { topic, partition, offset, value, isUnwitnessed } = record
-    if (isUnwitnessed && exempt('no-survivor-knew')) return undefined
     const isExported = this.exported.has(`${offset} ${value}`)
     if (isEverywhere(topic) && this.keepsMetadata)
       return 'is missing, though a survivor had it and its metadata'
-    if (isEverywhere(topic) && !isExported)
+    if (isEverywhere(topic) && !isExported && !isUnwitnessed)
       return 'was on a survivor, but cannot be read or exported'
-
-    if (!isExported && !this.keepsMetadata && this.plan.lagging > 0 && exempt('no-survivor-knew'))
-      return undefined
-    if (isReused) return 'has lost its offset to another record'
+    if (found !== undefined) return 'has lost its offset to another record'
+    if (isUnwitnessed && shards.every(({ completeAsOfMs = 0 }) => completeAsOfMs > record.wallMs))
+      return 'is missing, but is older than the time that the preview gave'
     if (!this.topics.has(topic)) return this.keepsMetadata ? 'has lost its topic' : undefined
     const isReported = losses.some(
       (loss) =>
@@ -215,19 +218,25 @@ export class RecoveryHistory {
     return isReported && exempt('reported-loss') ? undefined : 'is missing, but was not reported'
   }
 
-  private async checkUsersAndGroup(client: Client, { losses }: RecoveryReport): Promise<void> {
+  private async checkUsersAndGroup(client: Client, report: RecoveryReport): Promise<void> {
+    const { losses, shards } = report
     const users = (await client.access().listUsers()).map(({ name }) => name)
     if (!this.users.every((user) => users.includes(user))) throw new Error('a user is missing')
+    const asOfMs = shards.find(({ shard }) => shard === CLUSTER_SHARD)?.completeAsOfMs ?? Infinity
+    if ([...this.created].some(([user, wallMs]) => wallMs < asOfMs && !users.includes(user)))
+      throw new Error('a user is missing that is older than the time that the preview gave')
     const mayLackOffsets =
       this.plan.voters < this.plan.brokers ||
-      losses.some(({ topic, isExact }) => topic === OFFSETS_TOPIC && !isExact)
+      losses.some(({ topic, isStateLost }) => topic === OFFSETS_TOPIC && isStateLost)
     if (mayLackOffsets && exempt('state-lost-in-recovery')) return
     const [first] = (await client.admin().describeGroup(GROUP)).partitions
     if ((first?.committed ?? 0) < this.groupOffset) throw new Error('the group has lost a commit')
   }
 
   private async checkTransactions(client: Client, { losses }: RecoveryReport): Promise<void> {
-    const isIntact = !losses.some(({ topic }) => topic === JOURNAL)
+    const isIntact = !losses.some(
+      ({ topic, isExact, isStateLost }) => topic === JOURNAL && (isExact || isStateLost),
+    )
     const values: string[] = []
     for await (const record of client.consumer({
       topic: JOURNAL,
@@ -236,7 +245,11 @@ export class RecoveryHistory {
     }))
       values.push(valueOf(record))
     if (values.includes('aborted')) throw new Error('an aborted record is visible')
-    if (isIntact && this.keepsMetadata && !this.committed.every((value) => values.includes(value)))
+    if (
+      isIntact &&
+      (this.keepsMetadata || this.plan.survivors === 1) &&
+      !this.committed.every((value) => values.includes(value))
+    )
       throw new Error('a committed transaction is missing')
   }
 }

@@ -5,8 +5,8 @@
 // shard it must keep everything, so each segment found in a file, the WAL, the inventory or the
 // damage list is treated as open and replicated: nothing is truncated, removed or committed.
 //
-// A topic whose entries are only in the WAL has no known name. Its directory gets a temporary name
-// and is renamed by the next start that knows the topic.
+// A topic that is only in the WAL or the staging log has no known name. Its directory gets a
+// temporary name and is renamed by the next start that knows the topic.
 
 import type { TopicId } from '../../model/ids.ts'
 import { keyText, parseKeyText, type SegmentKey } from '../../model/segment/key.ts'
@@ -43,15 +43,15 @@ export class ProvisionalCatalog implements Catalog {
     const { unavailable } = this.catalog
     const withDirs = await listTopics(disk)
     const keys = unavailable?.hasAny() ? await keysOnDisk(disk, wal, inventory) : []
-    await unavailable?.loadRecovered([
-      ...withDirs,
-      ...keys.map(({ topicId }) => topicId),
-      ...staged,
-    ])
+    const withoutDirs = [...keys.map(({ topicId }) => topicId), ...staged]
+    await unavailable?.loadRecovered([...withDirs, ...withoutDirs])
     // Such damage may affect segments that left no trace here, which only the metadata can list.
     if (wal.lost.length > 0 || inventory.fault !== undefined) await unavailable?.waitForAll()
     for (const [topicId, name] of await renameTopicDirs(disk, this.catalog)) {
       if (this.isUnavailable(topicId)) this.names.set(topicId, name)
+    }
+    for (const topicId of withoutDirs) {
+      if (this.isUnavailable(topicId) && !this.names.has(topicId)) this.names.set(topicId, UNNAMED)
     }
     for (const key of keys) this.add(key)
     if (this.names.size === 0) return

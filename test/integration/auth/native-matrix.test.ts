@@ -53,6 +53,7 @@ import {
 } from '../../../src/wire/native/records.ts'
 import {
   readOrphans,
+  recoverAndReport,
   recoverMetadata,
   resumeCollection,
 } from '../../../src/wire/native/recovery.ts'
@@ -232,6 +233,13 @@ const CASES: Partial<Record<OperationName, Case>> = {
   LIST_ALERTS: needing([], listAlerts, () => ({})),
   RECOVER_METADATA: {
     ...needing(['admin cluster'], recoverMetadata, ({ nodeId }) => ({
+      brokers: [nodeId],
+      dryRun: false,
+    })),
+    allowed: 'RECOVERY_REFUSED',
+  },
+  RECOVER_AND_REPORT: {
+    ...needing(['admin cluster'], recoverAndReport, ({ nodeId }) => ({
       brokers: [nodeId],
       dryRun: false,
     })),

@@ -15,6 +15,7 @@ import { cutOff } from '../links.ts'
 import {
   type Adjust,
   bringBack,
+  countRecords,
   holdersOf,
   lose,
   loseLeader,
@@ -48,13 +49,38 @@ async function createLedger({ admin }: Cluster, debits: number, credits: number)
   }
 }
 
-test('an open transaction whose records survive commits after the recovery [long]', () =>
+test('an open transaction is aborted, because the gap may have taken some of its records [long]', () =>
   simulateZones({}, async (cluster) => {
     await createLedger(cluster, 3, 3)
-    await transfer(cluster, () => recoverAndReplace(cluster, 1, 2))
+    await assert.rejects(
+      transfer(cluster, () => recoverAndReplace(cluster, 1, 2)),
+      { code: 'TRANSACTION_ABORTED' },
+    )
+    await transfer(cluster, async () => {})
     await cluster.sleep(5000)
-    for (const topic of ['debits', 'credits'])
-      assert.equal((await readAll(cluster.client, topic)).length, 1)
+    for (const topic of ['debits', 'credits']) assert.equal(await countRecords(cluster, topic), 1)
+  }))
+
+test('no record joins a transaction from before the gap, whose marker may be lost [long]', () =>
+  simulateZones({}, async (cluster) => {
+    const { client } = cluster
+    await createLedger(cluster, 3, 3)
+    await client.access().grant('admin', [idGrant('produce', 'clerk')])
+    const producer = client.producer({ transactionalId: 'clerk', transactionTimeoutMs: 600_000 })
+    const record = { topic: 'debits', value: '5' }
+    const interrupted = producer.transaction(async (tx) => {
+      await tx.send(record)
+      await recoverAndReplace(cluster, 1, 2)
+      await tx.send(record)
+    })
+    await assert.rejects(interrupted)
+    const all = await readAll(client, 'debits', {
+      isolation: 'read-uncommitted',
+      onUnreadable: 'skip',
+    })
+    assert.equal(all.length, 1)
+    await producer.transaction((tx) => tx.send(record))
+    assert.equal(await countRecords(cluster, 'debits'), 1)
   }))
 
 test('an open transaction that has lost a record is aborted, and the next one commits', () =>
@@ -67,7 +93,7 @@ test('an open transaction that has lost a record is aborted, and the next one co
       { code: 'TRANSACTION_ABORTED' },
     )
     await transfer(cluster, async () => {})
-    assert.equal((await readAll(cluster.client, 'debits')).length, 1)
+    assert.equal(await countRecords(cluster, 'debits'), 1)
   }))
 
 test('an open transaction that has lost its coordinator cannot commit, and an operator aborts it [long]', () =>
@@ -82,7 +108,7 @@ test('an open transaction that has lost its coordinator cannot commit, and an op
     await transfer(cluster, async () => {})
     for (const topic of ['debits', 'credits']) {
       await cluster.admin.abortHangingTransaction(topic, 0n as never)
-      assert.equal((await readAll(cluster.client, topic)).length, 1)
+      assert.equal(await countRecords(cluster, topic), 1)
     }
   }))
 
@@ -92,6 +118,7 @@ async function epochOfNextOwner(client: Client): Promise<number> {
     topic: 't',
     group: 'g',
     stopAtEnd: true,
+    onUnreadable: 'skip',
     onAssigned([first]) {
       epoch = first?.epoch ?? epoch
     },
@@ -144,7 +171,7 @@ test('a recovery fails on a full disk, and succeeds once there is room [long]', 
     await assert.rejects(cluster.admin.recoverMetadata(lost), { code: 'STORAGE_FULL' })
     cluster.machine(0).setFull(false)
     await recoverAndReplace(cluster, 1, 2)
-    assert.equal((await readAll(cluster.client, 't')).length, 5)
+    assert.equal(await countRecords(cluster, 't'), 5)
   }))
 
 const withThreeVoters: Adjust = ({ membership, ...settings }) => ({
@@ -173,6 +200,6 @@ test('a recovery keeps every one of many topics [long]', () =>
     await recoverAndReplace(cluster, 1, 2)
     await forEachConcurrently(topics, 50, async (topic) => {
       await writePairs(cluster, topic, 1)
-      assert.equal((await readAll(cluster.client, topic)).length, 2)
+      assert.equal(await countRecords(cluster, topic), 2)
     })
   }))

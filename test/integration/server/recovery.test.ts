@@ -4,11 +4,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { prng } from '../../../src/base/prng.ts'
 import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
+import { LAST_CONTACT } from '../../../src/broker/recovery/methods.ts'
+import { CallServer } from '../../../src/broker/rpc/call-server.ts'
+import { BrokerConnection } from '../../../src/client/network/connection.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import { SimObjectStore } from '../../../src/sim/ports/object-store.ts'
 import { brokerHost } from '../../../src/sim/settings.ts'
 import { listAll, topicDir } from '../../../src/storage/remote/keys.ts'
+import { OPERATION } from '../../../src/wire/native/operations.ts'
 import { readAll } from '../../support/client/read.ts'
 import { atLevel } from '../../support/setups.ts'
 import { alertOf } from '../../support/simulate.ts'
@@ -16,6 +20,7 @@ import { cutOff } from '../links.ts'
 import {
   type Adjust,
   bringBack,
+  countRecords,
   holdersOf,
   lose,
   loseLeader,
@@ -38,6 +43,39 @@ test('refusals, previews and needless recoveries ban nobody', () =>
     assert.equal((await admin.recoverMetadata(two, { dryRun: true })).shards.length, 8)
     for (const broker of [1, 2]) bringBack(cluster, broker, 'intact')
     await untilCaughtUp(cluster)
+    assert.equal(await alertOf(cluster, 'CollectionSuspended'), undefined)
+  }))
+
+test('the SDK falls back to the report of release 0.3.0, which has no times', (t) =>
+  simulateZones({}, async (cluster) => {
+    const request = Reflect.get(BrokerConnection.prototype, 'request')
+    t.mock.method(
+      BrokerConnection.prototype,
+      'request',
+      function (this: BrokerConnection, ...[message, ...rest]: Parameters<typeof request>) {
+        const operation =
+          message.operation === OPERATION.RECOVER_AND_REPORT ? 255 : message.operation
+        return request.call(this, { ...message, operation }, ...rest)
+      },
+    )
+    const { shards } = await cluster.admin.recoverMetadata(await lose(cluster, 1, 2))
+    assert.deepEqual(shards[1], { shard: 1, source: 'current', topics: 0 })
+  }))
+
+test('a recovery is refused while another survivor runs release 0.3.0', (t) =>
+  simulateZones({ zones: '     ' }, async (cluster) => {
+    const run = Reflect.get(CallServer.prototype, 'run')
+    t.mock.method(
+      CallServer.prototype,
+      'run',
+      function (this: CallServer, ...[method, ...rest]: Parameters<typeof run>) {
+        return run.call(this, method === LAST_CONTACT.name ? 'unknown' : method, ...rest)
+      },
+    )
+    await assert.rejects(cluster.admin.recoverMetadata(await lose(cluster, 2, 3, 4)), {
+      code: 'UNSUPPORTED_VERSION',
+      message: /runs release 0.3.0/,
+    })
     assert.equal(await alertOf(cluster, 'CollectionSuspended'), undefined)
   }))
 
@@ -70,11 +108,11 @@ test('retention waits for the release, across a restart, and node numbers skip a
     assert.equal(numbers.filter((number) => number > 100).length, 2)
     await admin.alterTopic('t', { retentionMs: 1000 })
     await cluster.sleep(20_000)
-    assert.equal((await readAll(cluster.client, 't')).length, 6)
+    assert.equal(await countRecords(cluster, 't'), 6)
     assert.notEqual(await alertOf(cluster, 'CollectionSuspended'), undefined)
     await admin.resumeCollection()
     await cluster.sleep(20_000)
-    assert.equal((await readAll(cluster.client, 't')).length, 0)
+    assert.equal(await countRecords(cluster, 't'), 0)
   }))
 
 test('a producer, a search by time and compaction continue after a lost open segment', () =>
@@ -91,7 +129,7 @@ test('a producer, a search by time and compaction continue after a lost open seg
     const { shards, losses } = await admin.recoverMetadata(lost)
     assert.deepEqual(shards, [])
     assert.deepEqual(losses, [
-      { topic: 't', partition: 0, offset: 0, nextOffset: 1e9, isExact: false },
+      { topic: 't', partition: 0, offset: 0, nextOffset: 1e9, isExact: false, isStateLost: true },
     ])
     await inDoubt
     assert.equal((await send('old')).offset, 1e9)
@@ -117,7 +155,12 @@ for (const system of [ASSIGNMENTS_TOPIC, OFFSETS_TOPIC]) {
         policy: { partitions: 1, replicationFactor: 5, minInsyncReplicas: 2 },
       })
       const send = (value: string) => client.producer().send({ topic: 't', value })
-      const consumer = client.consumer({ topic: 't', group: 'g', from: 'earliest' })
+      const consumer = client.consumer({
+        topic: 't',
+        group: 'g',
+        from: 'earliest',
+        onUnreadable: 'skip',
+      })
       void (async () => {
         for await (const _ of consumer);
       })()
@@ -135,8 +178,7 @@ for (const system of [ASSIGNMENTS_TOPIC, OFFSETS_TOPIC]) {
         losses.some(({ topic }) => topic === system),
         system === OFFSETS_TOPIC,
       )
-      await send('after')
-      await commits(2)
+      await commits((await send('after')).offset + 1)
     }))
 }
 
@@ -155,7 +197,7 @@ test('a majority that was only cut off stops when the network heals [long]', () 
     await cluster.until('they stop', () => lost.every(({ refuses }) => refuses))
     for (const broker of [1, 2]) bringBack(cluster, broker, 'empty')
     await untilCaughtUp(cluster)
-    assert.equal((await readAll(cluster.client, 't')).length, 4)
+    assert.equal(await countRecords(cluster, 't'), 4)
   }))
 
 test('a broker that is down keeps no other from resuming collection', () =>

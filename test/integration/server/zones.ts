@@ -4,6 +4,7 @@ import { SEGMENT_TIMING } from '../../../src/core/segment/types.ts'
 import type { Cluster, Settings } from '../../../src/sim/cluster.ts'
 import { brokerHost, membershipOf, SMALL_FILES } from '../../../src/sim/settings.ts'
 import { REQUIRED } from '../../support/access.ts'
+import { readAll } from '../../support/client/read.ts'
 import { SLOW_HEARTBEATS } from '../../support/setups.ts'
 import type { TestSetup } from '../../support/simulate.ts'
 import { simulate } from '../../support/simulate.ts'
@@ -91,6 +92,11 @@ export async function writePairs(
   await admin.createTopic(topic, { policy, ifNotExists: true })
   const producer = client.producer()
   for (let i = 0; i < records; i++) await producer.send({ topic, value: String(i) })
+}
+
+/** Counts the records on both sides of the gap that a recovery leaves. */
+export async function countRecords({ client }: Cluster, topic: string): Promise<number> {
+  return (await readAll(client, topic, { onUnreadable: 'skip' })).length
 }
 
 export async function lose(cluster: Cluster, ...brokers: number[]): Promise<readonly string[]> {

@@ -15,7 +15,13 @@ const TOPICS = Array.from({ length: 20 }, (_, i) => `topic-${i}`)
 
 interface Report {
   readonly recovered: boolean
-  readonly losses: readonly { topic: string; offset: number; next_offset: number }[]
+  readonly losses: readonly {
+    topic: string
+    offset: number
+    next_offset: number
+    exact: boolean
+    state_lost: boolean
+  }[]
 }
 
 /** One producer and one group member, which both live through the recovery. */
@@ -76,7 +82,11 @@ class Load {
 }
 
 /** Every acknowledged record outside the reported losses is at its offset, on both protocols. */
-async function checkRecords(cluster: LocalCluster, load: Load, { losses }: Report): Promise<void> {
+async function checkRecords(
+  cluster: LocalCluster,
+  load: Load,
+  losses: Report['losses'],
+): Promise<void> {
   const kept = load.acknowledged
     .filter(
       ({ topic, offset }) =>
@@ -85,11 +95,6 @@ async function checkRecords(cluster: LocalCluster, load: Load, { losses }: Repor
         ),
     )
     .map(({ offset, value }) => `${offset} ${value}`)
-  for (const name of load.inDoubt)
-    assert.ok(
-      losses.some(({ topic }) => topic === name),
-      name,
-    )
   const missing = { native: new Set(kept), kafka: new Set(kept) }
   for (const topic of TOPICS) {
     for await (const { offset, value } of load.client.consumer({
@@ -170,7 +175,14 @@ async function loseAndRecover(t: TestContext, size: number, restarts: boolean): 
   await cli('export-orphans')
   await cli('resume-collection --yes')
   assert.doesNotMatch(await cli('health'), /CollectionSuspended/)
-  await checkRecords(cluster, load, report)
+  // The only survivor of three had every acknowledged record, so its gaps excuse nothing.
+  const losses = size === 3 ? [] : report.losses
+  for (const name of load.inDoubt)
+    assert.ok(
+      losses.some(({ topic }) => topic === name),
+      name,
+    )
+  await checkRecords(cluster, load, losses)
   return report
 }
 
@@ -179,5 +191,9 @@ test('three of five brokers are lost, recovered and replaced', async (t) => {
 })
 
 test('the restarted survivor of three brokers recovers every record', async (t) => {
-  assert.deepEqual((await loseAndRecover(t, 3, true)).losses, [])
+  const { losses } = await loseAndRecover(t, 3, true)
+  assert.deepEqual(
+    losses.filter(({ exact, state_lost }) => exact || state_lost),
+    [],
+  )
 })

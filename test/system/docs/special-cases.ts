@@ -238,7 +238,12 @@ ${startBroker(4)}
           `eastguard server --data-dir new-${n} --join-seed-nodes 127.0.0.1:2922 --client-port ${n}1 --cluster-port ${n}2 --data-port ${n}3 --http-port ${n}4`,
       )
       .join('\n'),
-    edits: [[/$/, 'eg-cli export-orphans; eg-cli resume-collection --yes; eg-cli consume hello']],
+    edits: [
+      [
+        /$/,
+        'eg-cli export-orphans; eg-cli resume-collection --yes; eg-cli consume hello --skip-unreadable',
+      ],
+    ],
   },
   {
     page: 'docs/operate/backup.md',

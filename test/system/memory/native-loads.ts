@@ -29,6 +29,7 @@ import { produceFrame } from '../../../src/wire/native/produce.ts'
 import * as records from '../../../src/wire/native/records.ts'
 import {
   readOrphans,
+  recoverAndReport,
   recoverMetadata,
   resumeCollection,
 } from '../../../src/wire/native/recovery.ts'
@@ -163,6 +164,10 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
     },
     DESCRIBE_CLUSTER: one(cluster.describeCluster, () => ({})),
     RECOVER_METADATA: one(recoverMetadata, () => ({
+      brokers: Array.from({ length: LOST_BROKERS_MAX }, () => 'b'.repeat(4000)),
+      dryRun: true,
+    })),
+    RECOVER_AND_REPORT: one(recoverAndReport, () => ({
       brokers: Array.from({ length: LOST_BROKERS_MAX }, () => 'b'.repeat(4000)),
       dryRun: true,
     })),

@@ -14,8 +14,10 @@ const LOST = nodeId('a'.repeat(32))
 const REPORT: RecoveryReport = {
   isNeeded: true,
   brokers: [{ nodeId: LOST, nodeNumber: 2, name: 'b' }],
-  shards: [{ shard: 0, source: 'current', topics: 1 }],
-  losses: [{ topic: 't', partition: 0, offset: 4, nextOffset: 1e9, isExact: false }],
+  shards: [{ shard: 0, source: 'current', topics: 1, completeAsOfMs: 86_400_000 }],
+  losses: [
+    { topic: 't', partition: 0, offset: 4, nextOffset: 1e9, isExact: false, isStateLost: true },
+  ],
   omittedLosses: 0,
   orphanedSegments: 1,
 }
@@ -72,8 +74,19 @@ test('the consent covers the brokers of the preview, which names each kind of lo
   assert.deepEqual(changes, [[LOST]])
   assert.match(
     text,
-    /unknown.*offsets are used again.*users, grants.*transactional.*run export-orphans/s,
+    /unknown.*since 1970-01-02T00:00:00Z may be missing.*since 1970-01-02T00:00:00Z may be undone: revoked grants.*in t, transactional.*run export-orphans/s,
   )
+  assert.doesNotMatch(text, /offsets are used again/)
+})
+
+test('the preview of a 0.3.0 broker does not claim that nothing is lost', async () => {
+  const shards = [{ shard: 0, source: 'current', topics: 1 }] as const
+  const { text } = await run('recover-metadata b --dry-run', false, {
+    ...REPORT,
+    shards,
+    losses: [],
+  })
+  assert.match(text, /may have missed some.*offsets are used again.*changes of any age/s)
 })
 
 test('an export goes on after damage, and then fails', async () => {
@@ -90,6 +103,7 @@ test("a long preview has one row for each topic, with the users' topics first", 
       offset: 4,
       nextOffset: 6,
       isExact: i % 3 > 0,
+      isStateLost: false,
     })),
   )
   const { text } = await run('recover-metadata 2 --dry-run', undefined, { ...REPORT, losses })

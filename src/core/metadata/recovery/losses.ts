@@ -1,7 +1,7 @@
 // The offsets that recoveries have given up.
 
 import type { LostOffsets } from '../../../model/cluster/recovery.ts'
-import { isLost, LOST_SEALED } from '../../../model/segment/lost.ts'
+import { isLost, LOST_OPEN, OFFSET_GAP } from '../../../model/segment/lost.ts'
 import { endOffsetsOf, rangeByNumber } from '../lookup.ts'
 import type { Range, Topic } from '../types.ts'
 
@@ -14,13 +14,13 @@ function lossesOfRange(topic: Topic, range: Range): readonly LostOffsets[] {
     range.segments.flatMap((segment, index) => {
       if (!isLost(segment)) return []
       const ends = endOffsetsOf(topic, range, index) ?? []
-      return segment.firstOffsets.map((offset, i) => ({
-        topic: topic.name,
-        partition: range.firstPartition + i,
-        offset,
-        nextOffset: ends[i] ?? offset,
-        isExact: segment.digest === LOST_SEALED,
-      }))
+      const isStateLost = segment.digest === LOST_OPEN
+      return segment.firstOffsets.map((offset, i) => {
+        const nextOffset = ends[i] ?? offset
+        const isExact = !isStateLost && nextOffset - offset < OFFSET_GAP
+        const partition = range.firstPartition + i
+        return { topic: topic.name, partition, offset, nextOffset, isExact, isStateLost }
+      })
     })
   scanned.set(range, losses)
   return losses
@@ -41,6 +41,7 @@ export function lossesOf(topic: Topic): readonly LostOffsets[] {
         ...loss,
         offset: last.offset,
         isExact: last.isExact && loss.isExact,
+        isStateLost: last.isStateLost || loss.isStateLost,
       }
   }
   return joined
@@ -52,7 +53,7 @@ export function outcomesKnownFrom(topic: Topic, partition: number): number {
   for (const range of topic.ranges) {
     if (partition < range.firstPartition || partition >= range.endPartition) continue
     for (const loss of lossesOfRange(topic, range)) {
-      if (loss.partition === partition && !loss.isExact) offset = loss.nextOffset
+      if (loss.partition === partition && loss.isStateLost) offset = loss.nextOffset
     }
   }
   return offset

@@ -42,6 +42,25 @@ export interface ShardPlan {
   readonly start: LogEnd
 }
 
+/** At `timeMs`, no shard had committed more than `applied`, which is indexed by shard. */
+export interface Contact {
+  readonly timeMs: number
+  readonly applied: readonly LogEnd[]
+}
+
+/** The latest time up to which the shard's best copy is known to have every change. */
+export function completeAsOf(
+  { shard, base }: ShardPlan,
+  contacts: readonly Contact[],
+  foundedAtMs: number,
+): number {
+  const covered = contacts.filter(({ applied }) => {
+    const end = applied[shard]
+    return base !== undefined && end !== undefined && compare(base, end) >= 0
+  })
+  return Math.max(foundedAtMs, ...covered.map(({ timeMs }) => timeMs))
+}
+
 function compare(a: LogEnd, b: LogEnd): number {
   return a.term - b.term || a.index - b.index
 }

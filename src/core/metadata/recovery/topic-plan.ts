@@ -8,11 +8,12 @@ import {
   type SegmentKey,
   storageNumber,
 } from '../../../model/segment/key.ts'
-import { isLost, OFFSET_GAP } from '../../../model/segment/lost.ts'
+import { isLost } from '../../../model/segment/lost.ts'
 import type { OpenRecovery, SealedRecovery } from '../commands.ts'
 import { isObsolete, isOffloaded, rangeByNumber, segmentByNumber } from '../lookup.ts'
 import { lastSegment } from '../topic.ts'
 import type { Range, Segment, Topic } from '../types.ts'
+import { type Gap, gapLength, type UnprovenEnd } from './gaps.ts'
 
 /** Segment numbers are Kafka's leader epochs, and clients may have seen those of lost segments. */
 const SEGMENT_GAP = 1_000_000
@@ -42,13 +43,18 @@ export interface TopicFacts {
   readonly topic: Topic
   readonly held: readonly HeldSegment[]
   readonly survivors: readonly NodeId[]
-  /** `complete`: the shard kept its quorum. `outdated`: the metadata may be of any age. */
-  readonly metadata: 'complete' | 'recent' | 'outdated'
+  /** Only a shard that kept its quorum proves that no roll has been missed. */
+  readonly hasQuorum: boolean
+  /** The wall time up to which the metadata is known to be complete, and the present one. */
+  readonly completeAsOfMs: number
+  readonly nowMs: number
 }
 
 export interface TopicPlan {
   readonly sealed: readonly SealedRecovery[]
   readonly open: readonly OpenRecovery[]
+  /** Empty if the shard kept its quorum. */
+  readonly unproven: readonly UnprovenEnd[]
 }
 
 /** Whether the segment was created after this version of the topic. */
@@ -62,16 +68,16 @@ function segmentOf(topic: Topic, key: SegmentKey): Segment | undefined {
 }
 
 export function planTopic(facts: TopicFacts): TopicPlan {
-  const { topic, held, metadata } = facts
+  const { topic, held, survivors, hasQuorum } = facts
   const byKey = new Map<string, HeldSegment[]>()
   for (const copy of held)
     byKey.set(keyText(copy.key), [...(byKey.get(keyText(copy.key)) ?? []), copy])
   const unlisted = held.filter(
-    (copy) =>
-      metadata !== 'complete' && copy.key.segment < GENERATION_BASE && isUnlisted(topic, copy),
+    (copy) => !hasQuorum && copy.key.segment < GENERATION_BASE && isUnlisted(topic, copy),
   )
   const sealed: SealedRecovery[] = []
   const open: OpenRecovery[] = []
+  const unproven: UnprovenEnd[] = []
   /** By range, the copies that contradict it. Its children continue a wrong end, so they inherit them. */
   const contradictions = new Map<number, readonly HeldSegment[]>()
   for (const range of topic.ranges) {
@@ -81,20 +87,26 @@ export function planTopic(facts: TopicFacts): TopicPlan {
       ...unlisted.filter((copy) => continues(topic, range, copy)),
     ]
     contradictions.set(range.range, later)
+    let hasWrongStart = inherited.length > 0
     for (const segment of range.segments) {
       const at = { range: range.range, segment: storageNumber(segment), seen: segment.replicas }
       const copies = byKey.get(keyText({ topicId: topic.topicId, ...at })) ?? []
       if (segment.state === 'sealed') {
-        const isWrong = metadata !== 'complete' && endsTooEarly(segment, copies)
+        const isWrong = !hasQuorum && endsTooEarly(segment, copies)
         if (isWrong) later.push(...copies)
+        hasWrongStart ||= isWrong
         const replicas = isWrong ? [] : newReplicas(facts, segment, copies)
         if (replicas !== undefined) sealed.push({ replicas, ...at })
-      } else if (later.length > 0 || !canFailOver(facts, segment, copies)) {
-        open.push({ ...at, ...successorOf(facts, range, later) })
+      } else if (!hasQuorum || !segment.replicas.some((node) => survivors.includes(node))) {
+        const gap = gapAfter(facts, segment, later)
+        const ifLost = { ...at, ...successorOf(facts, range, gap) }
+        const holder = hasWrongStart ? undefined : holderOf(facts, segment, copies)
+        if (holder === undefined) open.push(ifLost)
+        else unproven.push({ holder, gap, ifLost })
       }
     }
   }
-  return { sealed, open }
+  return { sealed, open, unproven }
 }
 
 /** Whether an unlisted segment follows the range, perhaps after a split or a merge. */
@@ -119,14 +131,13 @@ function endsTooEarly(segment: Segment, copies: readonly HeldSegment[]): boolean
 
 /** Undefined if the usual repair can restore the sealed segment. Empty if no survivor has all of it. */
 function newReplicas(
-  { survivors, metadata }: TopicFacts,
+  { survivors, hasQuorum }: TopicFacts,
   segment: Segment,
   copies: readonly HeldSegment[],
 ): readonly NodeId[] | undefined {
   const { replicas, tail, endEntry = 0 } = segment
   if (isOffloaded(segment)) return undefined
-  if (metadata === 'complete' && replicas.every((node) => survivors.includes(node)))
-    return undefined
+  if (hasQuorum && replicas.every((node) => survivors.includes(node))) return undefined
   const hasTail = tail !== undefined && copies.some(({ tails }) => tails.includes(tail.token))
   const needed = hasTail ? tail.from : endEntry
   // Most of a damaged copy may be readable, so its fate is left to the operator.
@@ -137,32 +148,46 @@ function newReplicas(
   return holders.some((node) => replicas.includes(node)) ? undefined : holders.slice(0, 1)
 }
 
-/** Whether a survivor can end the open segment, and nothing shows that it has already ended. */
-function canFailOver(
-  { survivors, metadata }: TopicFacts,
+/** A survivor that has both the longest copy of the open segment and its staged state. */
+function holderOf(
+  { survivors }: TopicFacts,
   { replicas, token }: Segment,
   copies: readonly HeldSegment[],
-): boolean {
-  if (metadata === 'outdated' || !replicas.some((node) => survivors.includes(node))) return false
-  if (metadata === 'complete') return true
+): NodeId | undefined {
+  // The segment has a true end or other replicas, which a new end would contradict.
   if (copies.some(({ node, end, isSealed }) => isSealed || (end > 0 && !replicas.includes(node))))
-    return false
-  if (token === '') return true
-  // A replica that stays in the range drops this state at the next roll.
-  return copies.some(({ node, states }) => replicas.includes(node) && states.includes(token))
+    return undefined
+  // A seal at a shorter copy's end would truncate the others, which as orphans can be exported.
+  const longest = highest(copies.map(({ end }) => end))
+  const [best] = copies
+    .filter(({ node, end }) => end === longest && replicas.includes(node))
+    .filter(({ states }) => token === '' || states.includes(token))
+    .sort((a, b) => Number(a.isDamaged) - Number(b.isDamaged))
+  if (best !== undefined || token !== '') return best?.node
+  return replicas.find((node) => survivors.includes(node))
+}
+
+function gapAfter(
+  { completeAsOfMs, nowMs }: TopicFacts,
+  { segment, openedAtMs }: Segment,
+  later: readonly HeldSegment[],
+): Gap {
+  return {
+    successor: highest([segment, ...later.map(({ key }) => key.segment)]) + SEGMENT_GAP,
+    usedOffset: highest(later.map(({ extent }) => extent?.offset ?? 0)),
+    length: gapLength(nowMs - Math.max(completeAsOfMs, openedAtMs)),
+  }
 }
 
 function successorOf(
   { topic, survivors }: TopicFacts,
   range: Range,
-  later: readonly HeldSegment[],
+  { successor, usedOffset, length }: Gap,
 ): Pick<OpenRecovery, 'successor' | 'offset' | 'replicas'> {
-  const { segment, firstOffsets } = lastSegment(range)
-  const used = highest([...firstOffsets, ...later.map(({ extent }) => extent?.offset ?? 0)])
   const leader = (hashOfTopic(topic.topicId) + range.range) % survivors.length
   return {
-    successor: highest([segment, ...later.map(({ key }) => key.segment)]) + SEGMENT_GAP,
-    offset: used + OFFSET_GAP,
+    successor,
+    offset: highest([usedOffset, ...lastSegment(range).firstOffsets]) + length,
     replicas: [...survivors.slice(leader), ...survivors.slice(0, leader)].slice(
       0,
       topic.policy.replicationFactor,
@@ -185,7 +210,7 @@ export function reserveNumbers(topic: Topic, held: readonly Holding[]): Topic {
 
 /** The copies whose records the recovered topic lacks. */
 export function orphansOf(
-  { topic, held, metadata }: TopicFacts,
+  { topic, held, hasQuorum }: TopicFacts,
   recovered: Topic,
 ): readonly HeldSegment[] {
   // Compaction outputs matter only if their inputs are gone.
@@ -193,9 +218,7 @@ export function orphansOf(
   return held.filter(
     (copy) =>
       isLost(segmentOf(recovered, copy.key) ?? {}) ||
-      (metadata !== 'complete' &&
-        isUnlisted(topic, copy) &&
-        (hasLosses || copy.key.segment < GENERATION_BASE)),
+      (!hasQuorum && isUnlisted(topic, copy) && (hasLosses || copy.key.segment < GENERATION_BASE)),
   )
 }
 

@@ -10,7 +10,12 @@ import {
   setBrokerRole,
 } from '../../../wire/native/cluster.ts'
 import { alterConfig, describeConfig, finalizeUpgrade } from '../../../wire/native/config.ts'
-import { readOrphans, recoverMetadata, resumeCollection } from '../../../wire/native/recovery.ts'
+import {
+  readOrphans,
+  recoverAndReport,
+  recoverMetadata,
+  resumeCollection,
+} from '../../../wire/native/recovery.ts'
 import { resizeRanges } from '../../../wire/native/topics.ts'
 import { type HandlerEntry, handler } from './handler.ts'
 
@@ -27,6 +32,9 @@ export const CLUSTER_HANDLERS: readonly HandlerEntry[] = [
     ranges: await api.cluster.resizeRanges(context, topic, change),
   })),
   handler(recoverMetadata, (api, context, { brokers, dryRun }) =>
+    api.cluster.recoverMetadata(context, brokers, dryRun),
+  ),
+  handler(recoverAndReport, (api, context, { brokers, dryRun }) =>
     api.cluster.recoverMetadata(context, brokers, dryRun),
   ),
   handler(readOrphans, async (api, context, from) => ({

@@ -14,6 +14,8 @@ export interface Step {
 
 export interface RecoveryPlan extends Loss {
   readonly seed: number
+  /** Whether the lagging survivors crash instead of being cut off. */
+  readonly crashesEarlier: boolean
   /** Whether the survivors restart after the loss, and so forget their views. */
   readonly restarts: boolean
   /** Whether empty brokers wait at the lost addresses. Otherwise the lost ones return first. */
@@ -43,5 +45,7 @@ export function recoveryPlan(seed: number): RecoveryPlan {
       operations: 1 + rng.below(50),
     }),
   )
-  return { seed, ...layout, restarts: seed % 2 === 1, replacesEarly: seed % 3 === 0, steps }
+  const crashesEarlier = layout.lagging > 0 && rng.below(2) === 0
+  const [restarts, replacesEarly] = [seed % 2 === 1, seed % 3 === 0]
+  return { seed, ...layout, crashesEarlier, restarts, replacesEarly, steps }
 }

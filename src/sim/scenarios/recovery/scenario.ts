@@ -20,6 +20,7 @@ const DOWN_MS = 500
 const WAIT_MS = 120_000
 /** Long enough for fail-overs, and for the others to declare a broker dead. */
 const DETECTION_MS = 15_000
+const CONTACT_MS = 65_000
 const RUN_MS_MAX = 900_000
 
 export class RecoveryRun extends ScenarioRun<RecoveryPlan> {
@@ -99,16 +100,7 @@ export class RecoveryRun extends ScenarioRun<RecoveryPlan> {
   private async lagAndLose(): Promise<void> {
     const { brokers, history, plan } = this
     const lagging = this.survivors.slice(0, plan.lagging)
-    const clients = Array.from({ length: 9 }, (_, i) => `client-${i}`)
-    for (const { host } of lagging) {
-      for (const other of [...brokers.machines.map((machine) => machine.host), ...clients]) {
-        if (other === host) continue
-        this.world.network.cut(host, other)
-        this.world.network.cut(other, host)
-      }
-    }
-    if (lagging.length > 0) await this.sleep(DETECTION_MS)
-    history.isUnwitnessed = plan.lagging === plan.survivors
+    if (lagging.length > 0) await this.leaveBehind(lagging)
     await this.withClient((client) => history.use(client, 'late'))
     const writing = history.writeAll(brokers.connect().producer({ deliveryTimeoutMs: 8000 }), 100)
     await this.sleep(plan.seed % 100)
@@ -117,8 +109,33 @@ export class RecoveryRun extends ScenarioRun<RecoveryPlan> {
     history.isUnwitnessed = false
     this.brokers.isRecovering = true
     this.world.network.calm()
+    for (const machine of plan.crashesEarlier ? lagging : [])
+      brokers.bringBack(brokers.machines.indexOf(machine), 'intact')
+    await this.survivorsReady()
     if (plan.restarts) await this.restartSurvivors()
     if (plan.replacesEarly) for (const broker of this.lost) brokers.bringBack(broker, 'empty')
+  }
+
+  /** Crashes the survivors or cuts them off, with writes in flight, while the others go on. */
+  private async leaveBehind(lagging: readonly Machine[]): Promise<void> {
+    const { brokers, history, plan } = this
+    // Half of the survivors have had the time to record their last contact.
+    await this.sleep(plan.seed % 4 < 2 ? 0 : CONTACT_MS)
+    const writing = this.withClient((client) => history.writeAll(client.producer(), 4))
+    await this.sleep(plan.seed % 40)
+    const clients = Array.from({ length: 9 }, (_, i) => `client-${i}`)
+    const hosts = [...brokers.machines.map(({ host }) => host), ...clients]
+    for (const machine of lagging) {
+      if (plan.crashesEarlier) brokers.powerOff(brokers.machines.indexOf(machine))
+      for (const other of plan.crashesEarlier ? [] : hosts) {
+        if (other === machine.host) continue
+        this.world.network.cut(machine.host, other)
+        this.world.network.cut(other, machine.host)
+      }
+    }
+    history.isUnwitnessed = plan.lagging === plan.survivors
+    this.count(plan.crashesEarlier ? 'earlier crashes' : 'earlier cuts')
+    await Promise.all([writing, this.sleep(DETECTION_MS)])
   }
 
   private async recover(nodes: readonly NodeId[]): Promise<RecoveryReport> {
@@ -132,7 +149,7 @@ export class RecoveryRun extends ScenarioRun<RecoveryPlan> {
       })
       return report as RecoveryReport
     }
-    const { isNeeded } = await persist(true)
+    const { isNeeded, shards } = await persist(true)
     for (const step of this.plan.steps) {
       const attempt = (): Promise<unknown> =>
         call(false).catch((error: unknown) => {
@@ -145,7 +162,7 @@ export class RecoveryRun extends ScenarioRun<RecoveryPlan> {
     }
     const report = await persist(false)
     this.brokers.isRecovering = false
-    return { ...report, isNeeded }
+    return { ...report, isNeeded, shards }
   }
 
   private async disturb(

@@ -13,28 +13,28 @@ const position = fc.record({ broker: count, segment: count, entry: offset })
 const batches = fc.array(fc.record({ partition: count, batch: fc.uint8Array() }))
 const page = fc.record({ topic: text, topicId: id, batches, damage: text, next: position })
 
+const request = fc.record({ brokers: fc.array(text), dryRun: fc.boolean() })
+const shard = { shard: count, source: fc.constantFrom(...SHARD_SOURCES), topics: count }
+const loss = { topic: text, partition: count, offset, nextOffset: offset, isExact: fc.boolean() }
+const report = {
+  isNeeded: fc.boolean(),
+  brokers: fc.array(fc.record({ nodeId: id, nodeNumber: count, name: text })),
+  shards: fc.array(fc.record(shard)),
+  losses: fc.array(fc.record(loss)),
+  omittedLosses: count,
+  orphanedSegments: count,
+}
+
 export const RECOVERY_MESSAGES = [
+  { name: 'RECOVER_METADATA', message: wire.recoverMetadata, request, response: fc.record(report) },
   {
-    name: 'RECOVER_METADATA',
-    message: wire.recoverMetadata,
-    request: fc.record({ brokers: fc.array(text), dryRun: fc.boolean() }),
+    name: 'RECOVER_AND_REPORT',
+    message: wire.recoverAndReport,
+    request,
     response: fc.record({
-      isNeeded: fc.boolean(),
-      brokers: fc.array(fc.record({ nodeId: id, nodeNumber: count, name: text })),
-      shards: fc.array(
-        fc.record({ shard: count, source: fc.constantFrom(...SHARD_SOURCES), topics: count }),
-      ),
-      losses: fc.array(
-        fc.record({
-          topic: text,
-          partition: count,
-          offset,
-          nextOffset: offset,
-          isExact: fc.boolean(),
-        }),
-      ),
-      omittedLosses: count,
-      orphanedSegments: count,
+      ...report,
+      shards: fc.array(fc.record({ ...shard, completeAsOfMs: offset })),
+      losses: fc.array(fc.record({ ...loss, isStateLost: fc.boolean() })),
     }),
   },
   {

@@ -3,10 +3,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { planRestore } from '../../../../src/broker/backup/restore-plan.ts'
+import { topicFault } from '../../../../src/core/metadata/invariants.ts'
 import { emptyState } from '../../../../src/core/metadata/machine.ts'
 import { declareLost, recoverTopic } from '../../../../src/core/metadata/recovery/commands.ts'
+import { offsetAboveGaps, sealBeforeGap } from '../../../../src/core/metadata/recovery/gaps.ts'
 import { lossesOf, outcomesKnownFrom } from '../../../../src/core/metadata/recovery/losses.ts'
 import {
+  completeAsOf,
   planShard,
   type SurvivingCopy,
   skipAhead,
@@ -109,12 +112,33 @@ function held(segment: number, changes: Partial<HeldSegment> = {}): HeldSegment 
   }
 }
 
+function planned(topic: Topic, copies: HeldSegment[], changes: Partial<TopicFacts> = {}) {
+  const times = { completeAsOfMs: 0, nowMs: 0 }
+  return planTopic({
+    topic,
+    held: copies,
+    survivors: SURVIVORS,
+    hasQuorum: false,
+    ...times,
+    ...changes,
+  })
+}
+
+/** Leaves open the segments whose copy is kept. */
 function recovered(topic: Topic, ...copies: HeldSegment[]): Topic {
-  const facts: TopicFacts = { topic, held: copies, survivors: SURVIVORS, metadata: 'recent' }
-  const plan = planTopic(facts)
-  const step = recoverTopic(topic, { kind: 'RecoverTopic', topicId: ID, timeMs: 0, ...plan })
+  const { sealed, open } = planned(topic, copies)
+  const step = recoverTopic(topic, { kind: 'RecoverTopic', topicId: ID, timeMs: 0, sealed, open })
   assert.ok(step.result.ok)
   return step.topic ?? topic
+}
+
+/** As if the best copy of the open segment had five records. */
+function withGap(topic: Topic, copies: HeldSegment[], changes?: Partial<TopicFacts>): Topic {
+  const [unproven = assert.fail('no copy is kept')] = planned(topic, copies, changes).unproven
+  const end = { endEntry: 5, endOffsets: [15], token: 'carried', stateDigest: 'd' }
+  const sealed = sealBeforeGap(topic, unproven, end, 0)
+  assert.equal(topicFault(sealed), undefined)
+  return sealed
 }
 
 const spans = (topic: Topic) =>
@@ -131,14 +155,59 @@ test('a sealed segment is lost only without a complete copy, tail or upload', ()
   assert.deepEqual(moved.ranges[0]?.segments[0]?.replicas, nodes('b'))
 })
 
-test('any sign of a missed or undone roll makes the offsets skip', () => {
+test('without a quorum, a copy keeps its records and outcomes, and a gap follows it', () => {
+  const topic = withGap(topicWith(), [held(1), held(2)])
+  assert.deepEqual(lossesOf(topic), [
+    {
+      topic: 't',
+      partition: 0,
+      offset: 15,
+      nextOffset: 1e9 + 15,
+      isExact: false,
+      isStateLost: false,
+    },
+  ])
+  assert.equal(outcomesKnownFrom(topic, 0), 0)
+  assert.equal(offsetAboveGaps(topic), 1e9)
+  const { open, unproven } = planned(topicWith(), [held(1), held(2)], { hasQuorum: true })
+  assert.deepEqual([open, unproven], [[], []])
+})
+
+test('the gap grows with the time that the survivors have missed', () => {
+  const gapAfter = (nowMs: number) =>
+    spans(withGap(topicWith(), [held(1), held(2)], { completeAsOfMs: 1000, nowMs }))
+  assert.deepEqual(gapAfter(1000 + 3_600_000), [[15, 6e9 + 15]])
+  assert.deepEqual(gapAfter(1e12), [[15, 1e12 + 15]])
+})
+
+test('only the longest copy is kept, and an intact one before a damaged one', () => {
   const topic = topicWith()
-  assert.equal(recovered(topic, held(1), held(2)), topic)
+  const segments = topic.ranges[0]?.segments.map((each) => ({ ...each, replicas: SURVIVORS }))
+  const ranges = topic.ranges.map((range) => ({ ...range, segments: segments ?? [] }))
+  const holder = (ofB: Partial<HeldSegment>) =>
+    planned({ ...topic, ranges }, [held(2), held(2, { node: node('b'), ...ofB })]).unproven[0]
+      ?.holder
+  assert.deepEqual(
+    [holder({ end: 11 }), holder({ isDamaged: true }), holder({ end: 11, states: [] })],
+    [...nodes('ba'), undefined],
+  )
+})
+
+test('a contact dates a shard only if its copy has all that the contact had applied', () => {
+  const contacts = [5, 9].map((index) => ({
+    timeMs: 1000 * index,
+    applied: [0, index].map((each) => ({ term: 1, index: each })),
+  }))
+  const asOf = (index: number) => completeAsOf(shardOf(copy('a', 1, index, 'acd')), contacts, 7)
+  assert.deepEqual([asOf(4), asOf(8), asOf(9)], [7, 5000, 9000])
+})
+
+test('a copy that contradicts the metadata, or lacks its state, is lost', () => {
+  const topic = topicWith()
   for (const copies of [
     [held(1), held(2, { isSealed: true })],
     [held(1), held(2, { states: [] })],
     [held(1), held(2), held(2, { node: node('b') })],
-    [held(1), held(2), held(3, { end: 0 })],
     [held(1, { highWatermark: 11 }), held(2)],
   ])
     assert.equal(outcomesKnownFrom(recovered(topic, ...copies), 0), 1e9 + 10)
@@ -149,7 +218,8 @@ test('offsets and numbers pass those of a missed split and compaction', () => {
     key: { topicId: ID, range: 2, segment: 3 },
     extent: { lowest: 0, highest: 0, offset: 5e9 },
   })
-  assert.deepEqual(spans(recovered(topicWith(), held(1), held(2), child)), [[10, 6e9]])
+  assert.deepEqual(spans(recovered(topicWith(), held(1), child)), [[10, 6e9]])
+  assert.deepEqual(spans(withGap(topicWith(), [held(1), held(2), child])), [[15, 6e9]])
   const { nextRange, compaction } = reserveNumbers(topicWith(), [child, held(GENERATION_BASE + 7)])
   assert.deepEqual([nextRange, compaction?.nextGeneration], [3, 8])
 })
@@ -173,15 +243,6 @@ test('a move under way, or a cluster that has shrunk, makes no log outdated', ()
     assert.equal(shardOf(copy('a', 1, 5, voters)).source, 'current')
 })
 
-test('a leftover staged state does not prove that outdated metadata has the open segment', () => {
-  const copies = [held(1), held(2, { hasLog: false, end: 0 })]
-  assert.equal(
-    planTopic({ topic: topicWith(), held: copies, survivors: SURVIVORS, metadata: 'outdated' }).open
-      .length,
-    1,
-  )
-})
-
 test('both children skip after a split that never committed, and both parents after a missed merge', () => {
   const placement = { replicas: nodes('ac'), token: '', stateDigest: '' }
   const parent = openRange(0, 0, [], {
@@ -198,19 +259,19 @@ test('both children skip after a split that never committed, and both parents af
     nextRange: 3,
     ranges: [{ ...parent, state: 'sealed', children: [1, 2] }, ...active],
   }
-  const reopened = (later: HeldSegment) =>
-    planTopic({ topic, held: [held(1), later], survivors: SURVIVORS, metadata: 'recent' }).open.map(
-      ({ range }) => range,
-    )
+  const passed = (later: HeldSegment) => {
+    const { open, unproven } = planned(topic, [held(1), later])
+    const all = [...open, ...unproven.map(({ ifLost }) => ifLost)]
+    return all.filter(({ offset }) => offset === 1e9 + 9).map(({ range }) => range)
+  }
   const child = (highest: number) =>
     held(3, {
       key: { topicId: ID, range: 3, segment: 3 },
       extent: { lowest: 0, highest, offset: 9 },
     })
-  assert.deepEqual(
-    [reopened(held(2)), reopened(child(1)), reopened(child(0))],
-    [[1, 2], [1, 2], [1]],
-  )
+  assert.deepEqual([passed(child(1)), passed(child(0))], [[1, 2], [1]])
+  const lost = planned(topic, [held(1), held(2)]).open.map(({ range }) => range)
+  assert.deepEqual(lost, [1, 2])
 })
 
 test('topics that are created again in an empty shard get higher leader epochs', () => {
