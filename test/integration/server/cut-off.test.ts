@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../src/sim/settings.ts'
+import { REQUIRED } from '../../support/access.ts'
 import { FIVE_VOTERS, secured } from '../../support/setups.ts'
 import { simulate, type TestSetup, timed } from '../../support/simulate.ts'
 import { cutOff, reconnect } from '../links.ts'
@@ -37,6 +38,16 @@ test('only /readyz/connected fails while a broker is cut off, and it needs no lo
     reconnect(cluster, brokerHost(0))
     await cluster.sleep(NOTICED_MS)
     assert.deepEqual(await dropped(cluster, 10_000), [])
+  }))
+
+test('a broker that restarts while it is cut off is dropped, and serves no client', () =>
+  simulate(SETTLED, async (cluster) => {
+    cutOff(cluster, brokerHost(0))
+    cluster.kill(0)
+    cluster.machine(0).start()
+    await cluster.sleep(20_000)
+    assert.equal(await statusAt(cluster, 0, '/readyz/connected'), 503)
+    assert.notEqual((await cluster.admin.describeCluster()).nodeId, cluster.broker(0).nodeId)
   }))
 
 test('two of five brokers that reach only each other are cut off', () =>
@@ -123,4 +134,18 @@ test('a native client whose only seed is cut off writes and reads through the ot
         return assert.equal(String(value), 'after')
     })
     assert.ok(tookMs < 10_000, `${tookMs} ms`)
+  }))
+
+test('a client that must log in can do so at a broker that is cut off, and then leaves it', () =>
+  simulate(secured(3), SETTLED, async (cluster) => {
+    await cluster.admin.createTopic('t', {
+      policy: { partitions: 3, ranges: 3, replicationFactor: 3 },
+    })
+    cutOff(cluster, brokerHost(0))
+    await cluster.sleep(20_000)
+    const credentials = { user: 'admin', password: REQUIRED.adminPassword ?? '' }
+    const producer = cluster.connect({ credentials }).producer({ deliveryTimeoutMs: 15_000 })
+    await Promise.all(
+      [0, 1, 2].map((partition) => producer.send({ topic: 't', value: 'x', partition })),
+    )
   }))

@@ -5,7 +5,8 @@ import { test } from 'node:test'
 import type { KafkaNode } from '../../../../src/listeners/kafka/brokers.ts'
 import { shardOfTopic } from '../../../../src/model/cluster/shards.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { brokerHost } from '../../../../src/sim/settings.ts'
+import type { LinkConditions } from '../../../../src/sim/ports/links.ts'
+import { brokerHost, CLUSTER_PORT, DATA_PORT } from '../../../../src/sim/settings.ts'
 import { requestFrame } from '../../../../src/sim/workloads/kafka-client.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { DESCRIBE_CLUSTER } from '../../../../src/wire/kafka/messages/describe-cluster.ts'
@@ -28,6 +29,7 @@ import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.
 import { FIVE_VOTERS, KAFKA_CLUSTER, KAFKA_PORT } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
 import { cutOff, reconnect } from '../../links.ts'
+import { at, NAMED_KAFKA_PORT, named, outside, withNamed } from '../../server/named-listeners.ts'
 import { statusAt } from '../../server/probes.ts'
 import { sendWithin } from './support.ts'
 
@@ -253,4 +255,36 @@ test('while two brokers are cut from each other but reach a third, both lead cli
       assert.equal((await (await connectAt(cluster, host)).call(METADATA, {})).brokers.length, 3)
       assert.ok((await timed(cluster, () => untilDone(cluster, host, writes))) < 6000, host)
     }
+  }))
+
+function changeLinksOf(cluster: Cluster, host: string, change: Partial<LinkConditions>): void {
+  for (const other of cluster.machines.filter((machine) => machine.host !== host)) {
+    cluster.world.network.change(host, other.host, change)
+    cluster.world.network.change(other.host, host, change)
+  }
+}
+
+for (const [what, change, status] of [
+  ['UDP is not cut off', { dropsDatagrams: true }, 200],
+  ['TCP is cut off', { droppedPorts: [CLUSTER_PORT, DATA_PORT] }, 503],
+] as const) {
+  test(`a broker that loses only ${what}, and leads clients to all brokers`, () =>
+    simulate(KAFKA_CLUSTER, async (cluster) => {
+      const { host } = (await withTopic(cluster)).node
+      const broker = cluster.machines.indexOf(cluster.machineAt(host))
+      changeLinksOf(cluster, host, change)
+      await cluster.sleep(3 * KNOWN_MS)
+      assert.equal(await statusAt(cluster, broker, '/readyz/connected'), status)
+      assert.equal((await (await connectAt(cluster, host)).call(METADATA, {})).brokers.length, 3)
+      assert.ok((await timed(cluster, () => untilDone(cluster, host, writes))) < 1000)
+    }))
+}
+
+test("a broker that is cut off lists the other brokers' addresses for a named listener", () =>
+  simulate(withNamed(named), async (cluster) => {
+    cutOff(cluster, brokerHost(0))
+    await cluster.sleep(3 * KNOWN_MS)
+    const client = await connectKafka(cluster, at(0, NAMED_KAFKA_PORT))
+    const { brokers } = await client.call(METADATA, {})
+    assert.deepEqual(brokers.map(({ host }) => host).sort(), [0, 1, 2].map(outside))
   }))
