@@ -102,9 +102,8 @@ function describeBrokers(
 }
 
 /**
- * A last known leader counts as none if it or half of its voters are dead or have left, or if this
- * broker is cut off. The votes that a draining broker keeps are left out, because scripts wait for
- * its count to reach 0.
+ * A last known leader counts as none if it or half of its voters are dead or have left. The votes that
+ * a draining broker keeps are left out, because scripts wait for its count to reach 0.
  */
 export function countShards(options: BrokerOptions, registry: ClusterView): ShardCounts {
   const keptOf = keptVotes(registry, livenessOf(options, registry).alive)
@@ -121,7 +120,7 @@ export function countShards(options: BrokerOptions, registry: ClusterView): Shar
     for (const node of members) {
       if (node === leader || !kept.includes(node)) heldBy.set(node, (heldBy.get(node) ?? 0) + 1)
     }
-    if (leader === undefined || silent.has(leader) || options.contact?.isCutOff === true) continue
+    if (leader === undefined || silent.has(leader)) continue
     const missing = members.filter((node) => silent.has(node)).length
     if (missing > 0 && 2 * missing >= members.length) continue
     ledBy.set(leader, (ledBy.get(leader) ?? 0) + 1)

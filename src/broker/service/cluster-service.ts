@@ -178,7 +178,9 @@ function sharedDescription(deps: ServiceDeps): () => Promise<DescribeClusterResp
     const disk = await space().finally(() => {
       next = undefined
     })
-    return describeCluster(options, metadata.state, totals, disk, alerts(), isFull, shards())
+    // This makes a client ask another broker. The alerts leave it out, since the shards may be fine.
+    const counts = options.contact?.isCutOff === true ? { ...shards(), led: [] } : shards()
+    return describeCluster(options, metadata.state, totals, disk, alerts(), isFull, counts)
   }
   return () => (next ??= build())
 }

@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { brokerHost } from '../../../src/sim/settings.ts'
+import { brokerHost, CLUSTER_PORT } from '../../../src/sim/settings.ts'
 import { REQUIRED } from '../../support/access.ts'
 import { FIVE_VOTERS, secured } from '../../support/setups.ts'
-import { simulate, type TestSetup, timed } from '../../support/simulate.ts'
+import { alertOf, simulate, type TestSetup, timed } from '../../support/simulate.ts'
 import { cutOff, reconnect } from '../links.ts'
 import { statusAt } from './probes.ts'
 
@@ -148,4 +148,16 @@ test('a client that must log in can do so at a broker that is cut off, and then 
     await Promise.all(
       [0, 1, 2].map((partition) => producer.send({ topic: 't', value: 'x', partition })),
     )
+  }))
+
+test('a broker whose cluster port is closed sends clients on, and raises no false alert about the shards', () =>
+  simulate(SETTLED, async (cluster) => {
+    for (const from of [1, 2])
+      cluster.world.network.change(brokerHost(from), brokerHost(0), {
+        refusedPorts: [CLUSTER_PORT],
+      })
+    await cluster.sleep(40_000)
+    assert.deepEqual(await dropped(cluster), [0])
+    assert.notEqual((await cluster.admin.describeCluster()).nodeId, cluster.broker(0).nodeId)
+    assert.equal(await alertOf(cluster, 'ShardsUnavailable'), undefined)
   }))
