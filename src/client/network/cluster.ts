@@ -80,6 +80,8 @@ class Lookup {
 interface CallDeadline extends Deadline {
   /** Limits the first attempt if there are other brokers to try. Doubles with each retry. */
   readonly firstAttemptMs?: number
+  /** The broker has just responded, so a slow answer is no reason to try another. */
+  readonly staysWithBroker?: true
 }
 
 /** Handshake timeout when there are other brokers to try. */
@@ -189,7 +191,7 @@ export class Cluster {
     deadline: Deadline,
   ): Promise<Response> {
     if (this.addresses.length > 1) await this.describe(what, deadline)
-    return await this.call(what, message, request, deadline)
+    return await this.call(what, message, request, { staysWithBroker: true, ...deadline })
   }
 
   /** The connection to `address`, or without one to the broker currently used for metadata. */
@@ -254,10 +256,11 @@ export class Cluster {
       const connection = this.connectionFor(message.operation, to)
       try {
         const { answerMs, helloMs } = this.attemptTimeouts(connection, Math.max(1, leftMs), limitMs)
+        const stays = deadline.staysWithBroker === true && connection.ready
         const response = await connection.request(
           message,
           request,
-          answerMs,
+          stays ? Math.max(1, leftMs) : answerMs,
           deadline.signal,
           helloMs,
         )

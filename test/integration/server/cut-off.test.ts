@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { MarginMeter } from '../../../src/broker/margin/margin-meter.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { brokerHost, CLUSTER_PORT } from '../../../src/sim/settings.ts'
 import { REQUIRED } from '../../support/access.ts'
@@ -160,4 +161,11 @@ test('a broker whose cluster port is closed sends clients on, and raises no fals
     assert.deepEqual(await dropped(cluster), [0])
     assert.notEqual((await cluster.admin.describeCluster()).nodeId, cluster.broker(0).nodeId)
     assert.equal(await alertOf(cluster, 'ShardsUnavailable'), undefined)
+  }))
+
+test('a slow margin is awaited at a broker that has just responded', (t) =>
+  simulate(SETTLED, async (cluster) => {
+    const margin = await cluster.admin.describeMargin()
+    t.mock.method(MarginMeter.prototype, 'describe', () => cluster.sleep(4000).then(() => margin))
+    assert.deepEqual(await cluster.admin.describeMargin([], { timeoutMs: 5000 }), margin)
   }))
