@@ -24,6 +24,7 @@ import { JOURNAL_DIR, openJournal } from '../storage/journal/journal.ts'
 import { LogSyncs } from '../storage/wal/log-syncs.ts'
 import { DecommissionWatcher } from './lifecycle/decommission-watcher.ts'
 
+import { explainFullStart } from './lifecycle/disk-failure.ts'
 import { FatalErrorHandler } from './lifecycle/fatal-error-handler.ts'
 import { ShutdownStack } from './lifecycle/shutdown-stack.ts'
 import { reportStalls } from './lifecycle/stall-watchdog.ts'
@@ -64,7 +65,7 @@ export async function startServer(options: ServerOptions): Promise<RunningBroker
     })
   } catch (error) {
     await shutdown.close().catch(() => undefined)
-    throw error
+    throw explainFullStart(error, options.settings.walDir)
   }
 }
 

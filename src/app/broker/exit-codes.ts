@@ -9,7 +9,7 @@ export const EXIT_OK = 0
 export const EXIT_INTERNAL = 1
 /** Bad arguments, configuration or installation: a restart will not help. */
 export const EXIT_CONFIG = 2
-/** The data directory is locked, damaged, too new, stale or foreign: a restart will not help. */
+/** The data directory is locked, damaged, too new, stale, foreign or full: a restart will not help. */
 export const EXIT_DATA_DIR = 3
 /** A listener could not bind its address. */
 const EXIT_LISTEN = 4

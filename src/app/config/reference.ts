@@ -37,7 +37,7 @@ const TAIL = `
 | 0 | graceful shutdown after SIGTERM or SIGINT |
 | 1 | internal error; see the log |
 | 2 | invalid arguments or configuration, or a missing native addon; a restart will not help |
-| 3 | the data directory or \`wal_dir\` is in use, missing, damaged, from a newer version, a stale copy, or another broker's; a restart will not help |
+| 3 | the data directory or \`wal_dir\` is in use, missing, damaged, from a newer version, a stale copy, or another broker's, or too full to start; a restart alone will not help |
 | 4 | a listener could not bind its address |
 | 5 | the disk failed; no write was acknowledged after the failure |
 | 6 | the broker was permanently removed and has no replicas left; empty its data directory, and its \`wal_dir\` if it has one, to join as a new broker |

@@ -1,7 +1,8 @@
 // Classifies disk errors and chooses the operator hint for each kind of fault.
 
-import { ERRORS } from '../../base/errors.ts'
+import { EastGuardError, ERRORS } from '../../base/errors.ts'
 import { DiskError, type DiskFault, isDiskFullError } from '../../ports/disk.ts'
+import { WAL_DIR } from '../../storage/wal/types.ts'
 
 const HINTS: Partial<Record<DiskFault, string>> = {
   io: "check the disk and the system's log, then start the broker again: acknowledged records were written to the disk",
@@ -29,4 +30,23 @@ export function isFull(error: unknown): boolean {
 export function diskHint(error: unknown, otherwise: string = ERRORS.DISK_FAILED.hint): string {
   const fault = diskErrorIn(error)?.fault
   return (fault === undefined ? undefined : HINTS[fault]) ?? otherwise
+}
+
+/** Reports a start that failed for lack of space as STORAGE_FULL, whichever write met it. */
+export function explainFullStart(error: unknown, walDir: string = ''): unknown {
+  const cause = diskErrorIn(error)
+  if (!(error instanceof Error) || cause?.fault !== 'full') return error
+  const part = error instanceof EastGuardError ? error.detail['part'] : undefined
+  const isWalDir = walDir !== '' && (part ?? cause.path.split('/')[0]) === WAL_DIR
+  const dir = isWalDir ? `wal_dir ${walDir}` : 'the data directory'
+  return new EastGuardError(
+    'STORAGE_FULL',
+    `${dir} has too little free space to start: ${error.message}`,
+    {
+      cause: error,
+      hint: isWalDir
+        ? 'free space on its device, or set wal_dir to an empty directory on a larger one, then start the broker again. Never delete files in wal_dir'
+        : diskHint(error),
+    },
+  )
 }

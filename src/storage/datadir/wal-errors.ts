@@ -78,5 +78,8 @@ export function inUseError(dir: string, cause: Error): EastGuardError {
 }
 
 export function unusableError(what: string, cause: Error): EastGuardError {
-  return new EastGuardError('DATA_DIR_UNUSABLE', `${what}: ${cause.message}`, { cause })
+  return new EastGuardError('DATA_DIR_UNUSABLE', `${what}: ${cause.message}`, {
+    cause,
+    detail: { part: WAL_DIR },
+  })
 }

@@ -148,6 +148,11 @@ export class LogFiles {
     return this.noSpace
   }
 
+  /** False until the first rotation, which fails on a full disk. */
+  get hasCurrent(): boolean {
+    return this.open !== undefined
+  }
+
   private get current(): OpenFile {
     assert(this.open !== undefined, 'the log must have a current file')
     return this.open

@@ -393,7 +393,7 @@ export class GroupLog<Target, Item> {
     await this.running
     if (this.stalled) this.logDroppedRecords()
     await this.marking
-    if (this.failure === undefined) await this.mark()
+    if (this.failure === undefined && this.files.hasCurrent) await this.mark()
     await this.files.close()
     if (this.failure !== undefined) throw this.failure
   }

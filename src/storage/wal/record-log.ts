@@ -8,6 +8,7 @@
 // durable until they are rewritten and synced.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { DiskError } from '../../ports/disk.ts'
 import { directoryOf } from '../checked-file.ts'
 import { type LogOptions, TEMPORARY_NAME } from './files.ts'
 import { GroupLog, type GroupLogHooks } from './group-log.ts'
@@ -36,7 +37,11 @@ export async function beginGroupLog<Target, Item>(
   )
   if (!(await log.begin())) {
     await log.close()
-    throw new EastGuardError('STORAGE_FULL', `there is no space for the first log file in ${dir}`)
+    const message = `there is no space for a log file of ${options.fileBytes} bytes in ${dir}/`
+    throw new EastGuardError('STORAGE_FULL', message, {
+      cause: new DiskError('full', dir, message),
+      hint: 'free space on the disk, then try again. Never delete log files',
+    })
   }
   if (options.syncs !== undefined) options.syncs.log = log
   return log
