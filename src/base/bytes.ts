@@ -34,6 +34,11 @@ export function getI64(b: Uint8Array, at: number): number {
   return getI32(b, at) * TWO_32 + getU32(b, at + 4)
 }
 
+/** The nearest integer that a number holds exactly. Only those can be stored and sent as an i64. */
+export function toSafeInteger(value: number): number {
+  return Math.max(Number.MIN_SAFE_INTEGER, Math.min(value, Number.MAX_SAFE_INTEGER))
+}
+
 export function putU16(b: Uint8Array, at: number, value: number): void {
   b[at] = value >>> 8
   b[at + 1] = value

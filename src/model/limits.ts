@@ -24,6 +24,11 @@ export const PRODUCER_WINDOW = 5
  * transferred at each roll.
  */
 export const RANGE_PRODUCERS_MAX = 500_000
+/**
+ * No produced batch ends beyond this offset. Offsets must stay below 2^53, and the rest is left for
+ * transaction markers and for the gaps that a recovery leaves.
+ */
+export const PRODUCED_OFFSET_MAX: number = 2 ** 52
 /** Uncommitted bytes per segment, which bounds its tail. One batch may exceed the limit. */
 export const IN_FLIGHT_BYTES_MAX: number = 32 * MIB
 

@@ -35,7 +35,12 @@ import {
 import { DuplicateBatchWaiters } from './duplicate-batch-waiters.ts'
 import type { PartitionMeter } from './partition-meter.ts'
 import { PendingRoll, type RollDeps } from './pending-roll.ts'
-import { checkSequence, producedBatchFault, replicaShortage } from './produce-checks.ts'
+import {
+  checkSequence,
+  offsetShortage,
+  producedBatchFault,
+  replicaShortage,
+} from './produce-checks.ts'
 import { type BlockedLeaders, ProduceQueue, type ProduceQueueBudget } from './produce-queue.ts'
 import type { Fault, RangeReplica, RangeRole } from './range-replica.ts'
 import type { ReplicaIndex } from './replica-index.ts'
@@ -177,6 +182,11 @@ export class RangeLeader implements RangeRole {
       this.duplicateWaiters.answer(verdict, this.logTime(), sink, slot)
       return true
     }
+    const exhausted = offsetShortage(state, request)
+    if (exhausted !== undefined) {
+      sink.refused(slot, 'CORRUPT_BATCH', exhausted)
+      return true
+    }
     if (replica.pending.bytes > IN_FLIGHT_BYTES_MAX) return false
     // Markers may use the reserve, so that a full disk does not keep transactions open.
     const usesReserve = replica.isSystem || markerSerial !== undefined
@@ -230,8 +240,8 @@ export class RangeLeader implements RangeRole {
   }
 
   private reachesRecordLimit(entry: Entry, now: number): boolean {
-    const limit = this.replica.topic.policy.segmentRecords
-    if (limit === undefined || now < this.rollAfterMs) return false
+    const limit = this.limits.records
+    if (limit === Infinity || now < this.rollAfterMs) return false
     const { open, range } = this.replica
     const first = open.firstOffsets[entry.partition - range.firstPartition] ?? 0
     return entry.baseOffset + entry.recordCount - first >= limit
@@ -240,9 +250,8 @@ export class RangeLeader implements RangeRole {
   /** The caller must roll if there is one. */
   private rollReason(log: SegmentLog, now: number, ageMs = Infinity): EndReason | undefined {
     if (now < this.rollAfterMs) return undefined
-    const { segmentEntries, segmentBytes } = this.replica.topic.policy
-    if (log.end >= segmentEntries || log.bytes >= segmentBytes) return 'full'
-    const { ms, smallMs, bytes } = this.limits
+    const { entries, fullBytes, ms, smallMs, bytes } = this.limits
+    if (log.end >= entries || log.bytes >= fullBytes) return 'full'
     const limitMs = Math.min(ageMs, log.bytes < SMALL_SEGMENT_BYTES ? smallMs : ms)
     if (now - (log.firstAppendAt ?? now) >= limitMs) return 'old'
     return log.bytes >= bytes && this.earlyRolls.take(now) ? 'full' : undefined

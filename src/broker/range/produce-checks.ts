@@ -2,9 +2,10 @@
 
 import type { RangeState } from '../../core/producers/range-state.ts'
 import type { Verdict } from '../../core/producers/types.ts'
-import { type BatchFault, producerId } from '../../model/batch/header.ts'
+import { type BatchFault, producerId, recordCount } from '../../model/batch/header.ts'
 import { validateProducedBatch } from '../../model/batch/validate.ts'
 import { isPipelineBatch } from '../../model/group/source-span.ts'
+import { PRODUCED_OFFSET_MAX } from '../../model/limits.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import { ACKS_ALL, type ProduceRequest } from '../common/sinks.ts'
@@ -21,6 +22,14 @@ export function producedBatchFault(
     code: 'IDEMPOTENCE_REQUIRED',
     message: "the topic accepts only idempotent writes with acks 'all'",
   }
+}
+
+/** An unchecked compressed batch may claim 2^31 records, so a faulty client can use up the offsets. */
+export function offsetShortage(state: RangeState, request: ProduceRequest): string | undefined {
+  const { partition, batch, markerSerial } = request
+  const end = state.nextOffset(partition) + recordCount(batch)
+  if (end <= PRODUCED_OFFSET_MAX || markerSerial !== undefined) return undefined
+  return `the batch would end beyond offset ${PRODUCED_OFFSET_MAX}: find the producer whose batches claim more records than they hold, and write to a new topic`
 }
 
 /** Why the open segment cannot take a write with acks=all, if it cannot. */

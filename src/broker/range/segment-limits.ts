@@ -1,6 +1,7 @@
 // The size and age at which an open segment rolls. Retention and compaction work on sealed segments
 // only, so their limits can make a segment roll before `segment_bytes` and `segment_ms`.
-// Every broker keeps each segment's metadata in memory, so a small one may roll later instead.
+// Every broker keeps each segment's metadata in memory, so a small one may roll later instead,
+// and a range with very many segments rolls no sooner than the default policy asks.
 
 import { TokenBucket } from '../../base/limits/token-bucket.ts'
 import type { Range, Topic } from '../../core/metadata/types.ts'
@@ -9,6 +10,7 @@ import {
   compactionPolicy,
   isCompacted,
   MIB,
+  POLICY_TABLE,
   rangeLimitBytes,
   retentionLimits,
   type TopicPolicy,
@@ -28,9 +30,17 @@ export const SMALL_SEGMENT_BYTES: number = MIB
 const SMALL_SEGMENTS_PER_RETENTION = 16
 /** Kafka's default for `segment.ms`. */
 const SMALL_SEGMENT_MS_MAX = 7 * 24 * 3_600_000
+/** A topic's budget for the metadata of segments that its policy keeps below the default size. */
+const TOPIC_METADATA_BYTES = 64 * MIB
+/** A segment's metadata takes this much, and eight bytes for the first offset of each partition. */
+const SEGMENT_METADATA_BYTES = 512
 
 export interface SegmentLimits {
-  /** Below `segment_bytes`, an EarlyRollBudget applies. */
+  /** The segment rolls at once at any of these three. `records` counts those of one partition. */
+  readonly fullBytes: number
+  readonly entries: number
+  readonly records: number
+  /** Below `fullBytes`, an EarlyRollBudget applies. */
   readonly bytes: number
   /** Counted from the first entry. */
   readonly ms: number
@@ -41,6 +51,9 @@ export interface SegmentLimits {
 }
 
 export function segmentLimits({ policy, active }: Topic, range: Range): SegmentLimits {
+  const { segmentBytes, segmentEntries, segmentMs, segmentRecords } = isCrowded(policy, range)
+    ? atLeastDefaults(policy)
+    : policy
   const { retentionBytes } = retentionLimits(policy)
   const sharers = policy.retentionScope === 'range' ? 1 : active.length
   const shareBytes = Math.max(
@@ -53,12 +66,33 @@ export function segmentLimits({ policy, active }: Topic, range: Range): SegmentL
     (maxMs - compactionPolicy(policy).minCompactionLagMs) / 2,
     maxMs * LAG_SHARE_MIN,
   )
-  const ms = Math.min(policy.segmentMs, Math.max(EARLY_ROLL_MS_MIN, lagMs))
+  const ms = Math.min(segmentMs, Math.max(EARLY_ROLL_MS_MIN, lagMs))
   return {
-    bytes: retentionBytes < 0 ? policy.segmentBytes : Math.min(policy.segmentBytes, shareBytes),
+    fullBytes: segmentBytes,
+    entries: segmentEntries,
+    records: segmentRecords ?? Infinity,
+    bytes: retentionBytes < 0 ? segmentBytes : Math.min(segmentBytes, shareBytes),
     ms,
     smallMs: Math.max(ms, adaptiveMs(policy)),
     needsTimer: Number.isFinite(lagMs),
+  }
+}
+
+/** Whether the range has used up its partitions' share of the topic's metadata budget. */
+function isCrowded({ partitions }: TopicPolicy, range: Range): boolean {
+  const width = range.endPartition - range.firstPartition
+  const bytes = range.segments.length * (SEGMENT_METADATA_BYTES + 8 * width)
+  return bytes > (TOPIC_METADATA_BYTES * width) / partitions
+}
+
+function atLeastDefaults(policy: TopicPolicy): TopicPolicy {
+  const { segmentBytes, segmentEntries, segmentMs } = POLICY_TABLE
+  return {
+    ...policy,
+    segmentBytes: Math.max(policy.segmentBytes, segmentBytes.default),
+    segmentEntries: Math.max(policy.segmentEntries, segmentEntries.default),
+    segmentMs: Math.max(policy.segmentMs, segmentMs.default),
+    segmentRecords: Infinity,
   }
 }
 

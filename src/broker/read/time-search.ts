@@ -5,6 +5,7 @@
 // topic's batch size or lack the timestamp their header promises count against the limit, and so do
 // further seeks in the same partition.
 
+import { toSafeInteger } from '../../base/bytes.ts'
 import { type DecompressionBudget, decompressionLimit } from '../../base/compression/budget.ts'
 import { exceedsLimit } from '../../base/compression/refusal.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -104,7 +105,7 @@ function* firstRecord(
   const reader = new RecordReader(batch, records)
   for (let record = reader.skim(); record !== undefined; record = reader.skim()) {
     if (record.timestamp >= timestamp && record.offset >= logStart) {
-      return { offset: record.offset, timestamp: record.timestamp }
+      return { offset: record.offset, timestamp: toSafeInteger(record.timestamp) }
     }
     if (reader.shouldYield()) yield
   }

@@ -15,6 +15,7 @@
 // Uncommitted entries wait in a ring of reused slots, which avoids an allocation per batch.
 
 import { assert } from '../../base/assert.ts'
+import { getI64 } from '../../base/bytes.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import { runStepsSync, type Steps } from '../../base/steps.ts'
@@ -352,7 +353,7 @@ export class RangeState {
       throw new Truncated(`unsupported range state version ${version}`)
     const firstPartition = r.u32()
     const partitions = r.u32()
-    const expired = r.i64()
+    const expired = readProducerId(r)
     const time = readNonNegative(r)
     if (partitions < 1 || partitions * PARTITION_BYTES > r.left) {
       throw new Truncated(`${partitions} partitions announced, ${r.left} bytes left`)
@@ -465,13 +466,13 @@ function writeProducer(w: ByteWriter, producer: Producer): void {
 
 function readProducer(r: ByteReader, table: ProducerTable, partitions: number): void {
   const partition = r.u32()
-  const id = readNonNegative(r)
+  const id = readProducerId(r)
   const epoch = r.u16()
   const wrapped = r.bool()
   const lastTimeMs = readNonNegative(r)
   const batches = r.u8()
   const known = partition >= partitions || table.has(partition, id)
-  if (epoch > EPOCH_MAX || batches < 1 || batches > PRODUCER_WINDOW || known) {
+  if (id < 0 || epoch > EPOCH_MAX || batches < 1 || batches > PRODUCER_WINDOW || known) {
     throw new Truncated(`invalid producer ${id} with epoch ${epoch} and ${batches} batches`)
   }
   const window: number[] = []
@@ -483,6 +484,12 @@ function readProducer(r: ByteReader, table: ProducerTable, partitions: number): 
     window.push(first, last, readNonNegative(r))
   }
   table.restore(partition, id, epoch, wrapped, lastTimeMs, window)
+}
+
+/** Releases before 0.4.0 accepted ids beyond 2^53, and stored them rounded, up to 2^63. */
+function readProducerId(r: ByteReader): number {
+  const id = getI64(r.raw(8), 0)
+  return id === -(2 ** 63) ? -id : id
 }
 
 function readNonNegative(r: ByteReader): number {

@@ -16,7 +16,16 @@
 //  57 i32 record count
 //  61     records
 
-import { getI16, getI32, getI64, getU16, getU32, putI64, putU32 } from '../../base/bytes.ts'
+import {
+  getI16,
+  getI32,
+  getI64,
+  getU16,
+  getU32,
+  putI64,
+  putU32,
+  toSafeInteger,
+} from '../../base/bytes.ts'
 import { crc32cJoined, crc32cOf } from '../../base/checksum.ts'
 import { CODECS, type Codec } from '../../base/compression/codecs.ts'
 import { type ErrorCode } from '../../base/errors.ts'
@@ -65,8 +74,9 @@ export function recordCount(b: Uint8Array): number {
 export function baseTimestamp(b: Uint8Array): number {
   return getI64(b, 27)
 }
+/** Clamped, because indexes and metadata hold it, and Kafka allows any value, such as nanoseconds. */
 export function maxTimestamp(b: Uint8Array): number {
-  return getI64(b, 35)
+  return toSafeInteger(getI64(b, 35))
 }
 export function producerId(b: Uint8Array): number {
   return getI64(b, 43)
@@ -141,6 +151,9 @@ export function batchFault(b: Uint8Array, maxBytes: number): BatchFault | undefi
   if (batchCodec(b) === undefined) {
     return fault('UNSUPPORTED_BATCH', `codec ${attributes(b) & CODEC_MASK} does not exist`)
   }
+  // The range state stores the id, and no broker hands out a larger one.
+  if (producerId(b) > Number.MAX_SAFE_INTEGER)
+    return fault('CORRUPT_BATCH', 'the producer id exceeds 2^53 - 1, so no broker has assigned it')
   const count = recordCount(b)
   if (count < 1 || count !== getI32(b, 23) + 1) {
     return fault('CORRUPT_BATCH', `${count} records with a last offset delta of ${getI32(b, 23)}`)

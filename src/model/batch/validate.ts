@@ -2,7 +2,7 @@
 // records of an uncompressed batch are checked too. This is on the produce path: it steps over keys
 // and values and allocates nothing per record, except to decode a header key that is not ASCII.
 
-import { putI64, putU16 } from '../../base/bytes.ts'
+import { putI64, putU16, toSafeInteger } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
 import { headerKey, LOG_APPEND_TIME, RECORD_HEADERS_MAX, tooManyHeaders } from './decode.ts'
@@ -95,9 +95,9 @@ class RecordCheck {
 }
 
 function correctMaxTimestamp(batch: Uint8Array, actual: number): void {
+  const safe = toSafeInteger(actual)
   // With log-append time, the header's value is the timestamp of every record.
-  if (actual === maxTimestamp(batch) || (attributes(batch) & LOG_APPEND_TIME) !== 0) return
-  const safe = Math.max(Number.MIN_SAFE_INTEGER, Math.min(actual, Number.MAX_SAFE_INTEGER))
+  if (safe === maxTimestamp(batch) || (attributes(batch) & LOG_APPEND_TIME) !== 0) return
   putI64(batch, MAX_TIMESTAMP_AT, safe)
   setBatchCrc(batch)
 }

@@ -1,7 +1,7 @@
 // Kafka's primitive encodings. Classic versions prefix a value with a signed length, -1 for null.
 // Flexible versions use an unsigned varint of the length plus one.
 
-import { fromUtf8, getI64, totalLength, utf8 } from '../../base/bytes.ts'
+import { fromUtf8, getI64, toSafeInteger, totalLength, utf8 } from '../../base/bytes.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 
 /** Array elements and tagged fields per message. A one-byte element decodes to a whole object. */
@@ -24,8 +24,7 @@ export class KafkaReader extends ByteReader {
 
   /** Clamps instead of failing, because clients send Long.MAX_VALUE to mean "no limit". */
   override i64(): number {
-    const value = getI64(this.raw(8), 0)
-    return Math.max(Number.MIN_SAFE_INTEGER, Math.min(value, Number.MAX_SAFE_INTEGER))
+    return toSafeInteger(getI64(this.raw(8), 0))
   }
 
   f64(): number {

@@ -10,6 +10,7 @@ import { EastGuard } from '../../../../src/index.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import type { ServerSettings } from '../../../../src/server/types.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { newestTopics } from '../../../../src/sim/newest-topics.ts'
 import { startBroker } from '../../../../src/testing.ts'
 import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
@@ -47,7 +48,10 @@ test('the longer age of a small segment is bounded, and never delays compaction'
   const hoursOf = (changes: Partial<TopicPolicy>): number => {
     const policy = { ...POLICY_DEFAULTS, segmentMsMode: 'adaptive', ...changes }
     return (
-      segmentLimits({ policy, active: [{}] } as unknown as Topic, {} as Range).smallMs / HOUR_MS
+      segmentLimits(
+        { policy, active: [{}] } as unknown as Topic,
+        { segments: [] } as unknown as Range,
+      ).smallMs / HOUR_MS
     )
   }
   assert.equal(hoursOf({}), 10.5)
@@ -136,3 +140,39 @@ test('a roll and its settling read none of the older segments', () =>
       assert.deepEqual([...read], [])
     },
   ))
+
+test('a range with very many segments rolls no sooner than the default policy asks', () => {
+  const small = { segmentBytes: 65_536, segmentEntries: 1, segmentMs: 1000, segmentRecords: 5 }
+  const limitsOf = (partitions: number, width: number, count: number, changes: object = {}) => {
+    const policy = { ...POLICY_DEFAULTS, ...small, partitions, ...changes }
+    const range = { firstPartition: 0, endPartition: width, segments: { length: count } }
+    const topic = { policy, active: [range] } as unknown as Topic
+    const { fullBytes, entries, ms, records, bytes } = segmentLimits(topic, range as Range)
+    return [fullBytes, entries, ms, records, bytes]
+  }
+  const asSet = [65_536, 1, 1000, 5, 65_536]
+  const asDefault = [2 ** 30, 1_000_000, HOUR_MS, Infinity, 2 ** 30]
+  for (const [partitions, width, most] of [
+    [1, 1, 129_055],
+    [64, 64, 65_536],
+    [64, 1, 2016],
+    [100_000, 100_000, 83],
+  ] as const) {
+    assert.deepEqual(limitsOf(partitions, width, most), asSet)
+    assert.deepEqual(limitsOf(partitions, width, most + 1), asDefault)
+  }
+  // Retention and the deadline for erasure still roll early, and then remove segments.
+  const limited = {
+    retentionBytes: 2 ** 22,
+    cleanupPolicy: 'compact,delete',
+    maxCompactionLagMs: 8000,
+  }
+  assert.deepEqual(limitsOf(64, 64, 70_000, limited), [2 ** 30, 1_000_000, 4000, Infinity, 2 ** 20])
+})
+
+test('a topic with the most partitions takes writes without a segment for each [long]', () =>
+  withCluster({ policy: { partitions: 100_000, segmentEntries: 1 } }, async (cluster) => {
+    await using producer = cluster.client.producer()
+    for (let i = 0; i < 100; i++) await producer.send({ topic: TOPIC, partition: 0, value: 'v' })
+    assert.equal(newestTopics(cluster.brokers)[0]?.ranges[0]?.segments.length, 84)
+  }))

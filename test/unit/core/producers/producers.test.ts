@@ -195,3 +195,18 @@ test('range state asserts that entry numbers and offsets are dense and the parti
     /belongs to the range/,
   )
 })
+
+test('a state with a producer id beyond 2^53, which earlier releases accepted, can be read', () => {
+  for (const id of [2 ** 53, 2 ** 60, 2 ** 63]) {
+    const one = leader()
+    const entry = entryOf({ partition: 4, id, epoch: 0, first: 0, count: 1 }, 0, 0)
+    // The largest id of a batch rounds up to 2^63.
+    if (id === 2 ** 63) entry.batch.fill(0xff, 43, 51).fill(0x7f, 43, 44)
+    one.state.fold(entry)
+    const reread = (): string => RangeState.decode(one.state.encode(), EXPIRY_MS).digest()
+    assert.equal(reread(), one.state.digest())
+    one.state.fold(entryOf({ partition: 4, id: 1, epoch: 0, first: 0, count: 1 }, 1, 1, 5000))
+    assert.equal(one.state.producersOf(4).length, 1)
+    assert.equal(reread(), one.state.digest())
+  }
+})
