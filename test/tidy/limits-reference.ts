@@ -34,7 +34,7 @@ import {
   REQUESTS_IN_FLIGHT_MAX,
 } from '../../src/model/limits.ts'
 import { SECTION_BYTES_MAX, SYSTEM_PARTITIONS } from '../../src/model/segment/state-section.ts'
-import { MIB } from '../../src/model/topic/policy.ts'
+import { MIB, PARTITIONS_MAX, RANGES_MAX } from '../../src/model/topic/policy.ts'
 import { TRANSACTION_PARTITIONS_MAX } from '../../src/model/transaction/types.ts'
 import { REQUEST_BYTES_MAX } from '../../src/model/walrus-frame.ts'
 import { ELEMENTS_MAX } from '../../src/wire/kafka/primitives.ts'
@@ -79,6 +79,22 @@ function table(rows: readonly Row[]): string {
   return ['| what | at most | beyond it |', '|---|---|---|', ...lines].join('\n')
 }
 
+const TOPICS: readonly Row[] = [
+  ['characters of a name', constant('model/topic/name', 'TOPIC_NAME_MAX'), '`INVALID_TOPIC_NAME`'],
+  ['partitions', PARTITIONS_MAX, '`INVALID_POLICY`'],
+  ['ranges', RANGES_MAX, '`INVALID_POLICY`, and ranges do not split'],
+  [
+    'the metadata of its segments, divided among the ranges by partitions: in a single range, 65,000 segments of 64 partitions, but 83 of 100,000',
+    bytesOf('broker/range/segment-limits', 'TOPIC_METADATA_BYTES'),
+    '`segment_bytes`, `segment_entries` and `segment_ms` count as at least their defaults, and `segment_records` is ignored',
+  ],
+  [
+    'bytes of the absolute path of `data_dir`, which must leave room for the longest name',
+    '3,694 on Linux, otherwise 622',
+    'the broker does not start; use a shorter symbolic link',
+  ],
+]
+
 const RECORDS: readonly Row[] = [
   ['a batch, with the highest `max_message_bytes`', size(BATCH_BYTES_MAX), '`BATCH_TOO_LARGE`'],
   [
@@ -87,6 +103,13 @@ const RECORDS: readonly Row[] = [
     'a write that the broker [checks](native-protocol.md#decompression) is refused; a read gets `DECODE_FAILED`',
   ],
   ['a decompressed batch of a Kafka producer', size(BATCH_BYTES_MAX), '`MESSAGE_TOO_LARGE`'],
+  ['the offsets of a partition', '2^52', '`CORRUPT_BATCH`'],
+  ['a producer id', '2^53 - 1', '`CORRUPT_BATCH`'],
+  [
+    'a timestamp in milliseconds',
+    '2^53 - 1',
+    'it is stored, but a seek by time treats it as that value, and compaction rounds it',
+  ],
   ['headers of a record', RECORD_HEADERS_MAX, 'refused, except in an unchecked compressed batch'],
   [
     'headers that the SDK decodes',
@@ -374,6 +397,10 @@ export function limitsReference(): string {
 
 These limits are fixed. The adjustable ones are in the [topic policy](topics.md#policy) and the [configuration](config.md). See also the
 [memory budgets](../operate/sizing.md#memory), the [native protocol's limits](native-protocol.md#limits) and [cluster size](../internals/scale.md).
+
+## Topics
+
+${table(TOPICS)}
 
 ## Records and transactions
 

@@ -17,6 +17,7 @@ import {
   minInsyncDefault,
   OWN_RANGE_PARTITIONS_MAX,
   POLICY_ROWS,
+  RANGES_MAX,
   type TopicPolicy,
 } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
@@ -176,6 +177,15 @@ export class TopicCreator {
       rangeMode: overrides.rangeMode ?? (ranges > 1 || isPerRange ? 'fixed' : 'auto'),
     }
     checkPolicy(policy)
+    if (ranges > RANGES_MAX) {
+      throw new EastGuardError(
+        'INVALID_POLICY',
+        `ranges is ${ranges}; at most ${RANGES_MAX} are allowed`,
+        {
+          hint: 'ask for fewer ranges: each can hold many partitions',
+        },
+      )
+    }
     return policy
   }
 

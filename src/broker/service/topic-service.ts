@@ -15,7 +15,7 @@ import { storageNumber } from '../../model/segment/key.ts'
 import { COMPACTION_PHASES } from '../../model/topic/compaction.ts'
 import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
-import { isCompacted, scaledRetentionBytes } from '../../model/topic/policy.ts'
+import { isCompacted, RANGES_MAX, scaledRetentionBytes } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
 import { idleLocalRetention } from '../../model/topic/remote-storage.ts'
 import {
@@ -151,6 +151,10 @@ async function addPartitions(
   const topic = await findFresh(metadata, ref)
   const { topicId, policy } = topic
   creator.checkSpace()
+  if (partitions > policy.partitions && topic.active.length >= RANGES_MAX) {
+    const message = `added partitions form a new range, but '${topic.name}' has ${topic.active.length}, and at most ${RANGES_MAX} are allowed`
+    throw new EastGuardError('INVALID_POLICY', message)
+  }
   const [placement] = creator.placements(topicId, 1, policy, replicas && [replicas])
   assert(placement !== undefined, 'there is a placement for each range')
   const timeMs = wallClocks.latest()

@@ -14,6 +14,11 @@ const HOUR = 3600 * SECOND
 const DAY = 24 * HOUR
 
 export const PARTITIONS_MAX = 100_000
+/**
+ * No request gives a topic more ranges. One broker coordinates them all, and 100,000 can stall every
+ * broker for minutes. Stored policies may name more, because releases before 0.4.0 accepted that.
+ */
+export const RANGES_MAX = 10_000
 /** Up to this many partitions, `retention_scope=range` gives each new partition its own range. */
 export const OWN_RANGE_PARTITIONS_MAX = 256
 const REPLICATION_FACTOR_MAX = 7
@@ -56,7 +61,7 @@ const REQUIRED_KEYS = {
     option: 'create-topic --mode',
     level: 1,
   },
-  /** The number of ranges at creation: at most `partitions`, and 1 in mode `auto`. */
+  /** The number of ranges at creation: at most `partitions` and 10,000, and 1 in mode `auto`. */
   ranges: {
     type: 'count',
     min: 1,
@@ -161,7 +166,7 @@ const OPTIONAL_KEYS = {
   splitWindowMs: { type: 'duration', min: SECOND, max: DAY, default: 30 * SECOND, level: 1 },
   /** How long two neighbouring ranges must be cold before they merge. -1: never. */
   mergeWindowMs: { type: 'duration', min: SECOND, unlimited: 'never', default: 600_000, level: 1 },
-  /** A topic with this many ranges does not split. */
+  /** A topic with this many ranges, or with 10,000, does not split. */
   maxRanges: { type: 'count', min: 1, max: PARTITIONS_MAX, default: 64, level: 1 },
   /**
    * `create`, the default, keeps the producer's timestamp. With `log_append`, a record gets the
@@ -409,7 +414,12 @@ export function scalingPolicy({
   mergeWindowMs = POLICY_TABLE.mergeWindowMs.default,
   maxRanges = POLICY_TABLE.maxRanges.default,
 }: Partial<ScalingPolicy>): ScalingPolicy {
-  return { splitBytesPerSecond, splitWindowMs, mergeWindowMs, maxRanges }
+  return {
+    splitBytesPerSecond,
+    splitWindowMs,
+    mergeWindowMs,
+    maxRanges: Math.min(maxRanges, RANGES_MAX),
+  }
 }
 
 export function scalesByLoad({ rangeMode, splitBytesPerSecond }: TopicPolicy): boolean {

@@ -13,6 +13,8 @@ import type { NodeRole } from '../../../src/model/topic/metadata.ts'
 import {
   minInsyncDefault,
   POLICY_DEFAULTS,
+  RANGES_MAX,
+  scalingPolicy,
   type TopicPolicy,
 } from '../../../src/model/topic/policy.ts'
 import { OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
@@ -244,4 +246,13 @@ test('a degraded broker that a new topic needs as a replica leads none of its ra
       new Set(ranges.map(({ segments }) => segments[0]?.replicas[0])),
       new Set([OWN]),
     )
+})
+
+test('no request gives a topic more ranges than one coordinator can serve', async () => {
+  const { topics } = cluster({ others: [] })
+  const refusal = { code: 'INVALID_POLICY', message: /at most 10000 are allowed/ }
+  await assert.rejects(create(topics, { partitions: 100_000, ranges: RANGES_MAX + 1 }), refusal)
+  const { name } = await create(topics, { partitions: RANGES_MAX, ranges: RANGES_MAX })
+  await assert.rejects(topics.addPartitions(context, { name }, RANGES_MAX + 1), refusal)
+  assert.equal(scalingPolicy({ maxRanges: 100_000 }).maxRanges, RANGES_MAX)
 })

@@ -3,7 +3,7 @@
 import { EastGuardError } from '../../../base/errors.ts'
 import { rangeByNumber } from '../../../core/metadata/lookup.ts'
 import type { Range, Topic } from '../../../core/metadata/types.ts'
-import { scalingPolicy } from '../../../model/topic/policy.ts'
+import { RANGES_MAX, scalingPolicy } from '../../../model/topic/policy.ts'
 import type { ResizeRequest } from '../../../model/topic/resize.ts'
 
 const RANGES_SHOWN = 16
@@ -54,6 +54,8 @@ function validateSplit(topic: Topic, range: Range, given: number | undefined): V
       `choose a partition from ${first + 1} to ${end - 1}`,
     )
   }
+  if (topic.active.length >= RANGES_MAX)
+    throw refusal(`${what}: a topic has at most ${RANGES_MAX} ranges`, 'merge quiet ranges first')
   const { maxRanges } = scalingPolicy(topic.policy)
   if (topic.active.length >= maxRanges) {
     throw refusal(`${what}: max_ranges is ${maxRanges}`, 'raise max_ranges with alter-topic')
