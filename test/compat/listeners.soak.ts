@@ -10,7 +10,8 @@ import { buildCommit, load, ROLLING_RELEASES, type Sdk } from './checkout.ts'
 
 const HOSTS = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
 
-for (const { version, commit } of ROLLING_RELEASES) {
+// Release 0.3.0 has named listeners itself.
+for (const { version, commit } of ROLLING_RELEASES.filter(({ level }) => level < 3)) {
   test(`a named listener works beside ${version}, and a rollback withdraws its address`, async (t) => {
     const release = buildCommit(commit)
     const previous = join(release, 'build/bin/eastguard.js')

@@ -129,7 +129,8 @@ async function grownPipeline(client: Client, sdk: Client) {
   return { input, group, run, assertOutput }
 }
 
-for (const { version, commit, level } of ROLLING_RELEASES) {
+// These features came with release 0.3.0.
+for (const { version, commit, level } of ROLLING_RELEASES.filter((each) => each.level < 3)) {
   test(`clients work while brokers of ${version} remain`, async (t) => {
     const release = buildCommit(commit)
     const previous = join(release, 'build/bin/eastguard.js')
