@@ -1,6 +1,6 @@
 # Everything a developer types. `make help` lists it.
 
-.PHONY: help lint check test test-all soak test-install test-clients test-chart chart build run stop bench clean
+.PHONY: help lint check test test-long test-all soak test-install test-clients test-chart chart build run stop bench clean
 
 MINUTES ?= 30
 
@@ -18,7 +18,10 @@ check: lint ## lint, then run the quick tests
 test: lint ## check, plus real-process tests, regression seeds and a sample of each simulation
 	npm run -s test -- --short
 
-test-all: lint ## test, plus the long tests
+test-long: build ## only the long tests, which test leaves out
+	npm run -s test -- --long
+
+test-all: lint ## test and test-long in one run
 	npm run -s test
 
 soak: build ## long tests, fresh seeds, torture and network partitions for MINUTES (30)

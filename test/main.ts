@@ -2,12 +2,19 @@
 // with the in-process tests of one folder.
 
 import { availableParallelism } from 'node:os'
-import { Command } from 'commander'
+import { Command, Option } from 'commander'
 import { wholeNumber } from '../src/cli/commands/arguments.ts'
-import { LONG_FILES, NOT_LONG } from './support/long-tests.ts'
 import { NODE_FLAGS, printResult, type RunResult, runNode } from './support/run-node.ts'
 import { SOAK } from './support/seed-count.ts'
-import { batchesOf, compiled, END_OF_FILE, filesMatching, isQuick } from './support/test-files.ts'
+import {
+  batchesOf,
+  compiled,
+  END_OF_FILE,
+  filesMatching,
+  flagsFor,
+  hasTestsIn,
+  isQuick,
+} from './support/test-files.ts'
 import { secondsSince } from './support/time.ts'
 
 // One more than the cores, because real-process tests spend much of their time waiting.
@@ -20,6 +27,7 @@ const FILE_ENDED = new RegExp(`${END_OF_FILE} (\\S+) .*\\n.* took ([\\d.]+) s`, 
 interface Options {
   readonly quick: boolean
   readonly short: boolean
+  readonly long?: true
   readonly isolate: boolean
   readonly verbose: boolean
   readonly jobs: number
@@ -30,6 +38,7 @@ const command = new Command('npm test --')
   .argument('[prefix...]', 'run only the files whose path starts with a prefix, such as core/raft')
   .option('--quick', 'leave out system, simulation and compatibility tests', false)
   .option('--short', 'leave out the long tests, as make test does', false)
+  .addOption(new Option('--long', 'run only what --short leaves out').conflicts('short'))
   .option('--isolate', 'give each file its own process', false)
   .option('--verbose', 'print the output of passing files too', false)
   .option('--jobs <n>', 'processes to run at a time', wholeNumber(1), JOBS)
@@ -41,12 +50,12 @@ const command = new Command('npm test --')
   )
   .parse()
 const options = command.opts<Options>()
-if (options.short) process.env['EASTGUARD_SHORT'] = '1'
+const part = options.short ? 'short' : options.long ? 'long' : 'all'
 
 function select(prefix: string): string[] {
   const names = filesMatching(prefix)
     .filter((name) => !options.quick || isQuick(name))
-    .filter((name) => !options.short || !LONG_FILES.includes(name))
+    .filter((name) => hasTestsIn(part, name))
   if (names.length === 0) command.error(`no test file matches "${prefix}"`, { exitCode: 2 })
   return names
 }
@@ -61,7 +70,7 @@ async function run(batch: readonly string[]): Promise<void> {
   const [first = ''] = batch
   const program =
     batch.length === 1 ? [compiled(first)] : [compiled('support/run-files.ts'), ...batch]
-  const filter = options.short ? [`--test-name-pattern=${NOT_LONG}`] : []
+  const filter = flagsFor(part, first)
   const args = [...process.execArgv, ...NODE_FLAGS, ...filter, '--test-reporter=spec', ...program]
   let result = await runNode(args, options.timeout * 1000)
   results.push(result)

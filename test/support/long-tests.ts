@@ -1,11 +1,5 @@
-// The tests that `make test` leaves to `make soak`, so that it ends within ten minutes. They run
-// in `make test-all`, and whenever `npm test` is given no `--short`. A long test's title ends in
-// `[long]`, and it is not inside a `describe`.
-
-export const SHORT: boolean = process.env['EASTGUARD_SHORT'] === '1'
-
-/** Matches every other title. A test also runs if its suite or the root matches. */
-export const NOT_LONG = '^(?!<root>$|.* \\[long\\]$)'
+// The tests that `make test` leaves to `make test-long`, so that it ends within ten minutes. A long
+// test's title ends in `[long]`, and it is not inside a `describe` or another test.
 
 /** Files in which every test is long, or which share a long set-up. */
 export const LONG_FILES: readonly string[] = [

@@ -59,7 +59,7 @@ export function runNode(args: readonly string[], timeoutMs: number): Promise<Run
 /** Prints one line, followed by the whole output of a failure or the skipped tests of a pass. */
 export function printResult(name: string, { failure, output, seconds }: RunResult): void {
   const line = `${seconds.toFixed(1).padStart(6)} s  ${name}`
-  const skipped = output.match(/^ *﹣ (?!.* \[long\] ).*/gm) ?? []
+  const skipped = output.match(/^ *﹣ (?!.*test name does not match pattern).*/gm) ?? []
   if (failure === undefined) console.log([`ok   ${line}`, ...skipped].join('\n  skipped: '))
   else console.log(`FAIL ${line}: ${failure}\n${output}`)
 }

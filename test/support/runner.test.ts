@@ -1,8 +1,18 @@
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { LONG_FILES, NOT_LONG } from './long-tests.ts'
+import { LONG_FILES } from './long-tests.ts'
 import { runNode } from './run-node.ts'
-import { batchesOf, compiled, filesMatching, isQuick } from './test-files.ts'
+import {
+  batchesOf,
+  compiled,
+  filesEndingIn,
+  filesMatching,
+  flagsFor,
+  hasTestsIn,
+  isQuick,
+  type Part,
+} from './test-files.ts'
 
 test('runNode reports a failure if the program exits with an error or hangs', async () => {
   assert.equal((await runNode(['-e', '0'], 60_000)).failure, undefined)
@@ -39,10 +49,40 @@ test('a batch fails if one of its files cannot be loaded', async () => {
   assert.notEqual((await runNode([...args, 'no-such.test.ts'], 60_000)).failure, undefined)
 })
 
-test('the short run leaves out a long test, and runs the others', async () => {
-  const tests = `for (const name of ['a', 'b [long]']) require('node:test').test(name, () => console.log('ran', name))`
-  const { output } = await runNode([`--test-name-pattern=${NOT_LONG}`, '-e', tests], 60_000)
-  assert.deepEqual(output.match(/^ran .*/gm), ['ran a'])
+test('the short and the long run together run each test once', async () => {
+  const mark = ['[', 'long]'].join('')
+  const program = `
+    const { describe, test } = require('node:test')
+    const ran = (name) => () => console.log('ran', name)
+    test('a', async (t) => { ran('a')(); await t.test('step', ran('a step')) })
+    test('b ${mark}', async (t) => { ran('b')(); await t.test('step', ran('b step')) })
+    describe('suite', () => test('c', ran('c')))`
+  const ranIn = async (part: Part, file: string = 'unit/a.test.ts'): Promise<string[]> => {
+    const { output } = await runNode([...flagsFor(part, file), '-e', program], 60_000)
+    return output.match(/(?<=^ran ).*/gm) ?? []
+  }
+  const all = ['a', 'a step', 'b', 'b step', 'c']
+  assert.deepEqual(await ranIn('all'), all)
+  assert.deepEqual(await ranIn('short'), ['a', 'a step', 'c'])
+  assert.deepEqual(await ranIn('long'), ['b', 'b step'])
+  assert.deepEqual(await ranIn('long', LONG_FILES[0]), all)
+
+  for (const name of filesMatching('')) {
+    const isLongFile = LONG_FILES.includes(name)
+    const hasMark = readFileSync(`test/${name}`, 'utf8').includes(mark)
+    assert.equal(hasTestsIn('short', name), !isLongFile, name)
+    assert.equal(hasTestsIn('long', name), isLongFile || hasMark, name)
+  }
+  // The runner gives a whole batch the flags of its first file.
+  assert.equal(batchesOf(LONG_FILES).length, LONG_FILES.length)
+  // It would not find a title that another file supplies.
+  const others = filesEndingIn('.ts').filter(
+    (name) => !/\.test\.ts$|^support\/(long-tests|test-files)/.test(name),
+  )
+  assert.deepEqual(
+    others.filter((name) => readFileSync(`test/${name}`, 'utf8').includes(mark)),
+    [],
+  )
 })
 
 test('every long file exists', () => {

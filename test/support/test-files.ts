@@ -30,9 +30,27 @@ export function isQuick(name: string): boolean {
   return !SLOW_FOLDER.test(name)
 }
 
+/** `short` and `long` divide the tests between them. */
+export type Part = 'all' | 'short' | 'long'
+
+export function hasTestsIn(part: Part, name: string): boolean {
+  if (part === 'all') return true
+  if (LONG_FILES.includes(name)) return part === 'long'
+  return part === 'short' || source(name).includes(' [long]')
+}
+
+/** The flags with which Node runs only that part of a file's tests. */
+export function flagsFor(part: Part, name: string): string[] {
+  if (part === 'all' || LONG_FILES.includes(name)) return []
+  const long = String.raw`.* \[long\]$`
+  // A test also runs if its suite or the root matches.
+  const pattern = part === 'long' ? `^(${long}|${END_OF_FILE} \\S+$)` : `^(?!<root>$|${long})`
+  return [`--test-name-pattern=${pattern}`]
+}
+
 /** Whether `make test` runs only a part of the file, or none of it. */
 export function isShortened(name: string): boolean {
-  return LONG_FILES.includes(name) || /\/(seed-count|long-tests)\.ts'| \[long\]/.test(source(name))
+  return hasTestsIn('long', name) || source(name).includes("/seed-count.ts'")
 }
 
 /**

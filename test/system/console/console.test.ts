@@ -1,10 +1,9 @@
-// The console in Chromium against real brokers. The steps share one browser, a cluster without
-// authentication and a broker with it. `make test` runs only the steps for topics.
+// The console in Chromium against real brokers. The steps of a test share one browser and their
+// brokers.
 
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { EastGuard } from '../../../src/index.ts'
 import { startCluster } from '../../../src/testing.ts'
-import { SHORT } from '../../support/long-tests.ts'
 import { accessSteps } from './access-steps.ts'
 import { NEEDS_CHROMIUM, Operator, openPage } from './browser.ts'
 import { clusterSteps } from './cluster-steps.ts'
@@ -14,17 +13,24 @@ import { schemaSteps } from './schema-steps.ts'
 import { topicSteps } from './topic-steps.ts'
 import { transactionSteps } from './transaction-steps.ts'
 
-test('the console', NEEDS_CHROMIUM, async (t) => {
+async function onCluster(
+  t: TestContext,
+  ui: Operator,
+  all: readonly (typeof topicSteps)[],
+): Promise<void> {
+  await using cluster = await startCluster({ config: { http_api: true } })
+  await using client = new EastGuard({ seeds: cluster.seeds })
+  await ui.page.goto(`http://127.0.0.1:${cluster.broker(0).httpPort}/#/topics`)
+  for (const steps of all) await steps(t, { ui, cluster, client })
+}
+
+test("the console's pages for topics", NEEDS_CHROMIUM, async (t) =>
+  onCluster(t, new Operator(await openPage(t)), [topicSteps]),
+)
+
+test("the console's other pages [long]", NEEDS_CHROMIUM, async (t) => {
   const ui = new Operator(await openPage(t))
-  {
-    await using cluster = await startCluster({ config: { http_api: true } })
-    await using client = new EastGuard({ seeds: cluster.seeds })
-    await ui.page.goto(`http://127.0.0.1:${cluster.broker(0).httpPort}/#/topics`)
-    await topicSteps(t, { ui, cluster, client })
-    if (SHORT) return
-    for (const steps of [recordSteps, groupSteps, clusterSteps])
-      await steps(t, { ui, cluster, client })
-  }
+  await onCluster(t, ui, [recordSteps, groupSteps, clusterSteps])
   await schemaSteps(t, ui)
   await transactionSteps(t, ui)
   await accessSteps(t, ui)

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SHORT } from '../../support/long-tests.ts'
 import { blocksOf, manualPages } from './blocks.ts'
 import { matches, testPages } from './run-pages.ts'
 import { SEPARATE_PAGES, SPECIAL_CASES } from './special-cases.ts'
@@ -16,5 +15,6 @@ test('every special case applies to a block', () => {
 const pages = manualPages().filter(
   (page) => !SEPARATE_PAGES.some((separate) => separate.page === page),
 )
-if (SHORT) testPages('the README and the first guide', pages.slice(0, 2))
-else testPages('the README and the pages that use its cluster', pages)
+testPages('the README and the first guide', pages.slice(0, 2))
+// These pages build on what the first two leave behind.
+testPages('the README and the pages that use its cluster [long]', pages)

@@ -83,7 +83,7 @@ async function runBlock(t: TestContext, terminal: Terminal, block: Block): Promi
 }
 
 export function testPages(title: string, pages: readonly string[], before = ''): void {
-  test(`the code blocks of ${title} run in order`, async (t) => {
+  test(`the code blocks run in order in ${title}`, async (t) => {
     const terminal = await Terminal.open()
     t.after(() => terminal.close())
     await terminal.run(before)

@@ -7,7 +7,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { SHORT } from '../../support/long-tests.ts'
 import { SOAK } from '../../support/seed-count.ts'
 import { inTempDir } from '../../support/virtual-time.ts'
 import {
@@ -71,8 +70,12 @@ async function endure(
   }
 }
 
-test('a broker stays within memory_bytes and serves others within 10 s under the largest unread requests', () =>
-  inTempDir(async (dataDir) => {
+const TITLE = 'a broker stays within memory_bytes and serves others within 10 s'
+test(`${TITLE} under a sample of the largest unread requests`, () => endureAll(true))
+test(`${TITLE} under the other largest unread requests [long]`, () => endureAll(false))
+
+function endureAll(isSample: boolean): Promise<void> {
+  return inTempDir(async (dataDir) => {
     const fixture = await startFixture(dataDir)
     try {
       const all = [
@@ -85,11 +88,11 @@ test('a broker stays within memory_bytes and serves others within 10 s under the
         .filter((load) =>
           ONLY === undefined ? SOAK || load.isExtra !== true : new RegExp(ONLY).test(titleOf(load)),
         )
-        .filter((_, i) => !SHORT || i % SAMPLE_STEP === 0)
+        .filter((_, i) => (i % SAMPLE_STEP === 0) === isSample)
       for (let at = 0; at < loads.length; at += LOADS_AT_ONCE)
         await endure(fixture, loads.slice(at, at + LOADS_AT_ONCE), CONNECTIONS)
       const crowds = ONLY === undefined ? Object.entries(CROWDS) : []
-      for (const [title, connections] of SHORT ? crowds.slice(0, 1) : crowds) {
+      for (const [title, connections] of isSample ? crowds.slice(0, 1) : crowds.slice(1)) {
         const load = all.find((each) => titleOf(each) === title) ?? assert.fail(`no load ${title}`)
         await endure(fixture, [load], connections)
       }
@@ -97,4 +100,5 @@ test('a broker stays within memory_bytes and serves others within 10 s under the
       fixture.broker.child.kill('SIGKILL')
       await fixture.broker.exited
     }
-  }))
+  })
+}
