@@ -123,6 +123,7 @@ export class Cluster {
   /** Discovered brokers, tried when the seeds do not respond. */
   private discovered: readonly Address[] = []
   private seed = 0
+  private leftSeedAtMs = Number.NEGATIVE_INFINITY
   /** Until then, an attempt at a change that got no answer can still take effect. */
   private settledMs = 0
   /** The calls of `changesSettled` that are waiting. */
@@ -393,6 +394,14 @@ export class Cluster {
     if (known?.route === route) known.denied = true
   }
 
+  /** A request has outlasted a fail-over, so the broker that answers lookups may not know of that. */
+  onLongStall(): void {
+    const nowMs = this.ports.clock.monotonic()
+    if (nowMs - this.leftSeedAtMs < SEED_ATTEMPT_MS_MIN) return
+    this.leftSeedAtMs = nowMs
+    this.nextSeed(this.seed)
+  }
+
   /** Drops the cached route of a topic that was created, deleted or altered. */
   forgetTopic(name: string): void {
     this.routes.delete(name)
@@ -522,6 +531,7 @@ export class Cluster {
     seedIndex: number,
   ): number {
     let unchanged = 0
+    if (mayBeCutOff(cluster)) this.nextSeed(seedIndex)
     this.learnLostBrokers(cluster)
     this.membership = cluster
     const brokers = brokerTable(cluster.brokers)

@@ -15,6 +15,8 @@ interface InFlightHooks {
   onInFlight(requests: number): void
   /** Reloads the topic's route, which leads to a call of `reroute`. */
   refresh(topic: ProducerTopic): void
+  /** A request has waited for longer than a fail-over takes. */
+  onLongStall(): void
   onStored(part: SentBatch, baseOffset: number): void
   /** Requeues the batch. `maybeArrived` is true if the broker may have received it. */
   requeue(part: SentBatch, maybeArrived: boolean): void
@@ -24,6 +26,8 @@ interface InFlightHooks {
 const STALLED_MS = 1000
 /** Like STALLED_MS while not connected. Shorter, because a fail-over is likely. */
 const UNCONNECTED_MS = 250
+/** Longer than a fail-over that includes the election of a coordinator. */
+const LONG_STALL_MS = 4 * STALLED_MS
 const TICK_MS_MAX = UNCONNECTED_MS / 2
 /** A tick visits every slow request, so many of them lengthen the interval. */
 const TICK_MS_PER_REQUEST = 0.25
@@ -87,6 +91,7 @@ export class InFlightRequests {
     const topics = new Set<ProducerTopic>()
     for (const { connection, sentAtMs, parts } of this.requests) {
       if (nowMs - sentAtMs < (connection.ready ? STALLED_MS : UNCONNECTED_MS)) continue
+      if (nowMs - sentAtMs >= LONG_STALL_MS) this.hooks.onLongStall()
       for (const { lane, isDetached } of parts) if (!isDetached) topics.add(lane.topic)
     }
     for (const topic of topics) this.hooks.refresh(topic)

@@ -75,6 +75,7 @@ export class Sender {
     this.flights = new InFlightRequests(cluster.ports.clock, {
       onInFlight: (requests) => hooks.onInFlight?.(requests),
       refresh: (topic) => void this.refresh(topic),
+      onLongStall: () => this.cluster.onLongStall(),
       onStored: (part, baseOffset) => this.onStored(part, baseOffset),
       requeue: ({ lane, batch }, maybeArrived) => {
         const error = new EastGuardError('CONNECTION_LOST', 'the partition leader has changed')
