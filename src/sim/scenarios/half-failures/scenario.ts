@@ -21,7 +21,7 @@ import type { HalfFailuresPlan, Step } from './plan.ts'
 const PAUSE_MS: Readonly<Record<HalfFailure['kind'], number>> = {
   'hung-disk': 5000,
   'closed-port': 10_000,
-  'large-packets': 10_000,
+  'large-packets': 15_000,
   'partial-cut': 10_000,
   'cut-off': 10_000,
   'no-datagrams': 0,
