@@ -30,7 +30,8 @@ test("the console's pages for topics", NEEDS_CHROMIUM, async (t) =>
 
 test("the console's other pages [long]", NEEDS_CHROMIUM, async (t) => {
   const ui = new Operator(await openPage(t))
-  await onCluster(t, ui, [recordSteps, groupSteps, clusterSteps])
+  // The later steps need the topics that the first ones leave behind.
+  await onCluster(t, ui, [topicSteps, recordSteps, groupSteps, clusterSteps])
   await schemaSteps(t, ui)
   await transactionSteps(t, ui)
   await accessSteps(t, ui)
