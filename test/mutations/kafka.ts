@@ -154,8 +154,8 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'a broker that has lost only the shard leader counts as cut off',
     file: 'src/broker/metadata/shards/quorum-contact.js',
-    find: 'this.host.ask(node, shard)',
-    replace: 'void shard',
+    find: '2 * heard.length > voters.length',
+    replace: 'false',
     judge: { file: 'test/integration/server/cut-off.test.js', test: 'lost only the leader' },
   },
 ]

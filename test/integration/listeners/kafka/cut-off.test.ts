@@ -51,10 +51,11 @@ async function untilDone(
   attempt: (leader: RawClient) => Promise<boolean>,
 ): Promise<void> {
   let known: readonly Pick<KafkaNode, 'host'>[] = [{ host: seed }]
-  for (let host = seed; ; ) {
+  const untilMs = cluster.now + 3 * KNOWN_MS
+  for (let host = seed; cluster.now < untilMs; ) {
     const client = await connectAt(cluster, host)
     try {
-      for (; ; await cluster.sleep(100)) {
+      for (; cluster.now < untilMs; await cluster.sleep(100)) {
         const { brokers, topics } = await client.call(METADATA, ABOUT_TOPIC)
         known = brokers
         const leaderId = first(topics).partitions[0]?.leaderId
@@ -67,6 +68,7 @@ async function untilDone(
       host = known[(known.findIndex((each) => each.host === host) + 1) % known.length]?.host ?? seed
     }
   }
+  assert.fail('the client has found no leader that serves it')
 }
 
 async function writes(leader: RawClient): Promise<boolean> {
@@ -75,7 +77,7 @@ async function writes(leader: RawClient): Promise<boolean> {
 
 for (const [when, afterMs] of [
   ['at the cut', 0],
-  ['later', 60_000],
+  ['later', 2 * KNOWN_MS],
 ] as const) {
   test(`a producer and a consumer that start ${when} leave a leader that is cut off`, () =>
     simulate(KAFKA_CLUSTER, async (cluster) => {
