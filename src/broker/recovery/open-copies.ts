@@ -38,7 +38,7 @@ function endOf(state: RangeState): CopyEnd {
 /** Fences the copy, and stages the range state that follows the gap. */
 async function endCopy(deps: Dependencies, copy: OpenCopy, gap: Gap): Promise<CopyEnd | undefined> {
   const { replicas, store, collector, ports } = deps
-  // A leader without followers needs no lease, so it may still be taking writes.
+  // The leases have run out, but an entry that is still being synced could yet be acknowledged.
   await replicas.fence(copy.key).catch((error: unknown) => {
     // This broker does not serve the segment, so nothing appends to it.
     if (!hasCode(error, 'METADATA_CONFLICT')) throw error

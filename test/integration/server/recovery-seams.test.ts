@@ -163,6 +163,23 @@ test('the offsets of an idle group expire only once collection has resumed [long
     await cluster.until('they expire', async () => (await admin.listGroups()).length === 0, 90_000)
   }))
 
+test('a write that waits for the recovery is stored once, after the gap [long]', () =>
+  simulateZones({}, async (cluster) => {
+    const { admin, client } = cluster
+    await admin.createTopic('t', { policy: { partitions: 1, replicationFactor: 1 } })
+    const [leader] = (await admin.describeTopic('t')).ranges[0]?.segments[0]?.replicas ?? []
+    const producer = client.producer({ deliveryTimeoutMs: 120_000 })
+    const send = () => producer.send({ topic: 't', value: 'v' })
+    await send()
+    const lost = await lose(cluster, ...[0, 1, 2].filter((i) => i !== cluster.indexOf(leader)))
+    await Promise.all([send(), admin.recoverMetadata(lost)])
+    const stored = await readAll(client, 't', { onUnreadable: 'skip' })
+    assert.deepEqual(
+      stored.map(({ offset }) => offset),
+      [0, 1e9 + 1],
+    )
+  }))
+
 test('a recovery fails on a full disk, and succeeds once there is room [long]', () =>
   simulateZones({}, async (cluster) => {
     await writePairs(cluster, 't', 5)

@@ -112,15 +112,20 @@ export class RecoveryRun extends ScenarioRun<RecoveryPlan> {
     for (const machine of plan.crashesEarlier ? lagging : [])
       brokers.bringBack(brokers.machines.indexOf(machine), 'intact')
     await this.survivorsReady()
+    if (plan.lagging === plan.survivors) await this.sleep(this.contactMs)
     if (plan.restarts) await this.restartSurvivors()
     if (plan.replacesEarly) for (const broker of this.lost) brokers.bringBack(broker, 'empty')
+  }
+
+  /** In half of the runs, enough time for a broker to try to record its last contact. */
+  private get contactMs(): number {
+    return this.plan.seed % 4 < 2 ? 0 : CONTACT_MS
   }
 
   /** Crashes the survivors or cuts them off, with writes in flight, while the others go on. */
   private async leaveBehind(lagging: readonly Machine[]): Promise<void> {
     const { brokers, history, plan } = this
-    // Half of the survivors have had the time to record their last contact.
-    await this.sleep(plan.seed % 4 < 2 ? 0 : CONTACT_MS)
+    await this.sleep(this.contactMs)
     const writing = this.withClient((client) => history.writeAll(client.producer(), 4))
     await this.sleep(plan.seed % 40)
     const clients = Array.from({ length: 9 }, (_, i) => `client-${i}`)
