@@ -25,6 +25,7 @@ import { LogSyncs } from '../storage/wal/log-syncs.ts'
 import { DecommissionWatcher } from './lifecycle/decommission-watcher.ts'
 
 import { explainFullStart } from './lifecycle/disk-failure.ts'
+import { recordFailedAssertions } from './lifecycle/failed-assertions.ts'
 import { FatalErrorHandler } from './lifecycle/fatal-error-handler.ts'
 import { ShutdownStack } from './lifecycle/shutdown-stack.ts'
 import { reportStalls } from './lifecycle/stall-watchdog.ts'
@@ -51,6 +52,7 @@ const AWAIT_CLIENTS_SHARE = 0.6
 /** If a phase fails, closes everything opened so far and rejects with that phase's error. */
 export async function startServer(options: ServerOptions): Promise<RunningBroker> {
   const shutdown = new ShutdownStack()
+  recordFailedAssertions(options.ports, shutdown)
   const fatal = new FatalErrorHandler(options.ports.log, options.hooks)
   void options.stopping?.then(() => fatal.abortStartup())
   const limits = options.settings.memory ?? memoryLimits(DEFAULT_MEMORY_BYTES)

@@ -29,6 +29,8 @@ import type { Address, Streams } from '../ports/streams.ts'
 import type { LogStoreOptions } from '../storage/types.ts'
 
 export interface ServerPorts extends BrokerPorts {
+  /** Reports the failed assertions of the whole process. A simulation observes them itself. */
+  readonly observeAssertions?: (onFailure: (failure: Error) => void) => () => void
   /** Absent without a schema registry. The server closes it. */
   readonly schemaDecoder?: SchemaDecoder | undefined
   readonly secrets: Secrets

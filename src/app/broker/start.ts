@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { parseAddress } from '../../base/address.ts'
+import { observeAssertions } from '../../base/assert.ts'
 import { systemClock } from '../../io/clock/system-clock.ts'
 import { collectingCompute } from '../../io/compute/collecting-compute.ts'
 import { loadBrokerAddons, nodeCompute } from '../../io/compute/node-compute.ts'
@@ -26,7 +27,6 @@ import type {
   BrokerHooks,
   NamedListenerSettings,
   RunningBroker,
-  ServerOptions,
   ServerSettings,
 } from '../../server/types.ts'
 import { authOptions } from '../config/auth.ts'
@@ -36,7 +36,6 @@ import { CLUSTER_PORT_DEFAULT, defaultPolicy, type LoadedConfig } from '../confi
 import { objectStoreOptions, objectStoreSettings } from '../config/object-storage.ts'
 import { schemaDecoderOf } from '../config/schema-registry.ts'
 import { packageRoot } from '../version.ts'
-import { recordingFailedAssertions } from './failed-assertions.ts'
 import { clientsMax, delayedOpenLogger, openFilesMax, segmentFilesWithin } from './open-files.ts'
 import { startServerWithTls } from './tls.ts'
 
@@ -82,7 +81,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
   }
   const hosts = new HostCache(clock, log)
   const fileLimit = openFilesMax()
-  const server: ServerOptions = {
+  return startServerWithTls(config, {
     ports: {
       clock,
       random: systemRandom(),
@@ -97,6 +96,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
       streams: nodeStreamsWith(hosts.lookup),
       datagrams: nodeDatagrams(clock, log, hosts),
       http: nodeHttp,
+      observeAssertions,
       log,
       metrics: promMetrics(options.processMetrics),
     },
@@ -114,8 +114,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
     version: options.version,
     hooks: options.hooks,
     ...(options.stopping !== undefined && { stopping: options.stopping }),
-  }
-  return recordingFailedAssertions(server.ports, () => startServerWithTls(config, server))
+  })
 }
 
 function directIoOf(config: ResolvedConfig, log: Log, dir: string): DirectIo | undefined {
