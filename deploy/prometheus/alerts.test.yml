@@ -98,11 +98,12 @@ tests:
   - interval: 1m
     input_series:
       - series: eastguard_unreachable_brokers{job="eastguard",instance="a"}
-        values: '0 1 0'
+        values: '0 1 1 0'
     alert_rule_test:
-      - { alertname: EastGuardLinkBroken, eval_time: 2m }
+      - { alertname: EastGuardLinkBroken, eval_time: 1m }
+      - { alertname: EastGuardLinkBroken, eval_time: 3m }
       - alertname: EastGuardLinkBroken
-        eval_time: 1m
+        eval_time: 2m
         exp_alerts:
           - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
             exp_annotations:

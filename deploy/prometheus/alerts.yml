@@ -94,6 +94,7 @@ groups:
 
       - alert: EastGuardLinkBroken
         expr: eastguard_unreachable_brokers > 0
+        for: 1m
         labels: { severity: warning }
         annotations:
           summary: A broker gets no answer from another live broker.

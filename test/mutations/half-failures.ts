@@ -37,7 +37,7 @@ const SIMULATED: readonly Mutation[] = [
   {
     name: 'count a hung disk in the margin',
     file: 'src/core/margin/reach.js',
-    find: 'reports.get(node)?.isDiskHung !== false',
+    find: "reports.get(node)?.disk !== 'working'",
     replace: '!reports.has(node)',
   },
   {

@@ -19,11 +19,10 @@ export class DegradedBrokers {
 
   /** Each with its evidence, for operators. */
   all(): ReadonlyMap<NodeId, string> {
-    const { excluded, hungDisks } = this.faults
+    const { excluded } = this.faults
     if (excluded.size === 0) return this.slow
     const evidence = new Map(this.slow)
-    for (const node of excluded)
-      evidence.set(node, hungDisks.has(node) ? 'its disk hangs' : 'it has a broken link')
+    for (const node of excluded) evidence.set(node, faultOf(node, this.faults))
     return evidence
   }
 
@@ -60,6 +59,13 @@ export class DegradedBrokers {
   private notify(): void {
     for (const listener of this.listeners) listener()
   }
+}
+
+function faultOf(node: NodeId, { hungDisks, brokenLinks }: ClusterFaults): string {
+  if (hungDisks.has(node)) return 'its disk hangs'
+  if (brokenLinks.some(({ from, to }) => from === node || to === node))
+    return 'it has a broken link'
+  return 'its disk or a link has failed repeatedly; it works now, and returns if that lasts'
 }
 
 function placementKey({ excluded, unreachable }: ClusterFaults): string {

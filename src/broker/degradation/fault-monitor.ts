@@ -8,7 +8,7 @@ import * as s from '../../base/schema.ts'
 import { sleep } from '../../base/timing.ts'
 import { Exclusion } from '../../core/degradation/exclusion.ts'
 import { OwnFaults } from '../../core/degradation/own-faults.ts'
-import { type FaultReport, NO_REPORT } from '../../model/cluster/faults.ts'
+import { type FaultReport, NO_REPORT, type PeerPort } from '../../model/cluster/faults.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { LogSyncs } from '../../storage/wal/log-syncs.ts'
 import { type BrokerFaults, FAULT_REPORT, type LinkProbe } from '../../wire/peer/segments.ts'
@@ -38,8 +38,10 @@ export interface FaultMonitorOptions {
   readonly calls: Pick<PeerCalls, 'call' | 'register'>
   /** Whether every broker understands the messages. */
   isSupported(): boolean
-  /** The other live brokers that are neither stopping nor replaying their WAL. */
+  /** The other live brokers that are not stopping. */
   peers(): readonly PeerInfo[]
+  /** Whether the peer has restarted, and this broker has not heard that it serves. */
+  isRecovering(node: NodeId): boolean
   receivedAtMs(node: NodeId): number | undefined
   /** Every broker sends every other a message more often than this. */
   silenceMsMax(): number
@@ -75,12 +77,12 @@ export class FaultMonitor {
     const tick = (lateMs: number): boolean => this.tick(lateMs)
     this.ticker = new AdaptiveTicker({ clock, busyMs: TICK_MS, idleMs: ANNOUNCE_MS, tick })
     metrics.gauge('eastguard_disk_hung', 'Whether a sync of this broker does not return', () =>
-      Number(this.own.report().isDiskHung),
+      Number(this.own.report().disk === 'hung'),
     )
     metrics.gauge(
       'eastguard_unreachable_brokers',
       'Live brokers that this broker cannot reach',
-      () => this.own.report().unreachable.length,
+      () => this.own.report().unreachable.filter(({ hasRecovered }) => !hasRecovered).length,
     )
     this.ticker.wake()
   }
@@ -93,7 +95,7 @@ export class FaultMonitor {
 
   receive(from: NodeId, message: BrokerFaults | LinkProbe): void {
     if (this.stopped) return
-    if (message.kind === 'link-probe') return this.prober.receive(from, message)
+    if (message.kind === 'link-probe') return this.prober.receive(message)
     const before = this.reports.get(from)?.report ?? NO_REPORT
     this.reports.set(from, { report: message.report, atMs: this.now })
     this.ticker.wake()
@@ -118,12 +120,16 @@ export class FaultMonitor {
       .slice(0, CHECKED_PEERS)
     const [syncs, ...links] = await Promise.all([
       this.syncsInTime(),
-      ...next.map(async (node) => ({ node, ports: await this.prober.probe(node) })),
+      ...next.map(async (node) => ({
+        node,
+        ports: await this.failedPorts(node),
+        hasRecovered: false,
+      })),
     ])
-    const { longestSyncMs, isDiskHung, unreachable } = this.own.report()
+    const { longestSyncMs, disk, unreachable } = this.own.report()
     return {
       longestSyncMs,
-      isDiskHung: isDiskHung || !syncs,
+      disk: syncs ? disk : 'hung',
       unreachable: [...unreachable, ...links.filter(({ ports }) => ports.length > 0)],
     }
   }
@@ -158,7 +164,7 @@ export class FaultMonitor {
     if (lateMs >= STALL_MS) this.resumedAtMs = now
     this.refreshPeers(now)
     const { syncAgeMs } = this
-    const wasHung = own.report().isDiskHung
+    const wasHung = own.report().disk === 'hung'
     own.onSyncAge(wasHung ? syncAgeMs : Math.min(syncAgeMs, now - this.resumedAtMs), now)
     this.noteSilentPeers(now)
     const doubtful = own.doubtful()
@@ -195,12 +201,19 @@ export class FaultMonitor {
     const isSuspect = (): boolean => this.peers.get(node)?.state === 'suspect'
     const wasSuspect = isSuspect()
     this.probeAtMs.set(node, Number.POSITIVE_INFINITY)
-    const failed = await this.prober.probe(node)
+    const failed = await this.failedPorts(node)
     this.probeAtMs.set(node, startMs + ANNOUNCE_MS)
     const hasStalled =
       this.resumedAtMs > startMs || this.now - startMs > PROBE_TIMEOUT_MS + STALL_MS
     if (failed.length > 0 && hasStalled) return
     this.own.onProbed(node, failed, wasSuspect || isSuspect(), this.now)
+  }
+
+  /** A broker that is replaying its WAL answers only on the cluster port. */
+  private async failedPorts(node: NodeId): Promise<readonly PeerPort[]> {
+    const wasRecovering = this.options.isRecovering(node)
+    const failed = await this.prober.probe(node)
+    return wasRecovering && !failed.includes('cluster') ? [] : failed
   }
 
   private announce(nowMs: number): void {
@@ -234,6 +247,6 @@ export class FaultMonitor {
 }
 
 /** The part of a report whose change is announced at once. */
-function faultsOf({ longestSyncMs, isDiskHung, unreachable }: FaultReport): string {
-  return `${longestSyncMs > 0} ${isDiskHung} ${unreachable.map(({ node }) => node).join()}`
+function faultsOf({ longestSyncMs, disk, unreachable }: FaultReport): string {
+  return `${longestSyncMs > 0} ${disk} ${unreachable.map(({ node, hasRecovered }) => `${node} ${hasRecovered}`).join()}`
 }

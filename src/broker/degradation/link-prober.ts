@@ -8,12 +8,22 @@ import type { PeerPort } from '../../model/cluster/faults.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LinkProbe } from '../../wire/peer/segments.ts'
+import type { PeerMessage } from '../../wire/peer/shards.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 
 const PADDING = new Uint8Array(9216)
 const ECHO = { name: 'link.probe', request: s.blob, response: s.blob }
 /** Leaves time to answer a survey of the margin, which waits for probes. */
 export const PROBE_TIMEOUT_MS = 1500
+
+/** The answers to the probes among `messages`. A broker gives them from the start, before it serves. */
+export function answersToProbes(messages: readonly PeerMessage[]): readonly LinkProbe[] {
+  const answers: LinkProbe[] = []
+  for (const message of messages)
+    if (message.kind === 'link-probe' && !message.isAnswer)
+      answers.push({ ...message, isAnswer: true })
+  return answers
+}
 
 export class LinkProber {
   private readonly clock: Clock
@@ -39,9 +49,8 @@ export class LinkProber {
     return [...(cluster ? [] : ['cluster' as const]), ...(data ? [] : ['data' as const])]
   }
 
-  receive(from: NodeId, { id, isAnswer }: LinkProbe): void {
+  receive({ id, isAnswer }: LinkProbe): void {
     if (isAnswer) this.waiting.get(id)?.(true)
-    else this.send(from, { kind: 'link-probe', id, isAnswer: true })
   }
 
   stop(): void {

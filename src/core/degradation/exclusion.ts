@@ -5,6 +5,7 @@
 import {
   type BrokenLink,
   type ClusterFaults,
+  type DiskState,
   endsToExclude,
   type FaultReport,
   NO_FAULTS,
@@ -40,19 +41,26 @@ export class Exclusion {
   judge(facts: FaultFacts, nowMs: number): Verdict {
     const { live } = facts
     const reports = [...facts.reports].filter(([node]) => live.has(node))
-    const hungDisks = new Map(
-      reports.flatMap(([node, { isDiskHung, longestSyncMs }]) =>
-        isDiskHung ? [[node, longestSyncMs] as const] : [],
-      ),
-    )
-    const brokenLinks = reports.flatMap(([from, { unreachable }]) =>
-      unreachable.flatMap(({ node: to, ports }) => (live.has(to) ? { from, to, ports } : [])),
-    )
+    const disks = (state: DiskState): readonly (readonly [NodeId, number])[] =>
+      reports.flatMap(([node, { disk, longestSyncMs }]) =>
+        disk === state ? [[node, longestSyncMs] as const] : [],
+      )
+    const links = (hasRecovered: boolean): readonly BrokenLink[] =>
+      reports.flatMap(([from, { unreachable }]) =>
+        unreachable
+          .filter((link) => link.hasRecovered === hasRecovered && live.has(link.node))
+          .map(({ node: to, ports }) => ({ from, to, ports })),
+      )
+    const hungDisks = new Map(disks('hung'))
+    const brokenLinks = links(false)
     const before = this.reportedAtMs
     this.reportedAtMs = new Map(
       brokenLinks.map(keyOf).map((key) => [key, before.get(key) ?? nowMs]),
     )
-    if (hungDisks.size + brokenLinks.length === 0) return { faults: NO_FAULTS, suspects: [] }
+    if (
+      reports.every(([, { disk, unreachable }]) => disk === 'working' && unreachable.length === 0)
+    )
+      return { faults: NO_FAULTS, suspects: [] }
 
     // The first report of a faulty broker names one link, and so does not say which end to exclude.
     const ends = otherEnds(brokenLinks)
@@ -64,7 +72,16 @@ export class Exclusion {
       .filter((link) => isAmbiguous(link) && !before.has(keyOf(link)))
       .flatMap(({ from, to }) => [from, to])
     const decided = brokenLinks.filter((link) => !isAmbiguous(link))
-    const { excluded, coversLinks } = choose(facts, [...hungDisks.keys()], decided)
+    const { chosen, coversLinks } = choose(facts, [...hungDisks.keys()], decided)
+    // A broker in its quiet period works, so it gives up its place to one that does not.
+    const ranked = [
+      ...chosen,
+      ...disks('recovered')
+        .map(([node]) => node)
+        .sort(),
+    ]
+    ranked.push(...endsToExclude(avoiding(ranked, links(true)), facts.isLeaving))
+    const excluded = new Set([...new Set(ranked)].slice(0, minority(live.size)))
     const unreachable = coversLinks ? ends : NO_FAULTS.unreachable
     return { faults: { hungDisks, brokenLinks, excluded, unreachable }, suspects }
   }
@@ -75,14 +92,13 @@ function choose(
   facts: FaultFacts,
   hungDisks: readonly NodeId[],
   links: readonly BrokenLink[],
-): { readonly excluded: ReadonlySet<NodeId>; readonly coversLinks: boolean } {
+): { readonly chosen: readonly NodeId[]; readonly coversLinks: boolean } {
   const places = minority(facts.live.size)
   const outliers = hungDisks.filter((node) => hasSlowestDisk(facts, node))
   const hung = outliers.length <= places ? outliers : []
-  const others = links.filter(({ from, to }) => !hung.includes(from) && !hung.includes(to))
-  const all = [...hung, ...endsToExclude(others, facts.isLeaving)]
+  const all = [...hung, ...endsToExclude(avoiding(hung, links), facts.isLeaving)]
   const coversLinks = all.length <= places
-  return { excluded: new Set(coversLinks ? all : hung), coversLinks }
+  return { chosen: coversLinks ? all : hung, coversLinks }
 }
 
 /** Disks that share a storage network stall together, and pass the limit one after another. */
@@ -90,6 +106,10 @@ function hasSlowestDisk({ live, reports }: FaultFacts, node: NodeId): boolean {
   const syncMs = (of: NodeId): number => reports.get(of)?.longestSyncMs ?? 0
   const others = [...live].filter((other) => other !== node)
   return syncMs(node) >= PEER_FACTOR * upperMedian(others.map(syncMs))
+}
+
+function avoiding(nodes: readonly NodeId[], links: readonly BrokenLink[]): readonly BrokenLink[] {
+  return links.filter(({ from, to }) => !nodes.includes(from) && !nodes.includes(to))
 }
 
 function keyOf({ from, to }: BrokenLink): string {

@@ -24,6 +24,10 @@ class Fault {
   private quietMs = 0
   private endsAtMs = Number.NEGATIVE_INFINITY
 
+  get hasRecovered(): boolean {
+    return this.isActive && this.endsAtMs < Number.POSITIVE_INFINITY
+  }
+
   onFailing(nowMs: number): void {
     if (!this.isActive) this.quietMs = quietPeriodMs(this.quietMs, nowMs - this.endsAtMs, 0)
     this.isActive = true
@@ -59,12 +63,11 @@ export class OwnFaults {
   /** `ageMs` is that of the oldest unfinished sync; 0 if there is none. */
   onSyncAge(ageMs: number, nowMs: number): void {
     const peakMs = Math.round(this.syncs.record(ageMs, nowMs))
-    const isHung = ageMs >= this.hungMs
-    if (isHung) this.disk.onFailing(nowMs)
+    if (ageMs >= this.hungMs) this.disk.onFailing(nowMs)
     else this.disk.onWorking(nowMs)
-    if (this.disk.isActive && !isHung) return
-    // A shorter sync could neither count against this broker nor excuse another.
-    this.longestSyncMs = PEER_FACTOR * peakMs < this.hungMs ? 0 : peakMs
+    // A short sync can neither count against this broker nor excuse another. Nor does a relapse excuse one.
+    const isRelevant = PEER_FACTOR * peakMs >= this.hungMs && !this.disk.hasRecovered
+    this.longestSyncMs = isRelevant ? peakMs : 0
   }
 
   /** A connection was lost or could not be made. The peer had been silent since `sinceMs`. */
@@ -106,9 +109,10 @@ export class OwnFaults {
 
   report(): FaultReport {
     const unreachable = [...this.links].flatMap(([node, { fault, ports }]) =>
-      fault.isActive ? { node, ports } : [],
+      fault.isActive ? { node, ports, hasRecovered: fault.hasRecovered } : [],
     )
-    return { longestSyncMs: this.longestSyncMs, isDiskHung: this.disk.isActive, unreachable }
+    const disk = this.disk.hasRecovered ? 'recovered' : this.disk.isActive ? 'hung' : 'working'
+    return { longestSyncMs: this.longestSyncMs, disk, unreachable }
   }
 
   private linkTo(node: NodeId): Link {

@@ -5,9 +5,12 @@ import { type BrokenLink, endsToExclude, type FaultReport } from '../../model/cl
 import type { NodeId } from '../../model/ids.ts'
 import { isLive, type Survey } from './survey.ts'
 
-/** Adds the results of the brokers' checks. One that gave none, or whose disk hangs, is lost. */
+/**
+ * Adds the results of the brokers' checks. One that gave none, or whose disk hangs, is lost. A fault
+ * in its quiet period counts too, because it is likely to return.
+ */
 export function withFaults(survey: Survey, reports: ReadonlyMap<NodeId, FaultReport>): Survey {
-  const lost = [...survey.brokers.keys()].filter((node) => reports.get(node)?.isDiskHung !== false)
+  const lost = [...survey.brokers.keys()].filter((node) => reports.get(node)?.disk !== 'working')
   const brokenLinks = [...reports].flatMap(([from, { unreachable }]) =>
     unreachable.map(({ node: to, ports }): BrokenLink => ({ from, to, ports })),
   )

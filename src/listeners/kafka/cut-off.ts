@@ -112,7 +112,8 @@ export class CutOffRule {
 
   /** Call when closing the connection. Returns the reason. */
   dismiss(): string {
-    this.deps.dismissals.set(this.host, this.now())
+    // A shard may lack a quorum everywhere, and the host's other clients must not pay for that.
+    if (this.deps.broker.cluster.isCutOff()) this.deps.dismissals.set(this.host, this.now())
     return CUT_OFF
   }
 

@@ -9,17 +9,23 @@ export type PeerPort = (typeof PEER_PORTS)[number]
 interface Unreachable {
   readonly node: NodeId
   readonly ports: readonly PeerPort[]
+  /** The link works now, but it has failed repeatedly and is in its quiet period. */
+  readonly hasRecovered: boolean
 }
 
-/** A broker's own observations. A fault that keeps returning stays in it for a while after it ends. */
+/** A disk has `recovered` while it works, but has hung repeatedly and is in its quiet period. */
+export const DISK_STATES = ['working', 'hung', 'recovered'] as const
+export type DiskState = (typeof DISK_STATES)[number]
+
+/** A broker's own observations. */
 export interface FaultReport {
   /** The longest recent sync of the WAL or the journal, finished or not. 0 if all were short. */
   readonly longestSyncMs: number
-  readonly isDiskHung: boolean
+  readonly disk: DiskState
   readonly unreachable: readonly Unreachable[]
 }
 
-export const NO_REPORT: FaultReport = { longestSyncMs: 0, isDiskHung: false, unreachable: [] }
+export const NO_REPORT: FaultReport = { longestSyncMs: 0, disk: 'working', unreachable: [] }
 
 export interface BrokenLink {
   /** The broker that reported it. */
@@ -32,7 +38,7 @@ export interface ClusterFaults {
   /** The age of the sync on each broker whose disk hangs. */
   readonly hungDisks: ReadonlyMap<NodeId, number>
   readonly brokenLinks: readonly BrokenLink[]
-  /** The brokers that writes go on without. They are always fewer than half of the live ones. */
+  /** The brokers that writes go on without, also in a quiet period. Always fewer than half of the live ones. */
   readonly excluded: ReadonlySet<NodeId>
   /** For each broker, the other ends of its broken links. Empty if placement should ignore them. */
   readonly unreachable: ReadonlyMap<NodeId, ReadonlySet<NodeId>>

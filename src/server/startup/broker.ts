@@ -122,7 +122,7 @@ export async function startBroker(
   const isServing = (node: NodeId): boolean => control?.isServing(node) !== false
   monitor = monitorDegradation(member, opened, running, walSyncs, isServing)
   shutdown.add(async () => monitor?.stop())
-  faults = monitorFaults(member, opened, running, walSyncs, isServing)
+  faults = control && monitorFaults(member, opened, running, walSyncs, control)
   shutdown.add(async () => faults?.stop())
   return {
     broker,

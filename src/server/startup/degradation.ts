@@ -1,6 +1,7 @@
 // Connects the detection of slow brokers, hung disks and broken links to the logs, the transports and the membership.
 
 import type { Broker } from '../../broker/broker.ts'
+import type { ControlPlane } from '../../broker/control/control-plane.ts'
 import { reportIntervalMs } from '../../broker/coordinator/placement/load-reports.ts'
 import { DegradationMonitor } from '../../broker/degradation/degradation-monitor.ts'
 import { FaultMonitor } from '../../broker/degradation/fault-monitor.ts'
@@ -47,7 +48,7 @@ export function monitorFaults(
   opened: OpenedMetadata,
   broker: Broker,
   walSyncs: LogSyncs,
-  isServing: (node: NodeId) => boolean,
+  control: Pick<ControlPlane, 'isServing' | 'isStopping'>,
 ): FaultMonitor {
   const { log: metadata, degraded } = opened
   const { leaseTtlMs, replicaAckTimeoutMs } = settings.segmentTiming
@@ -64,7 +65,8 @@ export function monitorFaults(
       discovery
         .known()
         .filter(({ state }) => state === 'alive' || state === 'suspect')
-        .filter(({ nodeId }) => metadata.state.nodes.has(nodeId) && isServing(nodeId)),
+        .filter(({ nodeId }) => metadata.state.nodes.has(nodeId) && !control.isStopping(nodeId)),
+    isRecovering: (node) => !control.isServing(node),
     receivedAtMs: (node) => opened.receivedAtMs(node),
     silenceMsMax: () => 2 * reportIntervalMs(metadata.state),
     isLeaving: (node) => metadata.state.nodes.get(node)?.role !== 'member',

@@ -7,6 +7,7 @@ import { hasCode } from '../../base/has-code.ts'
 import { CAPABILITIES } from '../../broker/capabilities.ts'
 import { DegradedBrokers } from '../../broker/common/degraded-brokers.ts'
 import type { WallClocks } from '../../broker/common/wall-clocks.ts'
+import { answersToProbes } from '../../broker/degradation/link-prober.ts'
 import { checkFeatureLevel, reportFeatureLevel } from '../../broker/metadata/feature-level.ts'
 import { openShardedLog, type ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import { ShardRebalancer } from '../../broker/metadata/shards/shard-rebalancer.ts'
@@ -97,6 +98,7 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     options.recovery.isBanned(node) || log?.state.cluster?.recovery?.banned.includes(node) === true
   const receive: Receive = (from, messages) => {
     if (isBanned(from)) return
+    peers?.send(from, answersToProbes(messages))
     log?.shards.receive(from, messages)
     control?.receive(from, messages)
   }

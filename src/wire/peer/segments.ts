@@ -6,7 +6,7 @@ import { Truncated } from '../../base/cursor.ts'
 import { ERRORS, errorCodeOf } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
 import type { DelayReport } from '../../model/cluster/delays.ts'
-import { type FaultReport, PEER_PORTS } from '../../model/cluster/faults.ts'
+import { DISK_STATES, type FaultReport, PEER_PORTS } from '../../model/cluster/faults.ts'
 import { NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
 import {
   END_REASONS,
@@ -145,9 +145,13 @@ const DELAY_REPORT: s.Schema<DelayReport> = s.struct({
 
 export const FAULT_REPORT: s.Schema<FaultReport> = s.struct({
   longestSyncMs: VARINT,
-  isDiskHung: s.bool,
+  disk: s.choice(DISK_STATES),
   unreachable: s.list(
-    s.struct({ node: NODE_ID, ports: s.list(s.choice(PEER_PORTS), { count: s.u8 }) }),
+    s.struct({
+      node: NODE_ID,
+      ports: s.list(s.choice(PEER_PORTS), { count: s.u8 }),
+      hasRecovered: s.bool,
+    }),
   ),
 })
 

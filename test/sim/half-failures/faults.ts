@@ -15,7 +15,7 @@ export const CLUSTER_PORT_CLOSED = {
   isSilent: false,
 } as const
 export const DATA_PORT_CLOSED = { ...CLUSTER_PORT_CLOSED, ports: [DATA_PORT] }
-export const LARGE_PACKETS: HalfFailure = { kind: 'large-packets', ...TO_FAULTY, isOneWay: false }
+export const LARGE_PACKETS = { kind: 'large-packets', ...TO_FAULTY, isOneWay: false } as const
 /** Broker 1 reaches both. */
 export const PARTIAL_CUT: HalfFailure = { kind: 'partial-cut', from: [0], to: [2], isOneWay: false }
 

@@ -139,3 +139,62 @@ test('without UDP, everything works, one kind of alert says why, and a crash is 
     await run.start(2)
     await run.untilBack(2)
   }))
+
+for (const [name, earlier, later, withinMs] of [
+  ['a hung disk', HUNG, { ...HUNG, broker: 0 }, 5000],
+  ['a broken link', DATA_PORT_CLOSED, { ...LARGE_PACKETS, from: [1, 2], to: [0] }, 15_000],
+] as const) {
+  test(`a broker in its quiet period after ${name} gives its place to one that fails now [long]`, () =>
+    slowRun(1, async (run) => {
+      run.valueBytes = 2000
+      await run.beginLoaded(3, 4)
+      for (const ms of [8000, 8000, 20_000]) {
+        await run.cluster.until('it is back', () => run.degraded.length === 0, 60_000)
+        const recover = inject(run, earlier)
+        await run.cluster.sleep(ms)
+        recover()
+        await run.cluster.sleep(4000)
+      }
+      assert.deepEqual(run.degraded, [FAULTY])
+      assert.deepEqual(
+        (await alerts(run, 0)).filter((text) => /sync|answer/.test(text)),
+        [],
+      )
+      inject(run, later)
+      await pausesOnce(run, withinMs)
+      assert.deepEqual(run.degraded, [0])
+    }))
+}
+
+for (const restarted of [0, 2]) {
+  test(`a broken link is found again after broker ${restarted} restarts [long]`, () =>
+    slowRun(1, async (run) => {
+      await run.beginLoaded(3, 4)
+      inject(run, PARTIAL_CUT)
+      await run.cluster.sleep(10_000)
+      const { degraded } = run
+      run.cluster.kill(restarted)
+      await run.start(restarted)
+      await pausesOnce(run, 20_000)
+      assert.deepEqual([run.degraded, run.shardsOf(1).led], [degraded, 8])
+    }))
+}
+
+test('a follower with 500 ms syncs is left within 1.5 s, and a killed one within 100 ms', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    const follower = await run.topicWith('follower')
+    await run.startLoad()
+    const slowedMs = run.now
+    const recover = run.slowDisk(follower, () => 500)
+    await run.cluster.sleep(4000)
+    assert.ok(run.lastSlowSendMs(NORMAL_MS) - slowedMs < 1500)
+    recover()
+    await run.untilBack(follower)
+    await run.cluster.sleep(5000)
+    assert.notEqual(run.replicasOf(run.topics[0] ?? '')[0], follower)
+    const killedMs = run.now
+    run.cluster.kill(follower)
+    await run.cluster.sleep(3000)
+    assert.ok(run.slowestSince(killedMs) < 100, `${run.slowestSince(killedMs)} ms`)
+  }))

@@ -150,3 +150,14 @@ test('beside release 0.3.0 no fault is reported, and a closed port stops no topi
     await run.cluster.sleep(10_000)
     await staysQuick(run)
   }))
+
+test('a broker that replays its log for long has no broken link [long]', () =>
+  slowRun(1, async (run) => {
+    await run.beginLoaded(3, 3)
+    run.cluster.kill(FAULTY)
+    run.slowStart(FAULTY, 20_000)
+    const started = run.start(FAULTY)
+    for (const endMs = run.now + 25_000; run.now < endMs; await run.cluster.sleep(100))
+      assert.equal(run.cluster.machine(0).metrics.readGauge('eastguard_unreachable_brokers'), 0)
+    await started
+  }))

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check'
 import { ERRORS, type ErrorCode } from '../../../src/base/errors.ts'
-import { PEER_PORTS } from '../../../src/model/cluster/faults.ts'
+import { DISK_STATES, PEER_PORTS } from '../../../src/model/cluster/faults.ts'
 import {
   type AppendAnswer,
   type Entry,
@@ -327,8 +327,11 @@ const SEGMENT: {
     kind: fc.constant('broker-faults'),
     report: fc.record({
       longestSyncMs: whole,
-      isDiskHung: bool,
-      unreachable: fc.array(fc.record({ node, ports: fc.subarray([...PEER_PORTS]) }), few),
+      disk: fc.constantFrom(...DISK_STATES),
+      unreachable: fc.array(
+        fc.record({ node, ports: fc.subarray([...PEER_PORTS]), hasRecovered: bool }),
+        few,
+      ),
     }),
   }),
   'link-probe': fc.record({ kind: fc.constant('link-probe'), id: whole, isAnswer: bool }),

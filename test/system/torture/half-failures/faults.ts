@@ -67,14 +67,15 @@ export const FAULTS: Readonly<Record<FaultName, Fault>> = {
   'closed-port': {
     ...THREE_BROKERS,
     pauseMsMax: FAIL_OVER_MS,
-    needed: [],
+    needed: [1, 2],
     begin: ({ broker, host }) =>
       host.filter([`tcp dport ${broker.clusterPort} reject with tcp reset`]),
   },
   'large-packets': {
     ...THREE_BROKERS,
-    pauseMsMax: FAIL_OVER_MS,
-    needed: [],
+    // The bound of docs/operate/partitions.md. Connections hang only once they carry a large packet.
+    pauseMsMax: 15_000,
+    needed: [1, 2],
     begin: (first, others) => between([first], others, 'meta length > 1400 drop'),
   },
   'partial-cut': {
