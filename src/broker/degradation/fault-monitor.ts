@@ -165,7 +165,8 @@ export class FaultMonitor {
     this.refreshPeers(now)
     const { syncAgeMs } = this
     const wasHung = own.report().disk === 'hung'
-    own.onSyncAge(wasHung ? syncAgeMs : Math.min(syncAgeMs, now - this.resumedAtMs), now)
+    const ageMs = wasHung ? syncAgeMs : Math.min(syncAgeMs, now - this.resumedAtMs)
+    own.onSyncAge(ageMs, this.options.degraded.faults.excluded.has(this.options.nodeId), now)
     this.noteSilentPeers(now)
     const doubtful = own.doubtful()
     for (const node of doubtful) if (now >= (this.probeAtMs.get(node) ?? now)) void this.probe(node)

@@ -74,14 +74,9 @@ export class Exclusion {
     const decided = brokenLinks.filter((link) => !isAmbiguous(link))
     const { chosen, coversLinks } = choose(facts, [...hungDisks.keys()], decided)
     // A broker in its quiet period works, so it gives up its place to one that does not.
-    const ranked = [
-      ...chosen,
-      ...disks('recovered')
-        .map(([node]) => node)
-        .sort(),
-    ]
-    ranked.push(...endsToExclude(avoiding(ranked, links(true)), facts.isLeaving))
-    const excluded = new Set([...new Set(ranked)].slice(0, minority(live.size)))
+    const all = [...chosen, ...disks('recovered').map(([node]) => node)]
+    all.push(...endsToExclude(avoiding(all, links(true)), facts.isLeaving))
+    const excluded = new Set(new Set(all).size <= minority(live.size) ? all : chosen)
     const unreachable = coversLinks ? ends : NO_FAULTS.unreachable
     return { faults: { hungDisks, brokenLinks, excluded, unreachable }, suspects }
   }

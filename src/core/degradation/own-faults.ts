@@ -52,6 +52,7 @@ export class OwnFaults {
   private readonly hungMs: number
   private readonly disk = new Fault()
   private readonly syncs = new RecentPeak(SYNC_WINDOW_MS)
+  private isHung = false
   private longestSyncMs = 0
   private readonly links = new Map<NodeId, Link>()
 
@@ -60,11 +61,15 @@ export class OwnFaults {
     this.hungMs = hungMs
   }
 
-  /** `ageMs` is that of the oldest unfinished sync; 0 if there is none. */
-  onSyncAge(ageMs: number, nowMs: number): void {
+  /**
+   * `ageMs` is that of the oldest unfinished sync; 0 if there is none. A hang counts towards a quiet
+   * period only if this broker `isExcluded`, which it is not when the other disks are as slow.
+   */
+  onSyncAge(ageMs: number, isExcluded: boolean, nowMs: number): void {
     const peakMs = Math.round(this.syncs.record(ageMs, nowMs))
-    if (ageMs >= this.hungMs) this.disk.onFailing(nowMs)
-    else this.disk.onWorking(nowMs)
+    this.isHung = ageMs >= this.hungMs
+    if (!this.isHung) this.disk.onWorking(nowMs)
+    else if (isExcluded || this.disk.isActive) this.disk.onFailing(nowMs)
     // A short sync can neither count against this broker nor excuse another. Nor does a relapse excuse one.
     const isRelevant = PEER_FACTOR * peakMs >= this.hungMs && !this.disk.hasRecovered
     this.longestSyncMs = isRelevant ? peakMs : 0
@@ -111,7 +116,7 @@ export class OwnFaults {
     const unreachable = [...this.links].flatMap(([node, { fault, ports }]) =>
       fault.isActive ? { node, ports, hasRecovered: fault.hasRecovered } : [],
     )
-    const disk = this.disk.hasRecovered ? 'recovered' : this.disk.isActive ? 'hung' : 'working'
+    const disk = this.disk.hasRecovered ? 'recovered' : this.isHung ? 'hung' : 'working'
     return { longestSyncMs: this.longestSyncMs, disk, unreachable }
   }
 
