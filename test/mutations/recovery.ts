@@ -48,8 +48,8 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'truncate a longer copy of an open segment',
     file: 'src/core/metadata/recovery/topic-plan.js',
-    find: 'end === longest && ',
-    replace: '',
+    find: 'best.end < longest',
+    replace: 'false',
   },
   {
     name: 'record a contact without a majority',

@@ -30,14 +30,14 @@ import {
 import { decodeSnapshot } from '../../core/metadata/snapshot.ts'
 import { lastSegment } from '../../core/metadata/topic.ts'
 import type { MetadataState, Range, Topic } from '../../core/metadata/types.ts'
-import type { RecoveryReport } from '../../model/cluster/recovery.ts'
+import type { LostOffsets, RecoveryReport } from '../../model/cluster/recovery.ts'
 import {
   CLUSTER_SHARD,
   newTopicId,
   shardOfName,
   TOPIC_ID_RANDOM_BYTES,
 } from '../../model/cluster/shards.ts'
-import type { TopicId } from '../../model/ids.ts'
+import type { NodeId, TopicId } from '../../model/ids.ts'
 import { GENERATION_BASE, keyText } from '../../model/segment/key.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { Census } from './census.ts'
@@ -127,11 +127,19 @@ export async function planRecovery(
       completeAsOfMs,
       topics: state.topics.size,
     })),
-    losses: losses.slice(0, REPORTED_LOSSES_MAX),
+    losses: reportedLosses(losses),
     omittedLosses: Math.max(0, losses.length - REPORTED_LOSSES_MAX),
     orphanedSegments: listed.size + orphans.length,
   }
   return { restarts, commands, orphans, report }
+}
+
+/** Every partition of a restarted shard has a gap, so the other losses come first when room is short. */
+function reportedLosses(losses: readonly LostOffsets[]): readonly LostOffsets[] {
+  const rank = ({ isStateLost, isExact }: LostOffsets): number =>
+    isStateLost ? 0 : isExact ? 1 : 2
+  const kept = new Set(losses.toSorted((a, b) => rank(a) - rank(b)).slice(0, REPORTED_LOSSES_MAX))
+  return losses.filter((loss) => kept.has(loss))
 }
 
 async function loadShards(deps: Dependencies, census: Census): Promise<LoadedShard[]> {
@@ -237,9 +245,9 @@ async function recover(
   const open = [...plan.open]
   let sealed = topic
   for (const unproven of plan.unproven) {
-    const end = isAssignments ? undefined : await endOfCopy(deps, topic, unproven, purpose)
-    if (end === undefined) open.push(unproven.ifLost)
-    else sealed = sealBeforeGap(sealed, unproven, end, timeMs)
+    const best = isAssignments ? undefined : await bestCopy(deps, topic, unproven, purpose)
+    if (best === undefined) open.push(unproven.ifLost)
+    else sealed = sealBeforeGap(sealed, { ...unproven, holder: best.holder }, best.end, timeMs)
   }
   const { topicId } = topic
   const losses = { kind: 'RecoverTopic', topicId, timeMs, sealed: plan.sealed, open } as const
@@ -247,6 +255,26 @@ async function recover(
   const { result, topic: recovered = sealed } = recoverTopic(sealed, command)
   assert(result.ok, 'a recovery applies to the topic that it was planned for')
   return { command, recovered }
+}
+
+/** The copy with the most readable entries. Only a read shows damage, and the seal truncates all copies. */
+async function bestCopy(
+  deps: Dependencies,
+  topic: Topic,
+  unproven: UnprovenEnd,
+  purpose: Purpose,
+): Promise<{ holder: NodeId; end: CopyEnd } | undefined> {
+  const { longest, spares } = unproven
+  let best: { holder: NodeId; end: CopyEnd } | undefined
+  for (const copy of [{ node: unproven.holder, end: longest }, ...spares]) {
+    // If no longest copy is usable, the segment is lost, which leaves all copies to be exported.
+    const toBeat = best?.end.endEntry ?? longest - 1
+    if (copy.end <= toBeat) break
+    const holder = copy.node
+    const end = await endOfCopy(deps, topic, { ...unproven, holder }, purpose)
+    if (end !== undefined && end.endEntry > (best?.end.endEntry ?? -1)) best = { holder, end }
+  }
+  return best
 }
 
 function endOfCopy(

@@ -180,6 +180,77 @@ test('a write that waits for the recovery is stored once, after the gap [long]',
     )
   }))
 
+test('a write whose sync ends during the recovery is not acknowledged and then cut off [long]', () =>
+  simulateZones({}, async (cluster) => {
+    const { admin, client } = cluster
+    await admin.createTopic('t', { policy: { partitions: 1, replicationFactor: 1 } })
+    const producer = client.producer({ deliveryTimeoutMs: 120_000 })
+    const send = () => producer.send({ topic: 't', value: 'v' })
+    await send()
+    const [leader = 0] = await holdersOf(cluster, 't')
+    const { disk } = cluster.machine(leader)
+    let resume = (): void => {}
+    const resumed = new Promise<void>((resolve) => {
+      resume = resolve
+    })
+    disk.before = ({ kind, path }) => {
+      // The successor's range state is staged once the copy has been measured.
+      if (kind === 'write' && path.startsWith('staged/')) resume()
+      return kind === 'write' && path.startsWith('wal/') ? resumed : undefined
+    }
+    const sent = send()
+    await cluster.sleep(20)
+    const lost = await lose(cluster, ...[0, 1, 2].filter((i) => i !== leader))
+    const [{ offset }] = await Promise.all([
+      sent,
+      admin.recoverMetadata(lost),
+      cluster.sleep(10_000).then(resume),
+    ])
+    const stored = await readAll(client, 't', { onUnreadable: 'skip' })
+    assert.deepEqual(
+      stored.map((record) => record.offset),
+      [0, offset],
+    )
+  }))
+
+test('damage to the longest copy of an open segment does not shorten an intact one [long]', () =>
+  simulateZones({ zones: '     ' }, async (cluster) => {
+    const { admin, client } = cluster
+    await admin.createTopic('t', { policy: { partitions: 1, replicationFactor: 5 } })
+    const producer = client.producer({ deliveryTimeoutMs: 2000 })
+    const send = (i: number) => producer.send({ topic: 't', value: `record-${i}.`.padEnd(100_000) })
+    // More than the cache holds.
+    for (let i = 0; i < 60; i++) await send(i)
+    const holders = await holdersOf(cluster, 't')
+    const [intact = 0, damaged = 0] = holders.splice(3)
+    cluster.machine(intact).powerOff()
+    const unacknowledged = assert.rejects(send(60))
+    await cluster.sleep(50)
+    for (const broker of holders) cluster.machine(broker).powerOff()
+    await unacknowledged
+    await cluster.start(intact, { settings: { metadataRecovery: true } })
+    const { disk } = cluster.machine(damaged)
+    const path = disk.paths().find((each) => /topics\/t-.*\.log$/.test(each)) ?? assert.fail()
+    disk.flipBit(path, Buffer.from(disk.bytesOf(path)).indexOf('record-3.'), 0)
+    const { losses } = await admin.recoverMetadata(await lose(cluster, ...holders))
+    assert.equal(losses.find(({ topic }) => topic === 't')?.offset, 60)
+    assert.equal(await countRecords(cluster, 't'), 60)
+  }))
+
+test('the gaps of many partitions do not crowd known losses out of the preview [long]', () =>
+  simulateZones({}, async (cluster) => {
+    const { admin, client } = cluster
+    await admin.createTopic('many', { policy: { partitions: 10_000 } })
+    await admin.createTopic('single', { policy: { partitions: 1, replicationFactor: 1 } })
+    await client.producer().send({ topic: 'single', value: 'v' })
+    const [holder = 0] = await holdersOf(cluster, 'single')
+    const lost = await lose(cluster, holder, (holder + 1) % 3)
+    const { losses, omittedLosses } = await admin.recoverMetadata(lost, { dryRun: true })
+    assert.ok(omittedLosses > 0)
+    assert.equal(losses.at(-1)?.topic, 'single')
+    assert.equal(losses.at(-1)?.isStateLost, true)
+  }))
+
 test('a recovery fails on a full disk, and succeeds once there is room [long]', () =>
   simulateZones({}, async (cluster) => {
     await writePairs(cluster, 't', 5)

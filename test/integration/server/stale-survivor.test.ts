@@ -9,14 +9,22 @@ import type { RecoveryReport } from '../../../src/model/cluster/recovery.ts'
 import type { ApiRecordPage } from '../../../src/model/http-api.ts'
 import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
 import type { Cluster, Settings } from '../../../src/sim/cluster.ts'
+import { membershipOf } from '../../../src/sim/settings.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import { readAll } from '../../support/client/read.ts'
 import { first, locate, poll } from '../../support/kafka/partition.ts'
-import { atLevel, kafkaListener, SLOW_HEARTBEATS, WITH_HTTP } from '../../support/setups.ts'
+import {
+  atLevel,
+  kafkaListener,
+  SLOW_HEARTBEATS,
+  WITH_HTTP,
+  walrusListener,
+} from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { HttpClient } from '../listeners/http/client.ts'
+import { sendTo } from '../listeners/walrus/support.ts'
 import { OBJECT_STORE } from '../tiering/support.ts'
-import { bringBack, untilCaughtUp } from './zones.ts'
+import { bringBack, lose, untilCaughtUp } from './zones.ts'
 
 const GAP = 1e9
 const OLD = ['0 old', '1 old']
@@ -36,6 +44,7 @@ function recoverStale({ policy, settings, seen, unseen, after }: Story): Promise
   const settingsOf = (broker: number): Settings => ({
     ...WITH_HTTP,
     kafka: kafkaListener(broker),
+    walrus: walrusListener(broker),
     objectStore: OBJECT_STORE,
     metadataShards: 2,
     metadataTiming: SLOW_HEARTBEATS,
@@ -171,6 +180,40 @@ function kafkaAddress(broker: number): { host: string; port: number } {
   const { advertiseHost: host, port } = kafkaListener(broker)
   return { host, port }
 }
+
+test('a Walrus reader stops at the gap until its group is reset [long]', () =>
+  recoverStale({
+    async after(cluster) {
+      await write(cluster.client, 'new', 1)
+      const get = () => sendTo(cluster, 1, 'GET t')
+      assert.deepEqual([await get(), await get()], ['OK old', 'OK old'])
+      for (let i = 0; i < 2; i++) assert.match(await get(), new RegExp(`^ERR .* ${GAP + 2}$`))
+      await cluster.admin.resetOffsets('walrus.t', { offset: GAP + 2 }, { topic: 't' })
+      assert.deepEqual([await get(), await get()], ['OK new', 'EMPTY'])
+    },
+  }))
+
+test('an idle topic keeps its state through a second recovery, from a replacement [long]', () =>
+  recoverStale({
+    settings: { membership: membershipOf([0, 1, 2], 3_600_000) },
+    async after(cluster) {
+      const { admin, client } = cluster
+      await cluster.until(
+        async () => (await admin.describeCluster()).underReplicated === 0,
+        200_000,
+      )
+      const { losses } = await admin.recoverMetadata(await lose(cluster, 0, 2))
+      assert.deepEqual(
+        losses.map(({ offset, nextOffset, isStateLost }) => [offset, nextOffset, isStateLost]),
+        [[2, 2 * GAP + 2, false]],
+      )
+      for (const broker of [0, 2]) bringBack(cluster, broker, 'empty')
+      await untilCaughtUp(cluster)
+      await write(client, 'new', 1)
+      const records = (await read(client)).filter((line) => !line.startsWith('lost'))
+      assert.deepEqual(records, [...OLD, `${2 * GAP + 2} new`])
+    },
+  }))
 
 test('the preview dates the metadata to within a minute before the crash [long]', () => {
   let crashMs = 0

@@ -28,6 +28,10 @@ export interface Gap {
 /** An open segment of which `holder` has a copy. If that proves unusable, the segment is lost. */
 export interface UnprovenEnd {
   readonly holder: NodeId
+  /** The number of entries in its copy. */
+  readonly longest: number
+  /** The copies to use if damage makes the holder's shorter than they are. */
+  readonly spares: readonly { readonly node: NodeId; readonly end: number }[]
   readonly gap: Gap
   readonly ifLost: OpenRecovery
 }

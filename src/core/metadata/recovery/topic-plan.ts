@@ -100,9 +100,9 @@ export function planTopic(facts: TopicFacts): TopicPlan {
       } else if (!hasQuorum || !segment.replicas.some((node) => survivors.includes(node))) {
         const gap = gapAfter(facts, segment, later)
         const ifLost = { ...at, ...successorOf(facts, range, gap) }
-        const holder = hasWrongStart ? undefined : holderOf(facts, segment, copies)
-        if (holder === undefined) open.push(ifLost)
-        else unproven.push({ holder, gap, ifLost })
+        const holders = hasWrongStart ? undefined : holdersOf(facts, segment, copies)
+        if (holders === undefined) open.push(ifLost)
+        else unproven.push({ gap, ifLost, ...holders })
       }
     }
   }
@@ -148,23 +148,24 @@ function newReplicas(
   return holders.some((node) => replicas.includes(node)) ? undefined : holders.slice(0, 1)
 }
 
-/** A survivor that has both the longest copy of the open segment and its staged state. */
-function holderOf(
+/** A survivor that has both the longest copy of the open segment and its staged state, and its spares. */
+function holdersOf(
   { survivors }: TopicFacts,
   { replicas, token }: Segment,
   copies: readonly HeldSegment[],
-): NodeId | undefined {
+): Pick<UnprovenEnd, 'holder' | 'longest' | 'spares'> | undefined {
   // The segment has a true end or other replicas, which a new end would contradict.
   if (copies.some(({ node, end, isSealed }) => isSealed || (end > 0 && !replicas.includes(node))))
     return undefined
   // A seal at a shorter copy's end would truncate the others, which as orphans can be exported.
   const longest = highest(copies.map(({ end }) => end))
-  const [best] = copies
-    .filter(({ node, end }) => end === longest && replicas.includes(node))
+  const [best, ...spares] = copies
+    .filter(({ node }) => replicas.includes(node))
     .filter(({ states }) => token === '' || states.includes(token))
-    .sort((a, b) => Number(a.isDamaged) - Number(b.isDamaged))
-  if (best !== undefined || token !== '') return best?.node
-  return replicas.find((node) => survivors.includes(node))
+    .sort((a, b) => b.end - a.end || Number(a.isDamaged) - Number(b.isDamaged))
+  if (best !== undefined && best.end < longest) return undefined
+  const holder = best?.node ?? replicas.find((node) => token === '' && survivors.includes(node))
+  return holder === undefined ? undefined : { holder, longest, spares }
 }
 
 function gapAfter(
