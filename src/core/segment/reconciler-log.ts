@@ -1,7 +1,7 @@
 // A reconciler's log buffer and current fault. Each fault is logged once.
 
 import type { OpenSegment } from './open-segment.ts'
-import type { LogEffect } from './reconciler-types.ts'
+import type { Candidates, LogEffect } from './reconciler-types.ts'
 import type { EndReason } from './types.ts'
 
 type Detail = Readonly<Record<string, unknown>>
@@ -9,6 +9,7 @@ type Detail = Readonly<Record<string, unknown>>
 export class ReconcilerLog {
   /** The current fault, if any. */
   fault: string | undefined
+  private faultLevel: LogEffect['level'] | undefined
   private readonly lines: LogEffect[] = []
   private readonly baseFields: () => Detail
 
@@ -31,11 +32,12 @@ export class ReconcilerLog {
     this.lines.push({ kind: 'log', level: 'warn', text, detail: fields, timedOut })
   }
 
-  /** Sets the current fault and logs it if it changed. */
-  reportFault(text: string, detail: Detail = {}): void {
-    if (this.fault === text) return
+  /** Sets the current fault and logs it if it or its level changed. */
+  reportFault(text: string, detail: Detail = {}, level: LogEffect['level'] = 'error'): void {
+    if (this.fault === text && this.faultLevel === level) return
     this.fault = text
-    this.log('error', text, detail)
+    this.faultLevel = level
+    this.log(level, text, detail)
   }
 
   /** Reports a fault that many segments may share, such as too few brokers. */
@@ -50,9 +52,15 @@ export class ReconcilerLog {
   }
 }
 
-export function reportUnavailable(report: ReconcilerLog, { fencing }: OpenSegment): void {
+/** It is only a warning while no replica has answered and all are alive, since they may just be busy. */
+export function reportUnavailable(
+  report: ReconcilerLog,
+  { fencing, replicas }: OpenSegment,
+  candidates: Candidates,
+): void {
+  const mayBeBusy = replicas.every((node) => candidates.alive(node) && fencing?.has(node) !== true)
   const text = 'unavailable: no reachable replica of the open segment is known to be complete'
-  report.reportFault(text, { answers: fencing?.describeAnswers() })
+  report.reportFault(text, { answers: fencing?.describeAnswers() }, mayBeBusy ? 'warn' : 'error')
 }
 
 /** Reports an end that would drop readable entries. Only a forced end may do that. */

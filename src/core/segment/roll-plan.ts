@@ -25,7 +25,7 @@ export function planEnd(known: PlanningInput, nowMs: number): SuccessorPlan | un
   const found = open.findEnd(candidates, nowMs, known.timing)
   if (found === undefined) return undefined
   if (found === 'unavailable') {
-    reportUnavailable(report, open)
+    reportUnavailable(report, open, candidates)
     return undefined
   }
   if (isDamaged(report, open, found)) {

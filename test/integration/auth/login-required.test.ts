@@ -59,6 +59,9 @@ test('every broker API call that accesses a resource requires a login', async ()
   )
   assert.deepEqual(open, [
     'access.allows',
+    // The Kafka listener asks these to decide whether it closes a connection.
+    'cluster.isCutOff',
+    'cluster.isStale',
     // Kafka's ApiVersions reports them before the login.
     'cluster.featureLevels',
     'records.keepOrder',

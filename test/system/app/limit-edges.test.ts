@@ -118,8 +118,7 @@ async function withBroker(
     await broker.exited
   }
   assert.equal(await broker.exited, signal === 'SIGTERM' ? 0 : signal, broker.log())
-  // On a busy machine, the first fence after a start can time out. It is sent again.
-  assert.equal(broker.log().match(/^(?!.*"no answer").*"level":"error".*/gm), null)
+  assert.equal(broker.log().match(/^.*"level":"error".*/gm), null)
 }
 
 async function writeRecords({ client }: Running): Promise<void> {
