@@ -116,6 +116,7 @@ async function startAdminListener(startup: Startup): Promise<Address> {
       notReady: () => fatal.reason ?? startup.notReady ?? startup.removal?.reason,
       notCaughtUp: () => startup.arrival?.obstacle,
       isCutOff: () => startup.contact?.isCutOff === true,
+      hasBrokenLink: () => startup.hasBrokenLink?.() === true,
     },
   )
   shutdown.add(() => {
@@ -245,6 +246,7 @@ async function serve(
   discovery.advertiseListeners(listeners.addresses)
   startup.arrival = started.broker.margins?.arrival
   startup.contact = metadata.log.shards.contact
+  startup.hasBrokenLink = () => metadata.degraded.isExcludedForLink(dataDir.nodeId)
   startup.removal = watchRemoval(startup, dataDir, metadata.log)
   shutdown.add(async () => startup.removal?.stop())
   // The first shutdown step transfers range leadership, so that no produce request fails.

@@ -31,6 +31,10 @@ export class DegradedBrokers {
     return this.faults.unreachable.get(node) ?? NONE
   }
 
+  isExcludedForLink(node: NodeId): boolean {
+    return this.faults.excluded.has(node) && this.unreachableFrom(node).size > 0
+  }
+
   /** Ranks brokers as coordinators, which must reach all others. 0 for one without any fault. */
   penaltyOf(node: NodeId): number {
     return this.has(node) ? Number.MAX_SAFE_INTEGER : this.unreachableFrom(node).size

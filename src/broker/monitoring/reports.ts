@@ -2,6 +2,7 @@
 
 import * as z from 'zod'
 import { EastGuardError } from '../../base/errors.ts'
+import { otherEnds } from '../../model/cluster/faults.ts'
 import {
   ALERT_SCOPES,
   ALERT_SEVERITIES,
@@ -76,14 +77,19 @@ export function clusterReports(
       all
         .filter(({ isAlive, nodeId }) => isAlive && nodeId !== calls.nodeId)
         .map(async ({ nodeId, nodeNumber }) => ({
+          nodeId,
           subject: String(nodeNumber),
           reply: await calls.call(nodeId, method, null, TIMEOUT_MS).catch(toEastGuardError),
         })),
     )
   return {
     async alerts(context) {
-      const remote = (await askPeers(brokers(context), ALERTS)).flatMap(({ subject, reply }) => {
+      const replies = await askPeers(brokers(context), ALERTS)
+      const unreachable = otherEnds(monitor.cluster().faults.brokenLinks).get(calls.nodeId)
+      const remote = replies.flatMap(({ nodeId, subject, reply }) => {
         if (!(reply instanceof EastGuardError)) return reply
+        // The broker is alive, and LinkBroken says why it does not report.
+        if (unreachable?.has(nodeId) === true) return []
         const message = `broker ${subject} did not report its health (${reply.code})`
         return alertOf({ name: 'BrokerDown', subject, message }, 0)
       })

@@ -352,14 +352,15 @@ export function recordJson(record: ConsumerRecord): Record<string, Json> {
 /** Reports skipped records on standard error or, without the flag, fails and names it. */
 function unreadableHandler(
   out: Output,
-  { skipUnreadable, isolation }: ConsumeOptions,
+  { skipUnreadable, isolation, group }: ConsumeOptions,
 ): (records: UnreadableRecords) => void {
   return ({ topic, partition, offset, nextOffset, error }) => {
     const { code, message, detail } = error
     if (skipUnreadable !== true) {
       const mayLackOutcomes = code === 'RECORDS_LOST' && isolation !== 'read-uncommitted'
       const first = mayLackOutcomes ? 'try --isolation read-uncommitted; otherwise ' : ''
-      const hint = `${first}add --skip-unreadable, or continue with --partition ${partition} --offset ${nextOffset}`
+      const start = `, or continue with --partition ${partition} --offset ${nextOffset}`
+      const hint = `${first}add --skip-unreadable${group === undefined ? start : ''}`
       throw new EastGuardError(code, message, { cause: error, detail, hint })
     }
     const skipped = { code, message, topic, partition, offset, next_offset: nextOffset }

@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
+import type { ClusterInfo } from '../../client/api.ts'
 import { RECOVERY_RUNBOOK, type RecoveryReport } from '../../model/cluster/recovery.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
@@ -46,9 +47,10 @@ async function recover(
   flags: Flags,
 ): Promise<void> {
   const { client, out, signal } = context
-  await reachSurvivor(context)
+  const cluster = await reachSurvivor(context)
   const preview = await client.admin().recoverMetadata(names, { signal, dryRun: true })
   if (!out.json) await show(out, preview)
+  if (preview.isNeeded) warnOfUnknownAddresses(out, preview, cluster)
   if (flags.dryRun || !preview.isNeeded) {
     if (out.json) await out.document(documentOf(preview, false))
     return
@@ -79,9 +81,9 @@ async function recover(
 }
 
 /** Fails early, where the recovery's own call would keep trying for minutes. */
-async function reachSurvivor({ client, call }: CommandContext): Promise<void> {
+async function reachSurvivor({ client, call }: CommandContext): Promise<ClusterInfo> {
   try {
-    await client.admin().describeCluster(call)
+    return await client.admin().describeCluster(call)
   } catch (cause) {
     if (!(cause instanceof EastGuardError) || !(cause.retriable || cause.code === 'TIMEOUT'))
       throw cause
@@ -92,7 +94,17 @@ async function reachSurvivor({ client, call }: CommandContext): Promise<void> {
   }
 }
 
-function showBrokers({ brokers }: RecoveryReport): string {
+/** A survivor that has restarted has forgotten the addresses at which the client would look for them. */
+function warnOfUnknownAddresses(out: Output, report: RecoveryReport, cluster: ClusterInfo): void {
+  const known = new Set(cluster.brokers.flatMap(({ nodeId, host }) => (host === '' ? [] : nodeId)))
+  const brokers = report.brokers.filter(({ nodeId }) => !known.has(nodeId))
+  if (brokers.length === 0) return
+  out.warn(
+    `the survivors do not know the addresses of ${showBrokers({ brokers })}, so only the seeds were asked whether those brokers still run; make sure that --seeds includes their addresses`,
+  )
+}
+
+function showBrokers({ brokers }: Pick<RecoveryReport, 'brokers'>): string {
   return brokers
     .map(({ nodeId, nodeNumber, name }) => `${nodeNumber} (${name || nodeId})`)
     .join(', ')
@@ -112,6 +124,7 @@ async function show(out: Output, report: RecoveryReport): Promise<void> {
       'if describe-cluster still lists a dead broker as a member, run remove-broker with its number; a replacement may have its name',
     )
   }
+  if (!isNeeded && losses.length > 0) await out.line('these offsets were lost earlier:')
   if (isNeeded || losses.length > 0) await showLosses(out, report)
   if (orphanedSegments > 0)
     await out.line(`segments whose records only export-orphans can read: ${orphanedSegments}`)
@@ -125,6 +138,9 @@ async function showLosses(out: Output, report: RecoveryReport): Promise<void> {
   if (losses.length === 0) return await out.line('every segment has a copy')
   if (losses.length + omittedLosses > LOSSES_SHOWN) {
     await out.table(['topic', 'partitions', 'lost records', 'unknown ends'], lossesByTopic(losses))
+    await out.line(
+      'an unknown end is a gap in the offsets, which may hide any number of further records',
+    )
     if (omittedLosses > 0) out.warn(`the report lacks ${plural(omittedLosses, 'further span')}`)
     return await out.line('--json lists the spans of lost offsets')
   }
@@ -152,7 +168,12 @@ function lossesByTopic(losses: RecoveryReport['losses']): (string | number)[][] 
   }
   return [...topics]
     .sort(([a], [b]) => Number(isSystemTopic(a)) - Number(isSystemTopic(b)))
-    .map(([topic, { partitions, records, ends }]) => [topic, partitions.size, records, ends])
+    .map(([topic, { partitions, records, ends }]) => [
+      topic,
+      partitions.size,
+      ends === 0 ? records : `${records} or more`,
+      ends,
+    ])
 }
 
 function* warningsOf({ shards, losses }: RecoveryReport): Generator<string> {

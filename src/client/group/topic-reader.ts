@@ -234,7 +234,10 @@ function withGroupHint(error: unknown, group: string): EastGuardError | undefine
   if (code === 'OFFSET_OUT_OF_RANGE')
     hint = `set onOffsetOutOfRange: 'earliest', or move group '${group}' with reset-offsets to earliest, using ${only}`
   else if ((code === 'DECODE_FAILED' || code === 'RECORDS_LOST') && 'nextOffset' in detail)
-    hint = "set the consumer's onUnreadable option to skip them"
+    // An error that the application's own `onUnreadable` has thrown keeps its hint.
+    hint = error.hint.includes('onUnreadable')
+      ? "set the consumer's onUnreadable option to skip them"
+      : error.hint
   else return undefined
   return new EastGuardError(code, message, { hint, detail, cause })
 }

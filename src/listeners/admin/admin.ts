@@ -3,7 +3,7 @@
 //   /healthz            200 while the process runs
 //   /readyz             200 when requests are taken; 503 while starting or stopping
 //   /readyz/caught-up   the same, once the broker has its votes and copies
-//   /readyz/connected   the same as /readyz, but 503 while the broker reaches no metadata quorum
+//   /readyz/connected   the same as /readyz, but 503 while the broker reaches no quorum or has a broken link
 //   /metrics            the Prometheus text format
 
 import { utf8 } from '../../base/bytes.ts'
@@ -16,6 +16,7 @@ import { memoryOfRequest } from '../common/http-memory.ts'
 const PATHS = ['/healthz', '/readyz', '/readyz/caught-up', '/readyz/connected', '/metrics']
 const CUT_OFF =
   'the broker reaches no metadata quorum: it is cut off from the other brokers, or they are down'
+const BROKEN_LINK = 'the broker is excluded, because its link to another broker is broken'
 
 export interface AdminState {
   /** Serves all other paths. Undefined unless `http_api` is on. */
@@ -27,6 +28,8 @@ export interface AdminState {
   /** What a ready broker still waits for, or undefined if it has caught up. */
   notCaughtUp(): string | undefined
   isCutOff(): boolean
+  /** Whether writes go on without this broker because it cannot reach the brokers that take them. */
+  hasBrokenLink(): boolean
 }
 
 export function serveAdmin(http: Http, address: Address, state: AdminState): Promise<Listener> {
@@ -44,7 +47,8 @@ export function serveAdmin(http: Http, address: Address, state: AdminState): Pro
 }
 
 function notConnected(state: AdminState): string | undefined {
-  return state.notReady() ?? (state.isCutOff() ? CUT_OFF : undefined)
+  const fault = state.isCutOff() ? CUT_OFF : state.hasBrokenLink() ? BROKEN_LINK : undefined
+  return state.notReady() ?? fault
 }
 
 async function answer(state: AdminState, request: HttpRequest): Promise<HttpResponse> {

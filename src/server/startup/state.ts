@@ -18,5 +18,6 @@ export interface Startup extends ServerOptions {
   httpApi?: HttpApi | undefined
   arrival?: Arrival | undefined
   contact?: PeerContact | undefined
+  hasBrokenLink?: () => boolean
   removal?: DecommissionWatcher | undefined
 }

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HalfFailure } from '../../../src/sim/faults/half-failures.ts'
+import { statusAt } from '../../integration/server/probes.ts'
 import { NORMAL_MS, type SlowRun, slowRun } from '../slow-brokers/run.ts'
 import {
   CLUSTER_PORT_CLOSED,
@@ -52,7 +53,12 @@ for (const [index, [name, fault, withinMs, alert]] of FAULTS.entries()) {
       assert.deepEqual(run.degraded, [FAULTY])
       assert.deepEqual([run.openSegmentsOn(FAULTY), run.shardsOf(FAULTY).led], [0, 0])
       assert.ok((await alerts(run, 0)).some((message) => alert.test(message)))
-      for (const asked of run.all) assert.equal(await canStop(run, asked, 2), false)
+      for (const asked of run.all) {
+        assert.equal(await canStop(run, asked, 2), false)
+        assert.ok(!(await alerts(run, asked)).some((message) => /did not report/.test(message)))
+        const status = await statusAt(run.cluster, asked, '/readyz/connected')
+        assert.equal(status, asked === FAULTY && fault !== HUNG ? 503 : 200)
+      }
       assert.equal(await canStop(run, 0, FAULTY), true)
       recover()
       await run.untilBack(FAULTY)

@@ -135,6 +135,8 @@ test("repair reports a damaged segment's losses, and makes the rest readable onl
       '--isolation=read-uncommitted',
     ])
     assert.match(uncommitted.err, /^ +add --skip-unreadable/m)
+    const grouped = await run('eg-cli', [...seeds, 'consume', 't', '--group=g'])
+    assert.match(grouped.err, /add --skip-unreadable$/m)
     const skip = [...seeds, 'consume', 't', '--skip-unreadable']
     const all = await run('eg-cli', [...skip, '--raw'])
     assert.deepEqual([all.code, all.out], [0, before.out + behind.out])

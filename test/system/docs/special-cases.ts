@@ -220,7 +220,11 @@ ${startBroker(4)}
   {
     page: 'docs/operate/recover-metadata.md',
     containing: 'survivor:',
-    edits: [['survivor', '127.0.0.1']],
+    edits: [
+      ['survivor', '127.0.0.1'],
+      ['lost-2:2921', '127.0.0.1:2931'],
+      ['lost-3:2921', '127.0.0.1:2941'],
+    ],
     prints: /lost brokers: 2 /,
   },
   {

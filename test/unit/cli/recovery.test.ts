@@ -22,10 +22,10 @@ const REPORT: RecoveryReport = {
   orphanedSegments: 1,
 }
 
-async function run(line: string, answer?: boolean, report = REPORT) {
+async function run(line: string, answer?: boolean, report = REPORT, host = 'b') {
   const changes: unknown[] = []
   const admin = {
-    describeCluster: async () => ({}),
+    describeCluster: async () => ({ brokers: [{ nodeId: LOST, host }] }),
     async recoverMetadata(lost: unknown, { dryRun = false }) {
       if (!dryRun) changes.push(lost)
       return report
@@ -89,6 +89,12 @@ test('the preview of a 0.3.0 broker does not claim that nothing is lost', async 
   assert.match(text, /may have missed some.*offsets are used again.*changes of any age/s)
 })
 
+test('the preview warns if it could not look for a lost broker at its address', async () => {
+  const warning = /do not know the addresses of 2 \(b\).*--seeds/
+  assert.match((await run('recover-metadata b --dry-run', false, REPORT, '')).text, warning)
+  assert.doesNotMatch((await run('recover-metadata b --dry-run')).text, warning)
+})
+
 test('an export goes on after damage, and then fails', async () => {
   const { status, text } = await run('export-orphans')
   assert.equal(status, 'rejected')
@@ -107,5 +113,5 @@ test("a long preview has one row for each topic, with the users' topics first", 
     })),
   )
   const { text } = await run('recover-metadata 2 --dry-run', undefined, { ...REPORT, losses })
-  assert.match(text, / a\W+15\W+40\W+10\W+z .* __eastguard_offsets /s)
+  assert.match(text, / a\W+15\W+40 or more\W+10\W+z .* __eastguard_offsets /s)
 })
