@@ -15,6 +15,7 @@ import { type ObjectStore } from '../../ports/object-store.ts'
 import type { Random } from '../../ports/random.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { StartWorker } from '../../ports/worker.ts'
+import type { DegradedBrokers } from './degraded-brokers.ts'
 import type { FilterRequest, FilterResponse } from './filter-messages.ts'
 
 export interface BrokerPorts {
@@ -132,6 +133,8 @@ export interface BrokerOptions extends ReplicationOptions, ReloadableOptions {
   readonly contact?: PeerContact
   /** Whether the shard's latest read barrier has timed out. */
   isShardStale?(shard: number): boolean
+  /** The broken links between brokers. */
+  readonly links?: Pick<DegradedBrokers, 'isExcludedForLink' | 'unreachableFrom'>
   /** The default topic policy for a replication factor. */
   readonly defaultPolicy: (replicationFactor: number) => TopicPolicy
   readonly defaultReplicationFactor: number

@@ -82,6 +82,7 @@ export function recordsApi(deps: Dependencies): RecordsApi {
 
 function orderedDeps(deps: Dependencies): OrderedDeps {
   const { partitions, store, router, options } = deps
+  const { links } = options
   return {
     clock: router.clock,
     calls: router.calls,
@@ -93,6 +94,9 @@ function orderedDeps(deps: Dependencies): OrderedDeps {
         .flatMap(({ nodeId, state, kafka }) =>
           (state === 'alive' || state === 'suspect') && kafka ? [nodeId] : [],
         ),
+    hasBrokenLink: () => links?.isExcludedForLink(options.nodeId) === true,
+    isUnreachable: (peer) =>
+      links?.isExcludedForLink(peer) === true && links.unreachableFrom(options.nodeId).has(peer),
     isStopped: () => deps.isStopped(),
     produceLocally: (request) => partitions.produce(request),
     commit: () => {

@@ -116,7 +116,7 @@ export async function startBroker(
   await settleRecovered(parts, (done, of) => recovering('applying segment ends', done, of))
   await fatal.unlessAborted(dataDir.confirm('wal'))
 
-  const running = new Broker(brokerOptions(startup, member, metadata, bound), parts)
+  const running = new Broker(brokerOptions(startup, member, opened, bound), parts)
   broker = running
   shutdown.add(() => running.stop())
   const isServing = (node: NodeId): boolean => control?.isServing(node) !== false
@@ -139,7 +139,7 @@ export async function startBroker(
 function brokerOptions(
   { settings, version, memory }: Startup,
   { dataDir, cluster, discovery }: MetadataOptions,
-  metadata: ShardedLog,
+  { log: metadata, degraded }: OpenedMetadata,
   bound: ListenerAddresses,
 ): BrokerOptions {
   return {
@@ -151,6 +151,7 @@ function brokerOptions(
     shards: () => metadata.shards.memberships(),
     contact: metadata.shards.contact,
     isShardStale: (shard) => metadata.shards.isStale(shard),
+    links: degraded,
     quorum() {
       const addresses = new Map(discovery.known().map((peer) => [peer.nodeId, peer.cluster]))
       const port = discovery.address?.port

@@ -153,8 +153,12 @@ export class DrainBarrier {
 
   private async run(key: string, client: number, round: Round): Promise<void> {
     if (this.gathering.get(key) === round) this.gathering.delete(key)
+    // A broker behind a broken link delays every call, so it is asked only while it may still hold
+    // batches from before the move. After that it counts as down.
+    const isSettled = this.deps.clock.wall() - round.movedAtMs >= DRAIN_MS_MAX
+    const peers = this.deps.kafkaPeers().filter((n) => !(isSettled && this.deps.isUnreachable(n)))
     await Promise.all(
-      this.deps.kafkaPeers().map(async (node) => {
+      peers.map(async (node) => {
         if (!(await this.ask(node, client, round))) round.hasFailed = true
       }),
     )

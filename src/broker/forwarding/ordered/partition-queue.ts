@@ -401,16 +401,20 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     const segment = runtime.openSegment(partition)?.segment
     if (this.retries === undefined || this.retries.segment !== segment)
       this.retries = { count: 0, sinceMs: clock.monotonic(), segment }
-    const { input, isClosed } = this.connection
-    const isLate = input.hidesMoves()
-      ? this.leftMs(oldest) <= ANSWER_MS
-      : clock.monotonic() - this.retries.sinceMs >=
-        (this.leads || this.isLeaderWaiting ? ORDERED_LEASE_WAIT_MS : RETRY_FOR_MS)
+    const isLate = this.isLate(oldest, clock.monotonic() - this.retries.sinceMs)
     // A client that has disconnected sends its unacknowledged batches again itself.
-    const isAbandoned = isClosed && oldest.request.acks !== ACKS_NONE
+    const isAbandoned = this.connection.isClosed && oldest.request.acks !== ACKS_NONE
     if (((isLate || isAbandoned) && this.retries.count > 0) || this.deps.isStopped())
       this.failAll(reason)
     else await sleep(clock, backoffMs(++this.retries.count, BACKOFF_MS_MIN, BACKOFF_MS_MAX))
+  }
+
+  /** Whether the client must now look for the leader itself. */
+  private isLate(oldest: QueuedBatch, retriedMs: number): boolean {
+    // This broker may never learn of a move, or never reach the new leader.
+    if (this.deps.hasBrokenLink() && retriedMs >= RETRY_FOR_MS) return true
+    if (this.connection.input.hidesMoves()) return this.leftMs(oldest) <= ANSWER_MS
+    return retriedMs >= (this.leads || this.isLeaderWaiting ? ORDERED_LEASE_WAIT_MS : RETRY_FOR_MS)
   }
 
   private failAll(reason: string): void {

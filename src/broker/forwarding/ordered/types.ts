@@ -15,6 +15,10 @@ export interface OrderedDeps {
   readonly metadata: Pick<MetadataLog, 'readBarrier'>
   /** The other brokers that have a Kafka listener and may be alive. */
   kafkaPeers(): readonly NodeId[]
+  /** Whether writes go on without this broker because it has a broken link. */
+  hasBrokenLink(): boolean
+  /** Whether writes go on without the peer, and its link to this broker is broken. */
+  isUnreachable(peer: NodeId): boolean
   /** Appends to a local leader, or refuses the batch with a redirect. */
   produceLocally(request: ProduceRequest): void
   commit(): void

@@ -24,6 +24,7 @@ test('the pauses between the drains of a busy connection do not count towards th
     clock,
     calls,
     kafkaPeers: () => ['peer'],
+    isUnreachable: () => false,
   } as unknown as OrderedDeps)
   const input = { client: () => 1, hasUnread: () => true }
   const connection = { input, awaited: new Set() } as unknown as ProducerConnection
@@ -38,5 +39,37 @@ test('the pauses between the drains of a busy connection do not count towards th
       assert.equal(answered, partition + 1)
       await sleep(clock, 500)
     }
+  })
+})
+
+test('a broker behind a broken link is asked only for 20 s after the move', async () => {
+  const clock = new SimClock()
+  const asked: string[] = []
+  const barrier = new DrainBarrier({
+    clock,
+    calls: {
+      async call(node: string) {
+        asked.push(node)
+        return { hasRecentWrite: false }
+      },
+    },
+    kafkaPeers: () => ['healthy', 'unreachable'],
+    isUnreachable: (node: string) => node === 'unreachable',
+  } as unknown as OrderedDeps)
+  const input = { client: () => 1, hasUnread: () => false }
+  const connection = { input, awaited: new Set() } as unknown as ProducerConnection
+  const drain = {
+    partition: { topicId: topicId('1'.repeat(32)), partition: 0, epoch: 2 },
+    term: { epoch: 2, openedAtMs: clock.wall(), movedAtMs: 0 },
+    isSequenced: false,
+    limitMs: 3000,
+  }
+  await driven(clock, async () => {
+    await sleep(clock, 19_000)
+    assert.equal(await barrier.drain(connection, drain), true)
+    assert.deepEqual(asked.splice(0), ['healthy', 'unreachable'])
+    await sleep(clock, 1000)
+    assert.equal(await barrier.drain(connection, drain), true)
+    assert.deepEqual(asked, ['healthy'])
   })
 })
