@@ -6,10 +6,10 @@ import { MarginMeter } from '../../../src/broker/margin/margin-meter.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { brokerHost, CLUSTER_PORT } from '../../../src/sim/settings.ts'
 import { REQUIRED } from '../../support/access.ts'
+import { responseAt, statusAt } from '../../support/probes.ts'
 import { FIVE_VOTERS, secured } from '../../support/setups.ts'
 import { alertOf, simulate, type TestSetup, timed } from '../../support/simulate.ts'
 import { cutOff, reconnect } from '../links.ts'
-import { statusAt } from './probes.ts'
 
 const SETTLED: TestSetup = { warmUpMs: 20_000 }
 const ONE_SHARD: TestSetup = { settings: { metadataShards: 1 } }
@@ -78,8 +78,18 @@ test('a broker without votes counts as cut off only when it is', () =>
 test('a broker that has lost only the leader of every shard is not cut off', () =>
   simulate(SETTLED, ONE_SHARD, async (cluster) => {
     const leader = shardLeader(cluster)
-    cutOff(cluster, brokerHost(leader), [brokerHost((leader + 1) % 3)])
-    assert.deepEqual(await dropped(cluster, 60_000), [])
+    const follower = (leader + 1) % 3
+    cutOff(cluster, brokerHost(leader), [brokerHost(follower)])
+    for (const untilMs = cluster.now + 60_000; cluster.now < untilMs; await cluster.sleep(100)) {
+      for (const broker of cluster.machines.keys()) {
+        const { body } = await responseAt(cluster, broker, '/readyz/connected')
+        assert.doesNotMatch(String(body), /cut off/)
+      }
+    }
+    // Writes leave one end of the broken link, and a load balancer drops only that one.
+    const [end, ...others] = await dropped(cluster, 10_000)
+    assert.ok(end === leader || end === follower)
+    assert.deepEqual(others, [])
   }))
 
 test('neither an election nor a pause of its own cuts a broker off', () =>

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { readAll } from '../../support/client/read.ts'
+import { statusAt } from '../../support/probes.ts'
 import { simulate, timed } from '../../support/simulate.ts'
-import { statusAt } from './probes.ts'
 
 const SYNC_MS = 500
 

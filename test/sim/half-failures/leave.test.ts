@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HalfFailure } from '../../../src/sim/faults/half-failures.ts'
-import { statusAt } from '../../integration/server/probes.ts'
+import { statusAt } from '../../support/probes.ts'
 import { NORMAL_MS, type SlowRun, slowRun } from '../slow-brokers/run.ts'
 import {
   CLUSTER_PORT_CLOSED,

@@ -26,11 +26,11 @@ import {
   withTopic,
 } from '../../../support/kafka/partition.ts'
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
+import { statusAt } from '../../../support/probes.ts'
 import { FIVE_VOTERS, KAFKA_CLUSTER, KAFKA_PORT } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
 import { cutOff, reconnect } from '../../links.ts'
 import { at, NAMED_KAFKA_PORT, named, outside, withNamed } from '../../server/named-listeners.ts'
-import { statusAt } from '../../server/probes.ts'
 import { sendWithin } from './support.ts'
 
 /** By then a broker knows that it is cut off, and gossip has declared its peers dead. */

@@ -1,9 +1,14 @@
 // Asks a simulated broker's HTTP port, as a probe or a load balancer does.
 
-import type { Cluster } from '../../../src/sim/cluster.ts'
+import type { HttpResponse } from '../../src/ports/http.ts'
+import type { Cluster } from '../../src/sim/cluster.ts'
 
 export async function statusAt(cluster: Cluster, broker: number, path: string): Promise<number> {
-  const { status } = await cluster.world.network.request(
+  return (await responseAt(cluster, broker, path)).status
+}
+
+export function responseAt(cluster: Cluster, broker: number, path: string): Promise<HttpResponse> {
+  return cluster.world.network.request(
     { host: cluster.machine(broker).host, port: 2924 },
     {
       method: 'GET',
@@ -18,5 +23,4 @@ export async function statusAt(cluster: Cluster, broker: number, path: string): 
       readBody: async () => undefined,
     },
   )
-  return status
 }
