@@ -47,7 +47,7 @@ export interface PeerInfo extends Omit<Profile, 'name' | 'capacityBytes' | 'load
   readonly boot: number | undefined
 }
 
-/** What this broker hears from its peers over TCP. */
+/** This broker's connectivity, judged by the TCP messages that it receives from its peers. */
 export interface PeerContact {
   /** Whether it is in touch with the leader of some metadata shard. */
   readonly hasLeader: boolean

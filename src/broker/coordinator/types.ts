@@ -62,7 +62,7 @@ export interface ControlOptions {
   onFaults(from: NodeId, message: BrokerFaults | LinkProbe): void
   /** Sends to a peer, in order but best effort. */
   send(to: NodeId, messages: readonly SegmentMessage[]): void
-  /** Whether the last attempt to connect to the peer has failed, so that `send` reaches nobody. */
+  /** Whether the last attempt to connect to the peer has failed, so that `send` cannot deliver to it. */
   isUnreachable(node: NodeId): boolean
   /** This broker's local replicas. */
   readonly replicas: Replicas

@@ -176,7 +176,7 @@ export class FaultMonitor {
     return isExchanging || doubtful.length > 0 || syncAgeMs >= TICK_MS
   }
 
-  /** What was observed of a broker ends with its boot. */
+  /** Discards the observations of a peer when that peer restarts. */
   private refreshPeers(nowMs: number): void {
     const before = this.peers
     this.peers = new Map(this.options.peers().map((peer) => [peer.nodeId, peer]))

@@ -94,7 +94,7 @@ export const LAST_CONTACT = {
   response: s.optional(CONTACT),
 }
 
-/** What the holder of an open segment needs from the metadata, which it may lack. */
+/** The metadata of an open segment, sent to a replica because it may lack its own copy. */
 const OPEN_COPY = s.struct({
   key: KEY,
   topic: s.struct({

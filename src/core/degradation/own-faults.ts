@@ -18,7 +18,10 @@ import { PEER_FACTOR } from './slowness.ts'
 const LINK_FAULT_MS = 3000
 const SYNC_WINDOW_MS = 5000
 
-/** A first fault ends with its cause, so a single pause keeps nobody out. A relapse lasts longer. */
+/**
+ * A first fault clears as soon as its cause ends, so one pause causes no lasting exclusion.
+ * A repeated fault stays active for longer.
+ */
 class Fault {
   isActive = false
   private quietMs = 0

@@ -1,4 +1,4 @@
-// What brokers tell each other about hung disks and broken links, and what they conclude from it.
+// Brokers' reports of hung disks and broken links, and the exclusions derived from those reports.
 
 import type { NodeId } from '../ids.ts'
 

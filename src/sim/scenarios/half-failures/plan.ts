@@ -14,7 +14,7 @@ export interface Step {
   readonly forMs: number
   /** The order in which the operator considers the brokers. */
   readonly order: readonly number[]
-  /** What the operator relies on to stop brokers during the fault. */
+  /** The check that the operator runs before stopping brokers during the fault. */
   readonly asks: 'can-stop' | 'margin'
 }
 
