@@ -83,7 +83,8 @@ test('a broker that has lost only the leader of every shard is not cut off', () 
     for (const untilMs = cluster.now + 60_000; cluster.now < untilMs; await cluster.sleep(100)) {
       for (const broker of cluster.machines.keys()) {
         const { body } = await responseAt(cluster, broker, '/readyz/connected')
-        assert.doesNotMatch(String(body), /cut off/)
+        assert.ok(typeof body === 'string')
+        assert.doesNotMatch(body, /cut off/)
       }
     }
     // Writes leave one end of the broken link, and a load balancer drops only that one.
