@@ -85,7 +85,7 @@ export interface RecordsApi {
    */
   keepOrder(context: RequestContext, input: ClientInput): void
   /**
-   * For a caller of `keepOrder` with `hidesMoves`. Limits a fetch whose records another broker
+   * For a caller of `keepOrder` that overlaps its fetches. Limits a fetch whose records another broker
    * may be delivering to the same client.
    */
   beginFetch(context: RequestContext, positions: readonly ReadPosition[]): Promise<FetchLimits>

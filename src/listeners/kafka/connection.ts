@@ -29,6 +29,7 @@ import { ClientConnection } from '../common/client-connection.ts'
 import { frameMemory, RequestReader } from '../common/request-reader.ts'
 import { CutOffRule } from './cut-off.ts'
 import type { KafkaClientSession, Services } from './handler.ts'
+import { UNKNOWN_CLIENT } from './known-clients.ts'
 import { measure } from './requests.ts'
 import { SaslState } from './sasl.ts'
 import { IDLE_MS_MAX } from './settings.ts'
@@ -110,7 +111,7 @@ export class KafkaConnection extends ClientConnection {
       ...requestContext(socket.remote, services.settings.named),
       routing: 'remote-reads',
       appliesQuota: true,
-      hidesMoves: true,
+      hidesMoves: !UNKNOWN_CLIENT.handlesLeaderChanges,
     }
     const login = services.broker.login.open(context, {
       listener: 'kafka',
@@ -127,8 +128,7 @@ export class KafkaConnection extends ClientConnection {
       memory: this.memory,
       responseCharge: this.memory.charge('responses'),
       isPreparingBatches: false,
-      resendsInOrder: false,
-      exitsWithoutConnection: false,
+      client: UNKNOWN_CLIENT,
       rebalancedAtMs: Number.NEGATIVE_INFINITY,
       delay: (request) => {
         this.delayed = request
@@ -372,7 +372,7 @@ export class KafkaConnection extends ClientConnection {
         return this.resendsInOrder
       },
       needsRedirect: () =>
-        this.session.exitsWithoutConnection &&
+        this.session.client.exitsWithoutConnection &&
         this.resendsInOrder &&
         this.now() < this.redirectsUntil,
       rebalancedAtMs: () => this.session.rebalancedAtMs,
@@ -381,7 +381,7 @@ export class KafkaConnection extends ClientConnection {
   }
 
   private get resendsInOrder(): boolean {
-    return this.session.resendsInOrder && !this.hasUsedNoAcks
+    return this.session.client.resendsInOrder && !this.hasUsedNoAcks
   }
 
   private run(frame: Uint8Array, request: InFlight): Promise<readonly Uint8Array[]> {

@@ -55,7 +55,7 @@ export async function planFetch(
 ): Promise<{ readonly asked: TopicRequest; readonly reads: PartitionRead[] }[]> {
   const isolation = isolationOf(request)
   const role = version >= FOLLOWER_VERSION ? 'replica' : 'leader'
-  const followsRecreation = version >= TOPIC_ID_VERSION && session.context.hidesMoves === true
+  const followsRecreation = version >= TOPIC_ID_VERSION && session.client.missesRecreation
   let isMisdirected = false
   let mustRefresh = false
   const answer = (

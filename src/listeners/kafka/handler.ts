@@ -13,6 +13,7 @@ import { decodeRequest, encodeResponse, type RequestHeader } from '../../wire/ka
 import type { ApiSchema, RequestOf, ResponseOf } from '../../wire/kafka/schema.ts'
 import { costOf } from './costs.ts'
 import type { CutOffRule, Dismissals } from './cut-off.ts'
+import type { ClientTraits } from './known-clients.ts'
 import type { SaslState } from './sasl.ts'
 import type { DescribedSettings, KafkaSettings, RequestLimits } from './settings.ts'
 
@@ -46,10 +47,8 @@ export interface KafkaClientSession extends Services {
   readonly responseCharge: Charge
   /** Whether the batches of a Produce request that has started have not all reached the broker. */
   isPreparingBatches: boolean
-  /** Whether the client restores the order of its batches when it retries them. */
-  resendsInOrder: boolean
-  /** Whether the client may exit when its last connection is closed. */
-  exitsWithoutConnection: boolean
+  /** Set when the client names its software. */
+  client: ClientTraits
   /** See ClientInput. */
   rebalancedAtMs: number
   /** Registers the current request as waiting. The registration ends with its response. */

@@ -3,8 +3,8 @@ import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { encodeResponse, type RequestHeader } from '../../../wire/kafka/frame.ts'
 import { API_VERSIONS } from '../../../wire/kafka/messages/api-versions.ts'
 import type { ApiSchema, Item, ResponseOf } from '../../../wire/kafka/schema.ts'
-import { exitsWithoutConnection, handlesLeaderChanges, resendsInOrder } from '../client-software.ts'
 import { type Handler, handler } from '../handler.ts'
+import { traitsBySoftware } from '../known-clients.ts'
 
 /** The cluster's feature level. Kafka's metadata.version does not apply. */
 const FEATURE = 'eastguard.version'
@@ -22,9 +22,8 @@ export function apiVersions(others: readonly Handler[]): Handler {
   const apis = [API_VERSIONS, ...others.map(({ api }) => api)].sort((a, b) => a.key - b.key)
   return handler(API_VERSIONS, ({ clientSoftwareName, clientSoftwareVersion }, session) => {
     const { broker, context } = session
-    if (handlesLeaderChanges(clientSoftwareName, clientSoftwareVersion)) context.hidesMoves = false
-    session.resendsInOrder ||= resendsInOrder(clientSoftwareName, clientSoftwareVersion)
-    session.exitsWithoutConnection ||= exitsWithoutConnection(clientSoftwareName)
+    session.client = traitsBySoftware(clientSoftwareName, clientSoftwareVersion) ?? session.client
+    context.hidesMoves = !session.client.handlesLeaderChanges
     const { current, supported } = broker.cluster.featureLevels(context)
     const { name, version } = TRANSACTIONS
     return {

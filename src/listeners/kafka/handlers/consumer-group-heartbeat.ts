@@ -26,7 +26,7 @@ export const consumerGroupHeartbeat: Handler = handler(
       )
     const { sessionTimeoutMs, heartbeatIntervalMs } = settings.consumerTiming ?? CONSUMER_TIMING
     if (
-      context.hidesMoves === true &&
+      session.client.missesRecreation &&
       request.memberEpoch > 0 &&
       request.topicPartitions !== null
     ) {
@@ -54,7 +54,8 @@ export const consumerGroupHeartbeat: Handler = handler(
       })
       if (result.status !== 'NONE') return failure(result.status, result.message)
       const { memberId, memberEpoch, assignment, isWaiting } = result
-      if (assignment !== null && context.hidesMoves === true) await untilKnown(session, assignment)
+      if (assignment !== null && session.client.missesRecreation)
+        await untilKnown(session, assignment)
       const intervalMs = Math.min(heartbeatIntervalMs, isWaiting ? WAITING_INTERVAL_MS : Infinity)
       return {
         memberId,

@@ -19,6 +19,7 @@ import { type PartitionRead, type PartitionResponse, planFetch } from '../fetch-
 import { withLeaderEpochs, withoutEmptyBatches } from '../fetched-batches.ts'
 import { type Handler, handler, type KafkaClientSession, perSession } from '../handler.ts'
 import { isolationOf } from '../isolation.ts'
+import { traitsByFetch } from '../known-clients.ts'
 import { checkRole } from '../leader-check.ts'
 import { staleFetchesOf } from '../stale-fetches.ts'
 import { localTopic, topicFailure } from '../topics.ts'
@@ -26,7 +27,6 @@ import { localTopic, topicFailure } from '../topics.ts'
 type Request = RequestOf<typeof FETCH>
 
 const ZSTD_VERSION = 10
-const KAFKAJS_VERSION = 11
 
 const rotationOf = perSession(() => ({ fetches: 0 }))
 
@@ -38,10 +38,10 @@ export const fetchRecords: Handler = handler(FETCH, async (request, session, { v
   const topics = await planFetch(session, brokers, request, version)
   const all = topics.flatMap(({ reads }) => reads)
   await readAll(session, request, version, all)
-  // While kafkajs handles a response, it discards other brokers' records of all the partitions in it.
-  const mayBeKafkajs = version === KAFKAJS_VERSION && all.length > 1
-  const isListed = (read: PartitionRead): boolean =>
-    !(mayBeKafkajs && read.isHeld && read.currentLeaderEpoch < 0)
+  const isListed = ({ isHeld, currentLeaderEpoch }: PartitionRead): boolean =>
+    !isHeld ||
+    all.length === 1 ||
+    !traitsByFetch(session.client, version, currentLeaderEpoch).reservesListedPartitions
   const responses = topics.map(({ asked, reads }) => ({
     topic: asked.topic,
     topicId: asked.topicId,
@@ -105,7 +105,7 @@ async function readAll(
   }
   if (spans.length > 0) session.cutOff.onRecords()
   staleFetchesOf(session).onFetch(stale)
-  if (session.context.hidesMoves === true) session.broker.records.endFetch(session.context, spans)
+  if (session.client.overlapsFetches) session.broker.records.endFetch(session.context, spans)
 }
 
 async function poll(
@@ -115,8 +115,9 @@ async function poll(
   maxWaitMs: number,
 ): Promise<readonly FetchedPartition[]> {
   const { broker, context, ports } = session
-  const limits =
-    context.hidesMoves === true ? await broker.records.beginFetch(context, reads) : undefined
+  const limits = session.client.overlapsFetches
+    ? await broker.records.beginFetch(context, reads)
+    : undefined
   const held = limits?.held
   if (held !== undefined) for (const read of reads) read.isHeld = held.has(read)
   const holdsSome = held !== undefined && held.size > 0

@@ -1,18 +1,13 @@
 import { sleep } from '../../../base/timing.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { SASL_HANDSHAKE } from '../../../wire/kafka/messages/sasl-handshake.ts'
-import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
+import { type Handler, handler } from '../handler.ts'
 
 /**
  * While it re-authenticates over TLS, the Java client takes one response each time its socket becomes
  * readable. If this one arrives together with an earlier one, it stays unread until a request times out.
  */
 const RENEWAL_PAUSE_MS = 200
-
-/** Of the clients that name themselves, Java and franz-go. kafkajs may renew before every request. */
-function mayBeJava({ context, resendsInOrder }: KafkaClientSession): boolean {
-  return context.hidesMoves === false && !resendsInOrder
-}
 
 export const saslHandshake: Handler = handler(
   SASL_HANDSHAKE,
@@ -29,7 +24,7 @@ export const saslHandshake: Handler = handler(
         mechanisms.length === 0 ? `it uses SASL, but ${cause}` : 'it repeated the SASL handshake',
       )
     }
-    if (errorCode === KAFKA_ERROR.NONE && isRenewal && mayBeJava(session))
+    if (errorCode === KAFKA_ERROR.NONE && isRenewal && session.client.stallsAtPromptRenewal)
       await sleep(session.ports.clock, RENEWAL_PAUSE_MS)
     // kafkajs retries a disconnect here, but not one after it has sent its token.
     if (errorCode === KAFKA_ERROR.NONE && request.mechanism === 'OAUTHBEARER')
