@@ -6,6 +6,7 @@ const RECORD_TESTS = 'test/integration/listeners/kafka/records.test.js'
 const MOVE_TESTS = 'test/integration/listeners/kafka/moves.test.js'
 const DRAIN_TESTS = 'test/integration/listeners/kafka/drains.test.js'
 const LATE_TESTS = 'test/integration/listeners/kafka/late-batches.test.js'
+const POOL_TESTS = 'test/integration/listeners/kafka/pooled-connections.test.js'
 const HANDOVER_TESTS = 'test/integration/listeners/kafka/handovers.test.js'
 const CUT_OFF_TESTS = 'test/integration/listeners/kafka/cut-off.test.js'
 const ORDERED = 'src/broker/forwarding/ordered'
@@ -35,14 +36,14 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'a new leader does not wait for the previous one',
     file: `${ORDERED}/partition-queue.js`,
-    find: 'this.needsDrain(term)',
+    find: 'this.needsDrain(term, writes)',
     replace: 'false',
     judge: { file: MOVE_TESTS, test: 'keeps its order' },
   },
   {
     name: "a former leader forwards librdkafka's batches after a failed one",
     file: `${ORDERED}/partition-queue.js`,
-    find: 'this.connection.input.closeForResend()',
+    find: 'writes.connection.input.closeForResend()',
     replace: 'false',
     judge: { file: DRAIN_TESTS, test: 'crash has failed' },
   },
@@ -56,8 +57,8 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'a drain ignores the requests that are still being read',
     file: `${ORDERED}/drain-handler.js`,
-    find: 'isRead(clock, writer, movedAtMs)',
-    replace: '() => true',
+    find: 'writers.map((writer) => isRead(clock, writer, movedAtMs))',
+    replace: '[]',
     judge: { file: MOVE_TESTS, test: 'has not read yet' },
   },
   {
@@ -68,9 +69,30 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
     judge: { file: LATE_TESTS, test: 'in a later refresh' },
   },
   {
+    name: 'each connection of a pool waits for the network',
+    file: `${ORDERED}/partition-queue.js`,
+    find: 'last?.epoch === epoch',
+    replace: 'false',
+    judge: { file: POOL_TESTS, test: 'one call of a pool' },
+  },
+  {
+    name: 'the connections of a pool overtake each other',
+    file: `${ORDERED}/ordered-writes.js`,
+    find: 'writes.pooled ?? writes',
+    replace: 'writes',
+    judge: { file: POOL_TESTS, test: 'acks=0' },
+  },
+  {
+    name: 'the drain of one process counts for another on its host',
+    file: `${ORDERED}/drain-handler.js`,
+    find: '< each.drainedMs',
+    replace: '< Infinity',
+    judge: { file: POOL_TESTS, test: 'a second process' },
+  },
+  {
     name: 'a broker of release 0.2.0 is not drained',
     file: `${ORDERED}/drain-barrier.js`,
-    find: '&& !isOldRelease',
+    find: '&& calls.length > 1',
     replace: '&& false',
     judge: { file: LATE_TESTS, test: 'is still drained' },
   },

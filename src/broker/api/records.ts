@@ -45,6 +45,8 @@ export interface ClientInput {
   client(): number
   /** See RequestContext. */
   hidesMoves(): boolean
+  /** The client's host, if it may spread the batches of a partition over several connections. */
+  poolHost(): string | undefined
   /** The total since the connection was opened. */
   receivedBytes(): number
   /** Whether it holds batches that it has not passed to `produce`, or has stopped reading its socket. */

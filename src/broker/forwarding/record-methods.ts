@@ -157,6 +157,21 @@ export const DRAIN_AND_REPORT = {
   request: DRAIN.request,
   response: s.struct({ hasRecentWrite: s.bool }),
 }
+
+/**
+ * DRAIN_AND_REPORT for a further connection of a pool that the caller has drained before. It reports
+ * only batches that have come from `host` since then. Release 0.3.0 answers UNKNOWN_OPERATION.
+ */
+export const DRAIN_AGAIN = {
+  name: 'records.drainAgain',
+  request: s.struct({
+    drain: DRAIN.request,
+    host: s.text,
+    /** For each partition of `drain`. */
+    drainedAgoMs: s.list(s.u53),
+  }),
+  response: DRAIN_AND_REPORT.response,
+}
 export type DrainRequest = s.ValueOf<typeof DRAIN.request>
 export type DrainedPartition = s.ValueOf<typeof DRAIN.request>['partitions'][number]
 

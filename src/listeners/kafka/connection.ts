@@ -364,6 +364,7 @@ export class KafkaConnection extends ClientConnection {
     this.session.broker.records.keepOrder(this.session.context, {
       client: () => this.clientHash.value,
       hidesMoves: () => this.session.context.hidesMoves === true,
+      poolHost: () => (this.session.client.poolsConnections ? this.socket.remote.host : undefined),
       receivedBytes: () => this.reader.transfer.doneBytes,
       hasUnread: () => this.hasUnreadBatches,
       hasDropped: () => this.hasDropped && this.resendsInOrder,

@@ -6,14 +6,15 @@
 // That does not hold for a call that covers several moves, so a slow one is replaced by one per move.
 //
 // No broker can see a batch that is still in the network. If one is likely, and no sequence would
-// show that it is missing, the brokers are asked again when it has had the time to arrive.
+// show that it is missing, the brokers are asked again when it has had the time to arrive. A pool
+// waits once: its further connections only ask whether another process on its host has written since.
 
 import type { ErrorCode } from '../../../base/errors.ts'
 import { nextTurn, sleep, waitAtMost } from '../../../base/timing.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import { toEastGuardError } from '../../common/errors.ts'
 import type { LeadershipTerm } from '../../range/leadership-terms.ts'
-import { DRAIN, DRAIN_AND_REPORT, type DrainedPartition } from '../record-methods.ts'
+import { DRAIN, DRAIN_AGAIN, DRAIN_AND_REPORT, type DrainedPartition } from '../record-methods.ts'
 import type { OrderedDeps, ProducerConnection } from './types.ts'
 
 /** How late a batch may reach a former leader. TCP sends a lost packet again after 200 to 300 ms. */
@@ -39,13 +40,15 @@ interface Drain {
   readonly term: LeadershipTerm
   readonly isSequenced: boolean
   readonly limitMs: number
+  /** The pool's drain for the same term, if another of its connections has had one. */
+  readonly earlier?: { readonly host: string; readonly atMs: number } | undefined
 }
 
 /** One call to every other broker. */
 interface Round {
   readonly startedMs: number
   readonly done: Promise<void>
-  readonly partitions: DrainedPartition[]
+  readonly drains: Drain[]
   /** The latest move of its partitions. */
   movedAtMs: number
   hasSeveralMoves: boolean
@@ -56,9 +59,11 @@ interface Round {
   hasRecentWrite: boolean
 }
 
+type DrainCall = (timeoutMs: number) => Promise<{ readonly hasRecentWrite?: boolean }>
+
 export class DrainBarrier {
   private readonly deps: OrderedDeps
-  /** By client, or by client and move, the round that starts in the next turn. */
+  /** By client, its pool if that is drained again, and perhaps the move: the round that starts in the next turn. */
   private readonly gathering = new Map<string, Round>()
   /** By client, when a drain for the term was first incomplete. */
   private readonly incompleteSince = new WeakMap<LeadershipTerm, Map<number, number>>()
@@ -82,7 +87,7 @@ export class DrainBarrier {
       if (arrivedMs > startMs) {
         const nowMs = clock.monotonic()
         await sleep(clock, Math.max(0, Math.min(arrivedMs - nowMs, (endMs - nowMs) / 2)))
-        outcome = await this.askAll(connection, request, endMs)
+        outcome = await this.askAll(connection, { ...request, earlier: undefined }, endMs)
       }
     }
     const untilMs = clock.monotonic()
@@ -94,10 +99,11 @@ export class DrainBarrier {
 
   private async askAll(
     { input, awaited }: ProducerConnection,
-    { partition, term: { openedAtMs: movedAtMs } }: Drain,
+    drain: Drain,
     endMs: number,
   ): Promise<{ isComplete: boolean; hasRecentWrite: boolean }> {
     const { clock } = this.deps
+    const movedAtMs = drain.term.openedAtMs
     const leftMs = (): number => endMs - clock.monotonic()
     const wait = async (round: Round, ms: number): Promise<void> => {
       const waiter = { startedMs: round.startedMs, movedAtMs }
@@ -106,12 +112,12 @@ export class DrainBarrier {
       awaited.delete(waiter)
     }
     const client = input.client()
-    const shared = this.join(`${client}`, client, partition, movedAtMs)
+    const key = `${client} ${drain.earlier?.host ?? ''}`
+    const shared = this.join(key, client, drain)
     let last = shared
     await wait(shared, Math.min(leftMs(), SHARED_MS_MAX))
     if (!shared.isDone && leftMs() > 0) {
-      if (shared.hasSeveralMoves)
-        last = this.join(`${client} ${movedAtMs}`, client, partition, movedAtMs)
+      if (shared.hasSeveralMoves) last = this.join(`${key} ${movedAtMs}`, client, drain)
       await wait(last, leftMs())
     }
     const isComplete = last.isDone && !last.hasFailed && !shared.hasFailed
@@ -128,17 +134,18 @@ export class DrainBarrier {
     return true
   }
 
-  private join(key: string, client: number, partition: DrainedPartition, movedAtMs: number): Round {
+  private join(key: string, client: number, drain: Drain): Round {
     const { clock } = this.deps
+    const movedAtMs = drain.term.openedAtMs
     const known = this.gathering.get(key)
-    if (known !== undefined && known.partitions.length < PARTITIONS_MAX) {
-      known.partitions.push(partition)
+    if (known !== undefined && known.drains.length < PARTITIONS_MAX) {
+      known.drains.push(drain)
       known.hasSeveralMoves ||= movedAtMs !== known.movedAtMs
       known.movedAtMs = Math.max(known.movedAtMs, movedAtMs)
       return known
     }
     const round: Round = {
-      partitions: [partition],
+      drains: [drain],
       movedAtMs,
       hasSeveralMoves: false,
       isDone: false,
@@ -167,26 +174,40 @@ export class DrainBarrier {
 
   /** Resolves with false if the broker may have left batches behind. Never rejects. */
   private async ask(node: NodeId, client: number, round: Round): Promise<boolean> {
-    const { calls, clock } = this.deps
-    const { partitions, movedAtMs, startedMs } = round
-    const leftMs = (): number => startedMs + DRAIN_MS_MAX - clock.monotonic()
-    const request = { client, movedAtMs, partitions }
-    let isOldRelease = false
+    const { clock } = this.deps
+    const leftMs = (): number => round.startedMs + DRAIN_MS_MAX - clock.monotonic()
+    const calls = this.callsFor(node, client, round)
     while (leftMs() > 0) {
-      const timeoutMs = Math.ceil(leftMs())
       try {
-        if (isOldRelease) await calls.call(node, DRAIN, request, timeoutMs)
-        else if ((await calls.call(node, DRAIN_AND_REPORT, request, timeoutMs)).hasRecentWrite)
-          round.hasRecentWrite = true
+        const report = await calls[0]?.(Math.ceil(leftMs()))
+        if (report?.hasRecentWrite === true) round.hasRecentWrite = true
         return true
       } catch (error) {
         const { code } = toEastGuardError(error)
-        if (code === 'UNKNOWN_OPERATION' && !isOldRelease) isOldRelease = true
+        if (code === 'UNKNOWN_OPERATION' && calls.length > 1) calls.shift()
         else if (code === 'TOO_MANY_REQUESTS') await sleep(clock, RETRY_MS)
         else return NOTHING_HELD.has(code)
       }
     }
     return false
+  }
+
+  /** The calls that can serve the round, best first. Earlier releases know only the last ones. */
+  private callsFor(node: NodeId, client: number, { drains, movedAtMs }: Round): DrainCall[] {
+    const { calls, clock } = this.deps
+    const drain = { client, movedAtMs, partitions: drains.map(({ partition }) => partition) }
+    const first: DrainCall[] = [
+      (ms) => calls.call(node, DRAIN_AND_REPORT, drain, ms),
+      (ms) => calls.call(node, DRAIN, drain, ms),
+    ]
+    const host = drains[0]?.earlier?.host
+    if (host === undefined) return first
+    const again: DrainCall = (ms) => {
+      const nowMs = clock.monotonic()
+      const drainedAgoMs = drains.map(({ earlier }) => Math.ceil(nowMs - (earlier?.atMs ?? 0)))
+      return calls.call(node, DRAIN_AGAIN, { drain, host, drainedAgoMs }, ms)
+    }
+    return [again, ...first]
   }
 }
 

@@ -11,6 +11,7 @@ import type { TopicRuntime } from '../../range/topic-runtime.ts'
 import type { CallInfo } from '../../rpc/method.ts'
 import {
   DRAIN,
+  DRAIN_AGAIN,
   DRAIN_AND_REPORT,
   type DrainedPartition,
   type DrainRequest,
@@ -71,7 +72,7 @@ export function serveDrains(
     await waitForAll(
       clock,
       untilMs,
-      redirected.map((each) => () => each.queueCount === 0),
+      redirected.map((each) => () => each.queuedCount === 0),
     )
     if (reportRedirects(redirected, led, startMs, clock.monotonic()) || dropped.length > 0)
       throw new EastGuardError('CONNECTION_LOST', 'the client must resend earlier batches')
@@ -79,16 +80,41 @@ export function serveDrains(
   }
   calls.register(DRAIN, drain)
   calls.register(DRAIN_AND_REPORT, drain)
+  calls.register(DRAIN_AGAIN, async ({ drain: request, host, drainedAgoMs }, call) => {
+    const { client, movedAtMs, partitions } = request
+    const startMs = clock.monotonic()
+    const drained = partitions.flatMap((asked, i) => {
+      const runtime = runtimes.get(asked.topicId)
+      return runtime ? [{ ...asked, runtime, drainedMs: startMs - (drainedAgoMs[i] ?? 0) }] : []
+    })
+    await afterSocketReads(clock)
+    const pool = poolAt(connectionsOf(client), host)
+    const unread = mayStillWrite(pool, drained, startMs).filter(({ input }) => input.hasUnread())
+    const reads = unread.map((writer) => isRead(clock, writer, movedAtMs))
+    await waitForAll(clock, startMs + call.timeoutMs, reads)
+    const isUnchanged =
+      queueChecks(pool, drained).every((isDone) => isDone()) &&
+      drained.every((each) => pool.every((writer) => writtenMs(writer, each) < each.drainedMs))
+    return isUnchanged ? { hasRecentWrite: false } : await drain(request, call)
+  })
+}
+
+/** Brokers may see a client at different addresses, so an unknown host stands for all. */
+function poolAt(all: readonly ProducerConnection[], host: string): readonly ProducerConnection[] {
+  const pool = all.filter(({ input }) => input.poolHost() === host)
+  return pool.some(({ hasProduced }) => hasProduced) ? pool : all
+}
+
+function writtenMs({ topics }: ProducerConnection, { runtime, partition }: LedPartition): number {
+  return topics.get(runtime)?.writtenMs.get(partition) ?? -Infinity
 }
 
 function hasWrittenTo(
-  { topics, isClosed }: ProducerConnection,
+  writer: ProducerConnection,
   partitions: readonly LedPartition[],
   nowMs: number,
 ): boolean {
-  const isRecent = ({ runtime, partition }: LedPartition): boolean =>
-    nowMs - (topics.get(runtime)?.writtenMs.get(partition) ?? -Infinity) < RECENT_MS
-  return !isClosed && partitions.some(isRecent)
+  return !writer.isClosed && partitions.some((each) => nowMs - writtenMs(writer, each) < RECENT_MS)
 }
 
 /** Whether a batch was refused that no drain had reported by `startMs`. The caller may hold later ones. */
@@ -171,13 +197,15 @@ function queueChecks(
   partitions: readonly LedPartition[],
 ): Check[] {
   const checks: Check[] = []
-  for (const { topics, queueCount } of connections) {
-    if (queueCount === 0) continue
+  for (const { topics, queuedCount } of connections) {
+    if (queuedCount === 0) continue
     for (const { runtime, partition, epoch } of partitions) {
-      const queue = topics.get(runtime)?.queues.get(partition)
-      if (queue === undefined) continue
-      const { nextNumber } = queue
-      checks.push(() => !queue.hasEarlier(nextNumber, epoch))
+      const writes = topics.get(runtime)
+      for (const queue of [writes?.queues.get(partition), writes?.pooled?.queues.get(partition)]) {
+        if (queue === undefined) continue
+        const { nextNumber } = queue
+        checks.push(() => !queue.hasEarlier(nextNumber, epoch))
+      }
     }
   }
   return checks

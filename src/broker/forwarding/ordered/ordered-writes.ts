@@ -1,5 +1,6 @@
 // Takes the batches of Kafka producers. They go through a queue per connection and partition, unless
-// they have a producer id and their client handles leader changes itself.
+// they have a producer id and their client handles leader changes itself. Only their arrival orders
+// the batches without a producer id, so the connections of a pool share one queue for those.
 
 import { BATCH_HEADER_BYTES, NO_PRODUCER, producerId } from '../../../model/batch/header.ts'
 import type { ProduceRequest } from '../../common/sinks.ts'
@@ -33,7 +34,7 @@ export class OrderedWrites {
     const runtime = isQueued ? this.deps.runtimes.find(topicIdBytes, topicIdAt) : undefined
     if (runtime === undefined) return this.deps.produceLocally(request)
     runtime.use()
-    const writes = writesOf(connection, runtime)
+    const writes = this.writesOf(connection, runtime)
     writes.lastWriteMs = this.deps.clock.monotonic()
     // Partitions that do not exist must not fill the maps.
     const exists = partition >= 0 && partition < runtime.topic.policy.partitions
@@ -45,38 +46,35 @@ export class OrderedWrites {
       if (exists) writes.redirectReportedMs.set(partition, Infinity)
       return request.sink.refused(request.slot, 'NOT_LEADER', 'this broker is stopping')
     }
-    let queue = writes.queues.get(partition)
+    const { queues } = producerId(batch) === NO_PRODUCER ? (writes.pooled ?? writes) : writes
+    let queue = queues.get(partition)
     if (queue === undefined) {
-      queue = new PartitionQueue(
-        this.deps,
-        this.barrier,
-        { runtime, partition },
-        { connection, writes },
-        () => {
-          writes.queues.delete(partition)
-          if (--connection.queueCount === 0 && connection.isClosed) this.connections.close(id)
-        },
-      )
-      writes.queues.set(partition, queue)
-      connection.queueCount++
+      queue = new PartitionQueue(this.deps, this.barrier, { runtime, partition }, (from, left) => {
+        if (left === 0) queues.delete(partition)
+        if (--from.queuedCount === 0 && from.isClosed) this.connections.close(from.id)
+      })
+      queues.set(partition, queue)
     }
-    queue.add(request)
+    connection.queuedCount++
+    queue.add(request, writes)
   }
-}
 
-function writesOf({ topics }: Connection, runtime: TopicRuntime): TopicWrites<PartitionQueue> {
-  let writes = topics.get(runtime)
-  if (writes === undefined) {
-    writes = {
-      queues: new Map(),
-      drainedEpochs: new Map(),
-      refused: new Set(),
-      redirectReportedMs: new Map(),
-      lastWriteMs: 0,
-      writtenMs: new Map(),
-      hasWrittenWithoutTerm: false,
+  private writesOf(connection: Connection, runtime: TopicRuntime): TopicWrites<PartitionQueue> {
+    let writes = connection.topics.get(runtime)
+    if (writes === undefined) {
+      writes = {
+        connection,
+        pooled: this.connections.pooledWrites(connection, runtime),
+        queues: new Map(),
+        drainedEpochs: new Map(),
+        refused: new Set(),
+        redirectReportedMs: new Map(),
+        lastWriteMs: 0,
+        writtenMs: new Map(),
+        hasWrittenWithoutTerm: false,
+      }
+      connection.topics.set(runtime, writes)
     }
-    topics.set(runtime, writes)
+    return writes
   }
-  return writes
 }

@@ -1,6 +1,6 @@
-// One connection's unanswered batches for one partition. They are appended here while this broker
-// leads the partition, and forwarded once it has handed it over. Batches are in flight to only one
-// broker at a time, and those that a move turns away are sent again ahead of the rest.
+// The unanswered batches of one connection, or one pool of them, for one partition. They are appended
+// here while this broker leads the partition, and forwarded once it has handed it over. Batches are in
+// flight to only one broker at a time, and those that a move turns away are sent again ahead of the rest.
 //
 // A batch without a sequence is sent again only if it is known not to be stored. The connection's
 // limits and the requests' time-outs bound the queue.
@@ -62,6 +62,8 @@ const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
 interface QueuedBatch {
   readonly number: number
   readonly request: ProduceRequest
+  /** Those of the connection that it came from. */
+  readonly writes: TopicWrites
   /** On the monotonic clock. */
   readonly deadline: number
   /** The request's batch, or a copy once the local log may hold that one. */
@@ -78,9 +80,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
   private readonly deps: OrderedDeps
   private readonly barrier: DrainBarrier
   private readonly ref: PartitionRef
-  private readonly connection: ProducerConnection
-  private readonly writes: TopicWrites
-  private readonly onEmpty: () => void
+  private readonly onRemoved: (from: ProducerConnection, left: number) => void
   /** In the order of arrival. */
   private readonly entries = new Map<number, QueuedBatch>()
   /** The number of the first batch that has not been sent. */
@@ -104,24 +104,22 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     deps: OrderedDeps,
     barrier: DrainBarrier,
     ref: PartitionRef,
-    { connection, writes }: { connection: ProducerConnection; writes: TopicWrites },
-    onEmpty: () => void,
+    onRemoved: (from: ProducerConnection, left: number) => void,
   ) {
     this.deps = deps
     this.barrier = barrier
     this.ref = ref
-    this.connection = connection
-    this.writes = writes
-    this.onEmpty = onEmpty
+    this.onRemoved = onRemoved
     // The client may know of a move to this broker that this broker has not applied yet.
     this.hasCurrentMetadata = this.leads
   }
 
-  add(request: ProduceRequest): void {
+  add(request: ProduceRequest, writes: TopicWrites): void {
     const number = this.nextNumber++
     this.entries.set(number, {
       number,
       request,
+      writes,
       deadline: this.deps.clock.monotonic() + request.timeoutMs,
       batch: request.batch,
       term: this.hasCurrentMetadata ? this.term : 'pending',
@@ -167,10 +165,10 @@ export class PartitionQueue implements ProduceSink, Unanswered {
 
   /** Starts the batch's next step. Returns false if the local leader must first answer earlier ones. */
   private start(entry: QueuedBatch): boolean {
-    const { term } = entry
+    const { term, writes } = entry
     const leader = this.otherLeader()
-    const needsDrain = typeof term === 'object' && this.needsDrain(term)
-    const isRefused = this.writes.refused.has(this.ref.partition)
+    const needsDrain = typeof term === 'object' && this.needsDrain(term, writes)
+    const isRefused = writes.refused.has(this.ref.partition)
     if (this.appending > 0 && (isRefused || needsDrain || leader !== undefined)) return false
     // The leader recognises only that many batches as duplicates.
     if (this.appending >= PRODUCER_WINDOW && isSequenced(entry)) return false
@@ -233,23 +231,29 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     for (const entry of this.entries.values()) entry.term = this.term
   }
 
-  private needsDrain(term: LeadershipTerm): boolean {
-    const isDrained = (this.writes.drainedEpochs.get(this.ref.partition) ?? 0) >= term.epoch
+  private needsDrain(term: LeadershipTerm, { drainedEpochs }: TopicWrites): boolean {
+    const isDrained = (drainedEpochs.get(this.ref.partition) ?? 0) >= term.epoch
     return !isDrained && isRecentMove(term, this.deps.clock.monotonic())
   }
 
   private async drain(term: LeadershipTerm, first: QueuedBatch): Promise<void> {
-    const { barrier, connection, writes } = this
+    const { barrier } = this
+    const { writes } = first
+    const { connection } = writes
     const { runtime, partition } = this.ref
     const { epoch } = term
     const limitMs = this.spareMs(first)
     this.expectsEarlierUntilMs = this.deps.clock.monotonic() + Math.min(NETWORK_DELAY_MS, limitMs)
+    const pooled = isSequenced(first) ? undefined : writes.pooled
+    const last = pooled?.drains.get(partition)
     const isComplete = await barrier.drain(connection, {
       partition: { topicId: runtime.topic.topicId, partition, epoch },
       term,
       isSequenced: isSequenced(first),
       limitMs,
+      earlier: pooled && last?.epoch === epoch ? { host: pooled.host, atMs: last.atMs } : undefined,
     })
+    if (isComplete) pooled?.drains.set(partition, { epoch, atMs: this.deps.clock.monotonic() })
     if (!isComplete && barrier.closeForResend(connection, term)) this.failAll(RESEND_FIRST)
     else writes.drainedEpochs.set(partition, epoch)
   }
@@ -258,8 +262,8 @@ export class PartitionQueue implements ProduceSink, Unanswered {
    * The client retries a refused batch, but may have sent later ones before it learns of that. So
    * its connection is closed, if that makes it resend them all in order.
    */
-  private refuseLaterBatches(): void {
-    if (this.connection.input.closeForResend()) this.writes.refused.add(this.ref.partition)
+  private refuseLaterBatches({ writes }: QueuedBatch): void {
+    if (writes.connection.input.closeForResend()) writes.refused.add(this.ref.partition)
   }
 
   // The local leader.
@@ -305,7 +309,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
       entry.batch = new Uint8Array(entry.batch)
     this.onAppendEnded()
     if (mayResend) return
-    if (code === 'NOT_LEADER' && !isRedirected) this.refuseLaterBatches()
+    if (code === 'NOT_LEADER' && !isRedirected) this.refuseLaterBatches(entry)
     const { sink, slot } = this.remove(entry)
     sink.refused(slot, code, message, redirect)
   }
@@ -321,10 +325,10 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     return this.entries.get(number) as QueuedBatch
   }
 
-  private remove({ number, request }: QueuedBatch): ProduceRequest {
+  private remove({ number, request, writes }: QueuedBatch): ProduceRequest {
     this.retries = undefined
     this.entries.delete(number)
-    if (this.entries.size === 0) this.onEmpty()
+    this.onRemoved(writes.connection, this.entries.size)
     return request
   }
 
@@ -339,7 +343,9 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     } catch (error) {
       const { code, message } = toEastGuardError(error)
       if (NOT_RUN.has(code) || mayRetry(first, code)) this.resendReason = message
-      else this.failAll(message)
+      else
+        for (const writes of new Set(sent.map((entry) => entry.writes)))
+          this.failAll(message, writes)
     }
   }
 
@@ -381,7 +387,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
       this.isLeaderWaiting ||= isRedirect(error) && redirectIn(error).brokers.length === 0
       return
     }
-    if (error?.code === 'NOT_LEADER') this.refuseLaterBatches()
+    if (error?.code === 'NOT_LEADER') this.refuseLaterBatches(entry)
     const { sink, slot } = this.remove(entry)
     if (error !== undefined) return sink.refused(slot, error.code, error.message)
     // The listener reads the time from the batch.
@@ -403,9 +409,10 @@ export class PartitionQueue implements ProduceSink, Unanswered {
       this.retries = { count: 0, sinceMs: clock.monotonic(), segment }
     const isLate = this.isLate(oldest, clock.monotonic() - this.retries.sinceMs)
     // A client that has disconnected sends its unacknowledged batches again itself.
-    const isAbandoned = this.connection.isClosed && oldest.request.acks !== ACKS_NONE
-    if (((isLate || isAbandoned) && this.retries.count > 0) || this.deps.isStopped())
-      this.failAll(reason)
+    const isAbandoned = oldest.writes.connection.isClosed && oldest.request.acks !== ACKS_NONE
+    const hasRetried = this.retries.count > 0
+    if ((isLate && hasRetried) || this.deps.isStopped()) this.failAll(reason)
+    else if (isAbandoned && hasRetried) this.failAll(reason, oldest.writes)
     else await sleep(clock, backoffMs(++this.retries.count, BACKOFF_MS_MIN, BACKOFF_MS_MAX))
   }
 
@@ -413,14 +420,16 @@ export class PartitionQueue implements ProduceSink, Unanswered {
   private isLate(oldest: QueuedBatch, retriedMs: number): boolean {
     // This broker may never learn of a move, or never reach the new leader.
     if (this.deps.hasBrokenLink() && retriedMs >= RETRY_FOR_MS) return true
-    if (this.connection.input.hidesMoves()) return this.leftMs(oldest) <= ANSWER_MS
+    if (oldest.writes.connection.input.hidesMoves()) return this.leftMs(oldest) <= ANSWER_MS
     return retriedMs >= (this.leads || this.isLeaderWaiting ? ORDERED_LEASE_WAIT_MS : RETRY_FOR_MS)
   }
 
-  private failAll(reason: string): void {
+  /** With `only`, spares the batches of the pool's other connections. */
+  private failAll(reason: string, only?: TopicWrites): void {
     const message = `the leader of ${partitionName(this.ref)} did not take the batch: ${reason}`
-    this.refuseLaterBatches()
     for (const entry of Array.from(this.entries.values())) {
+      if (only !== undefined && entry.writes !== only) continue
+      if (!entry.writes.refused.has(this.ref.partition)) this.refuseLaterBatches(entry)
       const { sink, slot } = this.remove(entry)
       sink.refused(slot, 'NOT_LEADER', message)
     }

@@ -25,7 +25,7 @@ export interface OrderedDeps {
   isStopped(): boolean
 }
 
-interface AwaitedDrain {
+export interface AwaitedDrain {
   /** On the monotonic clock. */
   readonly startedMs: number
   /** The partition's move, by the metadata's wall clock. */
@@ -40,8 +40,19 @@ export interface Unanswered {
   hasEarlier(number: number, epoch: number): boolean
 }
 
+/** What the connections of a pool share for one topic. */
+export interface PooledWrites<Queue = Unanswered> {
+  readonly host: string
+  /** By partition, for batches without a sequence. */
+  readonly queues: Map<number, Queue>
+  /** By partition, the latest complete drain, on the monotonic clock. */
+  readonly drains: Map<number, { readonly epoch: number; readonly atMs: number }>
+}
+
 /** One connection's produce state for one topic. */
 export interface TopicWrites<Queue = Unanswered> {
+  readonly connection: ProducerConnection<Queue>
+  readonly pooled: PooledWrites<Queue> | undefined
   /** By partition. A queue exists only while it has batches. */
   readonly queues: Map<number, Queue>
   /** By partition, the epoch of the term for which earlier leaders have been drained. */
@@ -58,10 +69,12 @@ export interface TopicWrites<Queue = Unanswered> {
 }
 
 export interface ProducerConnection<Queue = Unanswered> {
+  /** Its key in `Connections`. */
+  readonly id: object
   readonly input: ClientInput
   readonly topics: WeakMap<TopicRuntime, TopicWrites<Queue>>
-  /** The drains that its batches wait for. */
-  readonly awaited: Set<AwaitedDrain>
+  /** The drains that its batches, or those of its pool, wait for. */
+  awaited: Set<AwaitedDrain>
   /** The drains that held up its unread requests one after another, on the monotonic clock. */
   heldUp: { readonly totalMs: number; readonly untilMs: number } | undefined
   /** When its latest wait for the network began and was last relied on, on the monotonic clock. */
@@ -70,7 +83,8 @@ export interface ProducerConnection<Queue = Unanswered> {
   hasProduced: boolean
   /** Whether all its new batches are refused, because this broker is stopping. */
   isRedirected: boolean
-  queueCount: number
+  /** Its batches in queues. */
+  queuedCount: number
   isClosed: boolean
 }
 

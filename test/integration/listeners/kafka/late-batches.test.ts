@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DRAIN_AND_REPORT } from '../../../../src/broker/forwarding/record-methods.ts'
-import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import {
   batchAt,
@@ -16,16 +15,9 @@ import {
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
-import { afterMove, assertError, connectTo } from './support.ts'
+import { afterMove, assertError, connectTo, delayed, withoutPeerMethod } from './support.ts'
 
 const PARTITIONS = 8
-
-/** Runs `write`, whose bytes reach the host after `ms`, as when TCP must send them again. */
-function delayed<T>({ world, sleep }: Cluster, host: string, ms: number, write: () => T): T {
-  world.network.change('client', host, { latencyMs: [ms, ms] })
-  void sleep(1).then(() => world.network.change('client', host, { latencyMs: [1, 1] }))
-  return write()
-}
 
 /** A producer that has written to every partition, and does not know that they have all moved. */
 async function staleProducer(cluster: Cluster, acks: number, software?: string) {
@@ -166,14 +158,7 @@ test('an idempotent producer does not wait for the network when no batch is miss
   }))
 
 test('a former leader of release 0.2.0 is still drained', (t) => {
-  const register = Reflect.get(PeerCalls.prototype, 'register')
-  t.mock.method(
-    PeerCalls.prototype,
-    'register',
-    function (this: PeerCalls, ...args: Parameters<typeof register>) {
-      if (args[0].name !== DRAIN_AND_REPORT.name) register.apply(this, args)
-    },
-  )
+  withoutPeerMethod(t, DRAIN_AND_REPORT)
   return simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, formerHost, leader, leaderHost } = await afterMove(cluster)
     cluster.world.network.change(formerHost, leaderHost, { latencyMs: [40, 40] })

@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 import { gzipSync } from 'node:zlib'
 import { concatBytes, putU16, putU32, utf8 } from '../../../../src/base/bytes.ts'
+import type { ClientPorts } from '../../../../src/client/ports.ts'
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import { BATCH_HEADER_BYTES, setBatchCrc } from '../../../../src/model/batch/header.ts'
 import type { Address } from '../../../../src/ports/streams.ts'
@@ -23,6 +24,10 @@ interface Options {
   readonly valueBytes?: number
   /** The name by which the producer identifies itself. */
   readonly software?: string | undefined
+  /** It uses this many connections to each broker in turn, as kafka-go may. */
+  readonly poolSize?: number
+  /** Those of another host. */
+  readonly ports?: ClientPorts
 }
 
 export class PipeliningProducer {
@@ -33,7 +38,7 @@ export class PipeliningProducer {
   switches = 0
   private readonly cluster: Cluster
   private readonly options: Options
-  private readonly connections = new Map<string, RawClient>()
+  private readonly connections = new Map<string, RawClient[]>()
   private readonly leaders: { host: string; epoch: number }[] = []
   private readonly inFlight: Promise<void>[] = []
 
@@ -61,9 +66,10 @@ export class PipeliningProducer {
   }
 
   private async open(address: Address): Promise<void> {
-    const client = await this.connect(address)
-    this.connections.set(address.host, client)
-    void client.closed.then(() => this.connections.delete(address.host))
+    const pool: RawClient[] = []
+    while (pool.length < (this.options.poolSize ?? 1)) pool.push(await this.connect(address))
+    this.connections.set(address.host, pool)
+    void first(pool).closed.then(() => this.connections.delete(address.host))
   }
 
   leaderOf(partition: number): string | undefined {
@@ -73,9 +79,10 @@ export class PipeliningProducer {
   /** Sends nothing while the leader's connection is closed. */
   send(partition: number, isCompressed: boolean = false): void {
     const { acks, valueBytes = 0 } = this.options
-    const client = this.connections.get(this.leaderOf(partition) ?? '')
-    if (client === undefined || client.isEnded) return
+    const pool = this.connections.get(this.leaderOf(partition) ?? '')
     const position = this.sent[partition] ?? 0
+    const client = pool?.[position % pool.length]
+    if (client === undefined || client.isEnded) return
     this.sent[partition] = position + 1
     const batch = batchOf(position, valueBytes, isCompressed)
     const partitionData = [{ index: partition, records: [batch] }]
@@ -103,8 +110,8 @@ export class PipeliningProducer {
   }
 
   private async connect(address: Address): Promise<RawClient> {
-    const { software } = this.options
-    const client = await connectKafka(this.cluster, address)
+    const { software, ports } = this.options
+    const client = await connectKafka(this.cluster, address, ports)
     return software === undefined ? client : await client.identifyAs(software)
   }
 }

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { QuorumContact } from '../../../../src/broker/metadata/shards/quorum-contact.ts'
+import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
 import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import type { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
@@ -58,7 +59,25 @@ export async function afterMove(cluster: Cluster, policy: Partial<TopicPolicy> =
   return { former: before.leader, formerHost: before.node.host, leader, leaderHost: node.host }
 }
 
-/** As `send` with acks=all, but with the request's time-out. */
+/** Runs `write`, whose bytes reach the host after `ms`, as when TCP must send them again. */
+export function delayed<T>({ world, sleep }: Cluster, host: string, ms: number, write: () => T): T {
+  world.network.change('client', host, { latencyMs: [ms, ms] })
+  void sleep(1).then(() => world.network.change('client', host, { latencyMs: [1, 1] }))
+  return write()
+}
+
+/** Makes every broker answer UNKNOWN_OPERATION to the method, as an earlier release does. */
+export function withoutPeerMethod(t: TestContext, { name }: { name: string }): void {
+  const register = Reflect.get(PeerCalls.prototype, 'register')
+  t.mock.method(
+    PeerCalls.prototype,
+    'register',
+    function (this: PeerCalls, ...args: Parameters<typeof register>) {
+      if (args[0].name !== name) register.apply(this, args)
+    },
+  )
+}
+
 /**
  * Lets a cut stand for any fault that keeps a batch from its leader. A broker that knows that it is
  * cut off closes the connection instead, which cut-off.test.ts covers.
@@ -67,6 +86,7 @@ export function neverCountAsCutOff(t: TestContext): void {
   t.mock.method(QuorumContact.prototype, 'tick', () => {})
 }
 
+/** As `send` with acks=all, but with the request's time-out. */
 export async function sendWithin(client: RawClient, batch: Uint8Array, timeoutMs: number) {
   const { responses } = await client.call(PRODUCE, { ...produceRequest(batch), timeoutMs })
   return first(first(responses).partitionResponses)

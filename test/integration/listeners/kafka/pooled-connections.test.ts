@@ -1,0 +1,130 @@
+// A producer that spreads a partition's batches over a pool of connections, as kafka-go does, waits
+// once for a move and keeps its order. Other processes with its client id keep their own protection.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { DRAIN_AGAIN } from '../../../../src/broker/forwarding/record-methods.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { batchAt, poll, send, timestampsIn, withTopic } from '../../../support/kafka/partition.ts'
+import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate, timed } from '../../../support/simulate.ts'
+import { delayBrokerLinks } from '../../links.ts'
+import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
+import { afterMove, assertError, connectTo, delayed, withoutPeerMethod } from './support.ts'
+
+const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
+
+function sendMs(cluster: Cluster, client: RawClient, timestamp: number = 1): Promise<number> {
+  return timed(cluster, async () => assertError(await send(client, batchAt([timestamp])), 'NONE'))
+}
+
+test('after a split, one call of a pool is slow although it goes on writing to the former leader', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const partitions = Array.from({ length: 32 }, (_, partition) => partition)
+    const { node } = await withTopic(cluster, { partitions: 32, ranges: 1 })
+    const producer = new PipeliningProducer(cluster, { acks: -1, poolSize: 8 })
+    const call = () =>
+      timed(cluster, () => {
+        for (const partition of partitions) producer.send(partition)
+        return producer.flush()
+      })
+    await producer.refresh(node)
+    for (let i = 0; i < 8; i++) await call()
+    await cluster.admin.splitRange('t', 0)
+    await call()
+    await producer.refresh(node)
+    assert.equal(producer.switches, 16)
+    const tookMs: number[] = []
+    for (let i = 0; i < 20; i++) tookMs.push(await call())
+    assert.deepEqual(
+      tookMs.flatMap((ms, i) => (ms > 40 ? i : [])),
+      [0],
+      String(tookMs),
+    )
+    await assertStored(cluster, producer)
+  }))
+
+test('a pool with acks=0 keeps its order while it is forwarded and while it waits for each move', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { node } = await withTopic(cluster, { ...ROTATING, ranges: 1, segmentEntries: 400 })
+    delayBrokerLinks(cluster, () => [1, 30])
+    const producer = new PipeliningProducer(cluster, { acks: 0, poolSize: 5 })
+    for (let step = 0; step < 1500; step++) {
+      if (step % 150 === 0) await producer.refresh(node)
+      for (const partition of [0, 1]) producer.send(partition)
+      await cluster.sleep(10)
+    }
+    assert.ok(producer.switches >= 8, `${producer.switches} switches`)
+    await assertStored(cluster, producer)
+  }))
+
+test('a second process with the same host and client id keeps its order when it follows later', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { former, formerHost, leader, leaderHost } = await afterMove(cluster)
+    assert.ok((await sendMs(cluster, leader, 1)) >= 500)
+    const secondLeader = await connectTo(cluster, leaderHost)
+    await send(former, batchAt([2]))
+    await Promise.all([
+      delayed(cluster, formerHost, 450, () => send(former, batchAt([3]))),
+      send(secondLeader, batchAt([4])),
+    ])
+    assert.deepEqual(timestampsIn(await poll(leader, 1)), [1, 2, 3, 4])
+  }))
+
+test('a pool does not wait again for a process on another host that has its client id', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { formerHost, leader, leaderHost } = await afterMove(cluster)
+    const ports = cluster.clientPorts('other-client')
+    const [otherFormer, otherLeader] = await Promise.all(
+      [formerHost, leaderHost].map((host) => connectKafka(cluster, { host, port: 9092 }, ports)),
+    )
+    assert.ok(otherFormer !== undefined && otherLeader !== undefined)
+    assert.ok((await sendMs(cluster, leader)) >= 500)
+    await send(otherFormer, batchAt([1]))
+    assert.ok((await sendMs(cluster, await connectTo(cluster, leaderHost))) < 40)
+    const waiting = sendMs(cluster, otherLeader)
+    await cluster.sleep(50)
+    assert.ok((await sendMs(cluster, leader)) < 40, 'it is not queued behind the other host')
+    assert.ok((await waiting) >= 500, 'the other host has its own wait')
+  }))
+
+test('processes of a client without a pool do not wait behind each other', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { leader, leaderHost } = await afterMove(cluster)
+    const second = await connectTo(cluster, leaderHost)
+    for (const client of [leader, second]) await client.identifyAs('confluent-kafka-python')
+    await sendMs(cluster, leader)
+    const waiting = sendMs(cluster, second)
+    await cluster.sleep(50)
+    assert.ok((await sendMs(cluster, leader)) < 40)
+    assert.ok((await waiting) >= 500)
+  }))
+
+test('a connection that closes while the pool is forwarded fails none of the other batches', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { former, formerHost, leaderHost } = await afterMove(cluster)
+    const closing = await connectTo(cluster, formerHost)
+    cluster.kill(cluster.machines.findIndex(({ host }) => host === leaderHost))
+    await cluster.sleep(200)
+    void send(closing, batchAt([1])).catch(() => {})
+    await cluster.sleep(20)
+    const answer = send(former, batchAt([2]))
+    await cluster.sleep(20)
+    closing.socket.destroy()
+    assertError(await answer, 'NONE')
+  }))
+
+test('a pool keeps its order if the former leader is of release 0.3.0', (t) => {
+  withoutPeerMethod(t, DRAIN_AGAIN)
+  return simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { former, formerHost, leader, leaderHost } = await afterMove(cluster)
+    await sendMs(cluster, leader, 1)
+    const secondLeader = await connectTo(cluster, leaderHost)
+    await Promise.all([
+      delayed(cluster, formerHost, 450, () => send(former, batchAt([2]))),
+      send(secondLeader, batchAt([3])),
+    ])
+    assert.deepEqual(timestampsIn(await poll(leader, 1)), [1, 2, 3])
+  })
+})
