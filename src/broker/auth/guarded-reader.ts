@@ -13,7 +13,7 @@ import type { LoginSession } from './sessions.ts'
 
 /** A throttled reader checks its grant and quota at least this often. */
 const RECHECK_MS = 1000
-const NOTHING_CHARGED = { fromOffset: 0, endOffset: 0, bytes: 0 }
+const NOTHING_CHARGED = { fromOffset: 0, endOffset: 0, bytes: 0, rate: 0 }
 
 export class GuardedReader implements PartitionReader {
   private readonly reader: PartitionReader
@@ -65,7 +65,7 @@ export class GuardedReader implements PartitionReader {
     }
     if (bytes > this.charged.bytes) {
       this.session.usage.consumed.charge(bytes - this.charged.bytes, rate, this.clock.monotonic())
-      this.charged = { fromOffset, endOffset, bytes }
+      this.charged = { fromOffset, endOffset, bytes, rate }
     }
     return entries
   }
@@ -75,7 +75,11 @@ export class GuardedReader implements PartitionReader {
     this.timer = this.clock.after(this.throttledMs, run)
   }
 
+  /** Refunds what was read but did not fit the response, because the next read is charged for it. */
   advance(entries: readonly Entry[]): void {
+    const { bytes, rate } = this.charged
+    const unsent = bytes === 0 ? 0 : entries.reduce((left, { batch }) => left - batch.length, bytes)
+    if (unsent > 0) this.session.usage.consumed.charge(-unsent, rate, this.clock.monotonic())
     this.charged = NOTHING_CHARGED
     this.reader.advance(entries)
   }
@@ -96,6 +100,10 @@ export class GuardedReader implements PartitionReader {
   cancelRead(): void {
     this.timer?.cancel()
     this.reader.cancelRead()
+  }
+
+  get isInSealedSegment(): boolean {
+    return this.reader.isInSealedSegment
   }
 
   get isPaced(): boolean {

@@ -82,6 +82,10 @@ export class RoutedReader implements PartitionReader {
     return this.cursor.isTopicDeleted
   }
 
+  get isInSealedSegment(): boolean {
+    return this.cursor.isInSealedSegment
+  }
+
   get isPaced(): boolean {
     return this.cursor.isPaced
   }

@@ -98,6 +98,10 @@ export class Cursor implements PartitionReader {
     return this.runtime.deleted
   }
 
+  get isInSealedSegment(): boolean {
+    return segmentAt(this.runtime.topic, this.partition, this.offset)?.endOffset !== undefined
+  }
+
   get logStart(): number {
     return this.runtime.topic.logStartOffsets[this.partition] ?? 0
   }

@@ -2,6 +2,9 @@
 // deadline and reads again. An error in one partition does not affect the others. When memory is
 // scarce, it returns fewer records, or waits for the memory of the first ones.
 //
+// As in Kafka, a partition whose next batch exceeds its limit is full, and counts towards `minBytes`
+// with the whole limit. One that is full in a sealed segment ends the wait, since its reader is behind.
+//
 // An error ends the wait, unless it is that the object store does not answer: the fetch then keeps
 // trying, and waits for the records of its other partitions.
 
@@ -48,14 +51,23 @@ export interface FetchLimits {
 
 interface Read {
   readonly partitions: readonly FetchedPartition[]
-  readonly bytes: number
+  /** What each part counts towards `minBytes`. */
+  readonly sizes: readonly number[]
   readonly blocked: boolean
 }
 
-/** The records that a waiting fetch has counted: their size, and the next offset of each part. */
+/** The records that a waiting fetch has counted: the size and the next offset of each part. */
 interface Counted {
-  readonly bytes: number
+  readonly sizes: readonly number[]
   readonly ends: readonly number[]
+}
+
+interface PartRead {
+  readonly partition: FetchedPartition
+  /** Whether the next batch exceeds the limit of the read. */
+  readonly isCut: boolean
+  /** Whether waiting is useless, because only another fetch can get further or report an error. */
+  readonly blocked: boolean
 }
 
 const NO_ENTRIES: readonly Entry[] = []
@@ -138,7 +150,7 @@ export class Fetch implements Watcher {
       this.counted = undefined
       const read = await this.readAll()
       if (this.completed) return
-      const { memory, maxWaitMs, minBytes } = this.limits
+      const { memory, maxWaitMs } = this.limits
       const last = maxWaitMs === 0 || this.clock.monotonic() >= this.deadline
       const lacksMemory = memory !== undefined && this.missingBytes > 0
       if (lacksMemory && this.usedBytes === 0) {
@@ -147,18 +159,26 @@ export class Fetch implements Watcher {
         if (this.completed) return
         if (this.rerun) continue
       }
-      if (last || read.bytes >= minBytes || read.blocked || lacksMemory) {
+      if (last || read.blocked || lacksMemory || this.isEnough(read.sizes)) {
         return this.complete(read.partitions)
       }
       memory?.release()
-      if (read.bytes >= COUNTED_BYTES_MIN)
+      if (sumOf(read.sizes) >= COUNTED_BYTES_MIN)
         this.counted = {
-          bytes: read.bytes,
+          sizes: read.sizes,
           ends: read.partitions.map((each) => endOf(each.entries)),
         }
       this.wait(read.partitions)
     } while (this.rerun)
     this.running = false
+  }
+
+  private isEnough(sizes: readonly number[]): boolean {
+    if (sumOf(sizes) >= this.limits.minBytes) return true
+    return this.parts.some(({ cursor, maxBytes }, i) => {
+      const isFull = maxBytes > 0 && (sizes[i] as number) >= maxBytes
+      return isFull && !(cursor instanceof EastGuardError) && cursor.isInSealedSegment
+    })
   }
 
   private complete(partitions: readonly FetchedPartition[]): void {
@@ -176,14 +196,19 @@ export class Fetch implements Watcher {
     const offsets = cursors.map(({ offset }) => offset)
     const advanced = [...counted.ends.keys()].filter((i) => counted.ends[i] !== 0)
     for (const i of advanced) cursors[i]?.seek(counted.ends[i] as number)
-    const read = await this.readAll()
+    const read = await this.readAll(counted.sizes)
     for (const i of advanced) cursors[i]?.seek(offsets[i] as number)
     if (this.completed) return false
     this.limits.memory?.release()
-    const bytes = counted.bytes + read.bytes
-    if (bytes >= this.limits.minBytes || read.blocked || this.missingBytes > 0) return false
+    // The first new batch is read whole, but counts only as far as it fits after the earlier ones.
+    const sizes = counted.sizes.map((before, i) => {
+      const total = before + (read.sizes[i] as number)
+      const { maxBytes } = this.parts[i] as FetchPart
+      return before === 0 ? total : Math.max(before, Math.min(total, maxBytes))
+    })
+    if (read.blocked || this.missingBytes > 0 || this.isEnough(sizes)) return false
     const ends = read.partitions.map(({ entries }, i) => endOf(entries) || (counted.ends[i] ?? 0))
-    this.counted = { bytes, ends }
+    this.counted = { sizes, ends }
     this.wait(read.partitions)
     return true
   }
@@ -213,9 +238,12 @@ export class Fetch implements Watcher {
     }
   }
 
-  private async readAll(): Promise<Read> {
+  /** `earlierSizes` have already been counted, and are deducted from the parts' limits. */
+  private async readAll(earlierSizes?: readonly number[]): Promise<Read> {
     const partitions: FetchedPartition[] = []
+    const sizes: number[] = []
     let bytes = 0
+    let countedBytes = 0
     let blocked = false
     this.usedBytes = 0
     this.missingBytes = 0
@@ -225,25 +253,33 @@ export class Fetch implements Watcher {
     let prefetchFrom = 0
     for (const { cursor, maxBytes } of this.parts) {
       if (this.completed) break
-      const max = this.missingBytes > 0 ? 0 : Math.min(maxBytes, totalMax - bytes)
-      const hasEnough = this.limits.isRotated === true && bytes >= Math.max(1, minBytes)
+      const room = maxBytes - (earlierSizes?.[partitions.length] ?? 0)
+      const max = this.missingBytes > 0 ? 0 : Math.min(room, totalMax - bytes)
+      const hasEnough = this.limits.isRotated === true && countedBytes >= Math.max(1, minBytes)
       let fetched = await this.readPartition(cursor, max, hasEnough)
-      if (!(cursor instanceof EastGuardError) && this.wantsMore(fetched, bytes, cursor.offset)) {
-        const more = await this.readMore(cursor, fetched, bytes, max)
+      let isCut = false
+      const hasCursor = !(cursor instanceof EastGuardError)
+      if (hasCursor && this.wantsMore(fetched, countedBytes, cursor.offset)) {
+        const more = await this.readMore(cursor, fetched, countedBytes, max)
         fetched = more.partition
+        isCut = more.isCut
         blocked ||= more.blocked
       }
       // Empty batches do not end the wait, or a client that ignores them would poll in a loop.
-      if (hasRecords(fetched)) bytes += bytesOf(fetched.entries)
+      const readBytes = hasRecords(fetched) ? bytesOf(fetched.entries) : 0
+      const size = isCut ? Math.max(readBytes, max) : readBytes
+      bytes += readBytes
+      countedBytes += size
+      sizes.push(size)
       if (fetched.error !== undefined && !awaitsStore(fetched)) blocked = true
       partitions.push(fetched)
-      if (max > 0 && !(cursor instanceof EastGuardError) && cursor.usesObjectStore === true) {
+      if (max > 0 && hasCursor && cursor.usesObjectStore === true) {
         const count = prefetchFrom === 0 ? PREFETCHES_MAX : 1
         const from = Math.max(prefetchFrom, partitions.length)
         prefetchFrom = this.prefetch(from, count, totalMax - bytes)
       }
     }
-    return { partitions, bytes, blocked }
+    return { partitions, sizes, blocked }
   }
 
   /** For the next `count` offloaded parts. Returns the index after the last of them. */
@@ -267,18 +303,16 @@ export class Fetch implements Watcher {
     return otherBytes + bytesOf(entries) < this.limits.minBytes || mayLackRecords(entries, offset)
   }
 
-  /**
-   * Continues a read that stopped short of `minBytes`, typically at the end of a segment. `blocked`
-   * means that waiting is useless: the response is full, or the next fetch will get an error.
-   */
+  /** Continues a read that stopped short of `minBytes`, at its limit or at the end of a segment. */
   private async readMore(
     cursor: PartitionReader,
     first: FetchedPartition,
     otherBytes: number,
     maxBytes: number,
-  ): Promise<{ partition: FetchedPartition; blocked: boolean }> {
+  ): Promise<PartRead> {
     const { offset } = cursor
     let partition = first
+    let isCut = false
     let blocked = false
     for (let reads = 0; this.wantsMore(partition, otherBytes, offset); reads++) {
       const bytesRead = bytesOf(partition.entries)
@@ -295,13 +329,14 @@ export class Fetch implements Watcher {
         partition = next
       const total = bytesRead + bytesOf(entries)
       const hasFailed = error !== undefined && !awaitsStore(partition)
-      blocked = hasFailed || otherBytes + total > this.limits.maxBytes
-      if (entries.length === 0 || (total > maxBytes && !needsRecord)) break
+      blocked = hasFailed || (needsRecord && otherBytes + total > this.limits.maxBytes)
+      isCut = total > maxBytes && !needsRecord
+      if (entries.length === 0 || isCut) break
       partition = withEntries(cursor, partition.highWatermark, partition.entries.concat(entries))
     }
     // A waiting fetch holds no records; it reads them again when it wakes.
     cursor.seek(offset)
-    return { partition, blocked }
+    return { partition, isCut, blocked }
   }
 
   /** With `hasEnough`, it does not wait for the background budget, which would hold the memory. */
@@ -373,6 +408,10 @@ function bytesOf(entries: readonly Entry[]): number {
   let bytes = 0
   for (const { batch } of entries) bytes += batch.length
   return bytes
+}
+
+function sumOf(sizes: readonly number[]): number {
+  return sizes.reduce((sum, size) => sum + size, 0)
 }
 
 function failure(error: EastGuardError, highWatermark: number, logStart: number): FetchedPartition {

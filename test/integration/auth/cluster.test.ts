@@ -222,6 +222,26 @@ test('a fetch that waits for many bytes uses the quota once for each record', ()
     assert.ok(Buffer.concat((await response).partitions[0]?.batches ?? []).length >= 400_000)
   }))
 
+test('a batch that does not fit a fetch uses no quota', () =>
+  simulate(secured(1), async (c) => {
+    const { topicId } = await c.admin.createTopic('t', SMALL)
+    await addUser(c, 'app', topicGrant('consume', 't'))
+    await c.access.setQuota('app', { consumeBytesPerSecond: 100_000 })
+    const producer = c.client.producer()
+    for (let i = 0; i < 61; i++)
+      await producer.send({ topic: 't', partition: 0, value: ' '.repeat(10_000) })
+    const connection = connectionOf(c, login('app'))
+    const ms = await timed(c, async () => {
+      for (let offset = 0; offset < 60; offset++) {
+        const partitions = [{ topicId, partition: 0, offset, maxBytes: 15_000 }]
+        const request = { maxWaitMs: 30_000, minBytes: 15_000, maxBytes: 1e6, partitions }
+        await connection.request(fetch, request, 40_000)
+      }
+    })
+    // The first second's worth is free.
+    assert.ok(ms > 4500 && ms < 6000, `${ms} ms`)
+  }))
+
 test('a connection quota counts open connections', () =>
   simulate(secured(1), async (c) => {
     await addUser(c, 'app')

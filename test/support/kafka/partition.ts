@@ -33,10 +33,10 @@ export function batchAt(timestamps: readonly number[], sequence?: number): Uint8
 }
 
 /** One record, in a batch of exactly this size. */
-export function batchOfSize(bytes: number): Uint8Array {
+export function batchOfSize(bytes: number, timestamp: number = 1): Uint8Array {
   const withValue = (length: number): Uint8Array => {
     const builder = new BatchBuilder()
-    builder.append(null, new Uint8Array(length), [], 1)
+    builder.append(null, new Uint8Array(length), [], timestamp)
     return builder.finish()
   }
   const guess = bytes - 100

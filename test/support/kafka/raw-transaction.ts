@@ -106,9 +106,11 @@ export class RawTransaction {
     )
   }
 
-  produce(version: number): Promise<string> {
+  produce(version: number, timestamp?: number): Promise<string> {
     const { transactionalId } = this.identity
-    const partitionData = [{ records: [transactionalBatch(this.identity, this.sequence)] }]
+    const partitionData = [
+      { records: [transactionalBatch(this.identity, this.sequence, timestamp)] },
+    ]
     const topicData = [{ name: this.via.topic, partitionData }]
     const request = { transactionalId, acks: -1, timeoutMs: 10_000, topicData }
     return this.retry(async () => {

@@ -125,7 +125,7 @@ async function poll(
     partitions: holdsSome
       ? reads.map((read) => (read.isHeld ? { ...read, maxBytes: 0 } : read))
       : reads,
-    minBytes,
+    minBytes: Math.min(minBytes, maxBytes),
     maxBytes: Math.max(1, maxBytes),
     maxWaitMs: Math.min(maxWaitMs, limits?.waitMsMax ?? Infinity),
     // Kafka has no error for lost records.

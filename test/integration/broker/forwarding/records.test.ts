@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
-import { ACKS_ALL, type AppendResult, append, requestContext } from '../../../../src/broker/api.ts'
+import {
+  ACKS_ALL,
+  type AppendResult,
+  append,
+  requestContext,
+  startFetch,
+} from '../../../../src/broker/api.ts'
 import { TopicRuntimes } from '../../../../src/broker/range/topic-runtimes.ts'
 import { batchOf, forwarding, valuesOf, withOutsider } from './support.ts'
 
@@ -66,6 +72,18 @@ test('every broker reads the whole history by offset and by time, across segment
         [0, 28, 2, 21, 28],
       )
     }
+  }))
+
+test('a read without a local replica does not wait once its partition is full', () =>
+  withOutsider({ replicationFactor: 1 }, async ({ world, topicId, leader, outsider, write }) => {
+    await write(leader, numbers(0, 9))
+    const maxBytes = 3 * batchOf(0).length + 1
+    const partitions = [{ topicId, partition: 0, offset: 0, maxBytes }]
+    const query = { partitions, minBytes: maxBytes, maxBytes: 1e6, maxWaitMs: 30_000 }
+    const began = world.clock.monotonic()
+    const fetched = await startFetch(outsider.api.records, forwarding(), world.clock, query).result
+    assert.deepEqual(fetched.map(valuesOf), [[0, 1, 2]])
+    assert.ok(world.clock.monotonic() - began < 100)
   }))
 
 test('a tail read without a local replica wakes on a commit and on deletion [long]', () =>
