@@ -4,6 +4,7 @@
 
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { isClockReading, type Mismatch, type Struct } from './compare.ts'
+import { countsLargeBatchesWhole, type FetchComparison, holdsMore } from './fetch-outcome.ts'
 
 export interface Difference extends Mismatch {
   readonly api: string
@@ -30,6 +31,11 @@ function at({ api, path }: Difference, fields: RegExp): boolean {
 
 function refusedWith(difference: Difference, code: keyof typeof KAFKA_ERROR): boolean {
   return difference.path.endsWith('errorCode') && difference.eastguard === KAFKA_ERROR[code]
+}
+
+function isFetchOutcome(d: Difference, holds: (comparison: FetchComparison) => boolean): boolean {
+  const comparison: unknown = { limits: d.request, kafka: d.kafka, eastguard: d.eastguard }
+  return at(d, /^Fetch outcome$/) && holds(comparison as FetchComparison)
 }
 
 /** Whether the request names the group in which `consumer-steps.ts` shows one difference. */
@@ -96,6 +102,20 @@ export const ALLOWED: readonly Allowed[] = [
     kafka: 'opens one on request',
     eastguard: 'opens none, so clients send full requests',
     matches: (d) => at(d, /^Fetch sessionId$/) && d.eastguard === 0,
+  },
+  {
+    subject: 'a Fetch that reaches a size limit',
+    kafka:
+      'fills the limit with part of a batch, and only its first partition with records may exceed its own limit',
+    eastguard:
+      "has only whole batches, and one for each further partition while the response's limit allows",
+    matches: (d) => isFetchOutcome(d, holdsMore),
+  },
+  {
+    subject: "a batch that exceeds its partition's limit in a Fetch",
+    kafka: 'mostly counts towards the minimum only up to that limit',
+    eastguard: 'counts whole, so the response may come sooner',
+    matches: (d) => isFetchOutcome(d, countsLargeBatchesWhole),
   },
   {
     subject: 'a leader epoch that has not begun',

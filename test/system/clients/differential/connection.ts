@@ -44,6 +44,11 @@ export class Connections {
     return decodeResponse(api, version, frame).response
   }
 
+  /** To the same broker, without sharing a socket. */
+  separate(): Connections {
+    return new Connections(this.address)
+  }
+
   close(): void {
     for (const socket of this.open) socket.destroy()
   }

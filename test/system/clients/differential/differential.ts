@@ -21,6 +21,7 @@ import { Ids } from './compare.ts'
 import { brokerConfigs, configs, largestBatch } from './config-steps.ts'
 import { Connections } from './connection.ts'
 import { consumerGroups } from './consumer-steps.ts'
+import { fetchLimits } from './fetch-limits.ts'
 import { GROUP_STEPS, lastGroupStep } from './group-steps.ts'
 import { RECORD_STEPS } from './record-steps.ts'
 import { BROKER, type Comparison, Diverged, MARKER_TOPIC, Sequence } from './sequence.ts'
@@ -79,6 +80,7 @@ async function compareWith(
   )
   await prepare(shared)
   for (const step of [brokerConfigs, largestBatch]) await runSequence(shared, 0, step)
+  await fetchLimits(shared)
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     await runSequence(shared, seed, mixedSteps)
     await runSequence(shared, seed, transactions)
