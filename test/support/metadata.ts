@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { type Prng, prng } from '../../src/base/prng.ts'
 import type { Command, CommandOf, GivenEnd, ResultOf } from '../../src/core/metadata/commands.ts'
 import { apply } from '../../src/core/metadata/machine.ts'
+import { sizeScopeOf } from '../../src/core/metadata/own-ranges.ts'
 import type { PolicyChanges } from '../../src/core/metadata/policy-codec.ts'
 import { lastSegment } from '../../src/core/metadata/topic.ts'
 import type {
@@ -105,7 +106,9 @@ export function randomCommand(state: MetadataView, chance: Prng): Command {
         ? { kind: 'DeleteTopic', topicId, ...(one.version % 2 === 0 && { reserveEpochs: true }) }
         : alter(topicId, chance)
     case 1:
-      return randomGrowth(one, timeMs, chance)
+      return one.version % 3 === 0
+        ? { kind: 'SeparatePartitions', topicId, changes: { tier: 'low' }, seen: one.policy }
+        : randomGrowth(one, timeMs, chance)
     case 2:
       return { kind: 'AllocateProducerIds', count: chance.below(2000) }
     case 3:
@@ -134,7 +137,10 @@ export function randomCommand(state: MetadataView, chance: Prng): Command {
       const belowSegment = (pick(chance, any.segments)?.segment ?? 0) + chance.below(3)
       return chance.below(2) === 0
         ? { kind: 'DropSegments', topicId, range: any.range, belowSegment }
-        : dropOf(one, any, belowSegment)
+        : {
+            ...dropOf(one, any, belowSegment),
+            ...(timeMs % 4 > 0 && { scope: sizeScopeOf(one, any) }),
+          }
     }
     case 14:
       return {
@@ -244,6 +250,7 @@ function randomSplit(one: Topic, topicId: TopicId, range: Range, chance: Prng): 
     left: { range: next, ...randomPlacement(chance) },
     right: { range: next + 1, ...randomPlacement(chance) },
     timeMs: chance.below(1e9),
+    ...(one.policy.retentionScope === 'range' && { isPending: true }),
   }
 }
 

@@ -40,13 +40,16 @@ export interface TopicsApi {
   delete(context: RequestContext, ref: TopicRef): Promise<void>
   /**
    * Rejects with INVALID_POLICY if `changes` has `partitions`, `rangeMode` or `ranges`, and with
-   * METADATA_CONFLICT if `seen` is given and is no longer the topic's policy.
+   * METADATA_CONFLICT if `seen` is given and is no longer the topic's policy. `separatesPartitions`
+   * needs feature level 4, and also sets `retention_scope=range` and starts the splits into a range
+   * per partition.
    */
   alter(
     context: RequestContext,
     ref: TopicRef,
     changes: StoredChanges,
     seen?: StoredPolicy,
+    separatesPartitions?: boolean,
   ): Promise<TopicView>
   /** Rejects as `alter` would, and changes nothing. */
   checkAlter(context: RequestContext, ref: TopicRef, changes: StoredChanges): Promise<void>

@@ -4,6 +4,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { activeOf } from '../../core/metadata/lookup.ts'
 import { lastSegment, openSegment } from '../../core/metadata/topic.ts'
 import type { Placement, Range, Segment, Topic } from '../../core/metadata/types.ts'
+import { isBoundary } from '../../model/segment/boundary.ts'
 import { isLost } from '../../model/segment/lost.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import { segmentTimes } from '../maintenance/segment-times.ts'
@@ -44,11 +45,10 @@ export function planRestore(saved: Topic, bytesTarget: number = TOPIC_BYTES_TARG
   let nextGeneration = saved.compaction?.nextGeneration ?? 1
   const segments = saved.ranges.flatMap((range) => {
     const count = range.segments.length - Number(range.state === 'active')
-    // A lost segment stays by itself, because no entries cover its offsets.
     const starts = range.segments
       .slice(0, count)
       .flatMap((segment, i) =>
-        i % step === 0 || isLost(segment) || isLost(range.segments[i - 1] ?? {}) ? i : [],
+        i % step === 0 || staysAlone(segment) || staysAlone(range.segments[i - 1] ?? {}) ? i : [],
       )
     return starts.map((from, i): PlannedSegment => {
       const generation = step === 1 ? range.segments[i]?.generation : nextGeneration++
@@ -66,6 +66,11 @@ export function planRestore(saved: Topic, bytesTarget: number = TOPIC_BYTES_TARG
     metadataBytes:
       ranges.reduce((sum, range) => sum + bytesOf(range), 0) + 32 * saved.policy.partitions,
   }
+}
+
+/** No entries cover the offsets of these segments. */
+function staysAlone(segment: Partial<Segment>): boolean {
+  return isLost(segment) || isBoundary(segment)
 }
 
 /** Throws INVALID_ARGUMENT. */

@@ -6,6 +6,7 @@ import { lostSegment } from '../../core/metadata/recovery/commands.ts'
 import { lastSegment, openSegment } from '../../core/metadata/topic.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { BackupGap } from '../../model/cluster/backup.ts'
+import { isBoundary } from '../../model/segment/boundary.ts'
 import { LOST_SEALED, OFFSET_GAP } from '../../model/segment/lost.ts'
 import { uploadDir } from '../../storage/remote/keys.ts'
 import type { SegmentOfRange } from '../metadata/changed-segments.ts'
@@ -108,6 +109,10 @@ export function trimTopic(
     // Parents come before their children.
     for (const [i, offset] of segments[0]?.firstOffsets.entries() ?? [])
       oldest[range.firstPartition + i] ??= offset
+    // Nothing before the end of a boundary segment can be read.
+    if (isBoundary(range.segments[0] ?? {}))
+      for (const [i, offset] of segments[1]?.firstOffsets.entries() ?? [])
+        oldest[range.firstPartition + i] = offset
     return { ...range, segments }
   })
   const logStartOffsets = topic.logStartOffsets.map((current, partition) => {

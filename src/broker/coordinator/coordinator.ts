@@ -31,6 +31,7 @@ import { Placer } from './placement/placer.ts'
 import { ZoneSpreader } from './placement/zone-spreader.ts'
 import { type RangeKey, RangeReconcileQueue } from './range-reconcile-queue.ts'
 import { Autoscaler } from './resize/autoscaler.ts'
+import { PendingSplits } from './resize/pending-splits.ts'
 import { Resizer } from './resize/resizer.ts'
 import { SealedReconcileQueue } from './sealed-reconcile-queue.ts'
 import type { ControlOptions, RangeAlert } from './types.ts'
@@ -81,6 +82,7 @@ export class Coordinator {
   private readonly spreader: ZoneSpreader
   private readonly resizer: Resizer
   private readonly autoscaler: Autoscaler
+  private readonly pendingSplits: PendingSplits
   private readonly led = new Map<number, LedShard>()
   private readonly grantor: LeaseGrantor
   /** Shards due for a scan. */
@@ -151,11 +153,9 @@ export class Coordinator {
         return reconciler !== undefined && (reconciler.isRolling || reconciler.isLeaseWithheld)
       },
     })
-    this.autoscaler = new Autoscaler(
-      options,
-      this.resizer,
-      (id) => this.ledOfTopic(id) !== undefined,
-    )
+    const coordinates = (topicId: TopicId): boolean => this.ledOfTopic(topicId) !== undefined
+    this.autoscaler = new Autoscaler(options, this.resizer, coordinates)
+    this.pendingSplits = new PendingSplits(options, this.resizer, coordinates)
     this.unlisten = [
       metadata.onChange((changed, shard) => this.onMetadataChanged(changed, shard)),
       options.degraded.onChange(() => {
@@ -259,6 +259,7 @@ export class Coordinator {
     this.ranges.tick()
     this.resizer.tick()
     this.autoscaler.tick()
+    this.pendingSplits.tick()
     if (this.hasOverdueLease || this.options.shards.isElecting()) return true
     return this.ranges.isBusy || this.resizer.isBusy || this.sealed.size + this.unscanned.size > 0
   }
@@ -374,6 +375,7 @@ export class Coordinator {
   private scanTopic(led: LedShard, topic: Topic, status: ClusterStatus, before?: Topic): void {
     const { topicId } = topic
     this.autoscaler.observe(topic)
+    this.pendingSplits.observe(topic)
     this.spreader.observe(topic, before)
     for (const { range, priority } of findUnhealthyRanges(topic, status, before)) {
       this.ranges.enqueue(led, { topicId, range }, priority)

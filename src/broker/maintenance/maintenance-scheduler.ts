@@ -14,7 +14,7 @@ import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { warnOfEmptiedPartitions } from './emptied-partitions.ts'
-import { applyRetention, dropsOf } from './retention.ts'
+import { applyRetention, dropsOf, waitsForParent } from './retention.ts'
 import { segmentTimes } from './segment-times.ts'
 import type { TopicPauses } from './topic-pauses.ts'
 
@@ -163,7 +163,8 @@ export class MaintenanceScheduler {
 /** Whether records are left that have expired by the wall clock. */
 function hasHeldRecords({ topic, deleted }: TopicRuntime, now: ClusterTime): boolean {
   if (deleted || isSystemTopic(topic.name)) return false
-  return dropsOf(topic, { ...now, earliestMs: now.latestMs }, () => 0).length > 0
+  const drops = dropsOf(topic, { ...now, earliestMs: now.latestMs }, () => 0)
+  return drops.some((drop) => !waitsForParent(topic, drop))
 }
 
 /** Retention deletes only sealed segments, and counts their age from a plausible sealing time. */

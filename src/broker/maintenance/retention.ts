@@ -3,12 +3,15 @@
 // read. Size counts the record batches in one copy of each segment, as recorded in the metadata once
 // the segment is settled and as stored locally before that.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import type { CommandOf, DropBasis } from '../../core/metadata/commands.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
-import { rangeByNumber } from '../../core/metadata/lookup.ts'
+import { activeRange, endOffsetsOf, rangeByNumber } from '../../core/metadata/lookup.ts'
+import { sizeScopeOf } from '../../core/metadata/own-ranges.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_2, FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { isBoundary } from '../../model/segment/boundary.ts'
 import { ENVELOPE_BYTES } from '../../model/segment/entry.ts'
 import { storageNumber } from '../../model/segment/key.ts'
 import { overlap } from '../../model/topic/compaction.ts'
@@ -16,6 +19,7 @@ import {
   type RetentionLimits,
   rangeLimitBytes,
   retentionLimits,
+  scaledRetentionBytes,
   type TopicPolicy,
 } from '../../model/topic/policy.ts'
 import { ageOf, type ClusterTime } from '../common/wall-clocks.ts'
@@ -34,7 +38,7 @@ type LocalBytes = (range: number, segment: Segment) => number
 
 type RetentionDeps = Pick<RangeContext, 'store' | 'metadata' | 'nodeId'>
 
-/** Selects the segments to drop, parent ranges first. */
+/** Selects the segments that are past the limits, parent ranges first. */
 export function dropsOf(
   topic: Topic,
   now: ClusterTime,
@@ -59,12 +63,14 @@ export function dropsOf(
     })
   }
   if (retentionBytes >= 0) {
-    const newerBytes = bytesAfterSealing(topic, timeOf, (range, segment) =>
-      segment.segment < (below.get(range) ?? 0) ? 0 : batchBytes(range, segment, localBytes),
-    )
-    dropWhile(
-      (range, index) =>
-        newerBytes(range, index) >= rangeLimitBytes(topic.policy, range, retentionBytes),
+    const bytesOf: LocalBytes = (range, segment) =>
+      segment.segment < (below.get(range) ?? 0) ? 0 : batchBytes(range, segment, localBytes)
+    const newerBytes = bytesAfterSealing(topic, timeOf, bytesOf)
+    const isReplaced = replacedInOwnRanges(topic, bytesOf, retentionBytes)
+    dropWhile((range, index) =>
+      sizeScopeOf(topic, range) === 'partition'
+        ? isReplaced(range, index)
+        : newerBytes(range, index) >= rangeLimitBytes(topic.policy, range, retentionBytes),
     )
   }
   return [...below]
@@ -104,6 +110,46 @@ function bytesAfterSealing(
 }
 
 /**
+ * For a segment from before the partitions had their own ranges: whether each one that can still be
+ * read in it has its share of the limit in its own range. The metadata has no sizes per partition,
+ * so what a partition has in shared segments does not count.
+ */
+function replacedInOwnRanges(
+  topic: Topic,
+  bytesOf: LocalBytes,
+  retentionBytes: number,
+): (range: Range, index: number) => boolean {
+  const { policy, logStartOffsets } = topic
+  const shareBytes = scaledRetentionBytes({ retentionBytes, partitions: policy.partitions }, 1)
+  const ownBytes = new Map<number, number>()
+  const hasShare = (partition: number): boolean => {
+    const { range, firstPartition, endPartition, segments } = activeRange(topic, partition) as Range
+    const own = endPartition - firstPartition === 1 ? segments : []
+    const sum = (): number => own.reduce((bytes, segment) => bytes + bytesOf(range, segment), 0)
+    return getOrAdd(ownBytes, partition, sum) >= shareBytes
+  }
+  return (range, index) => {
+    const { firstOffsets } = range.segments[index] as Segment
+    const isReplaced = (end: number, i: number): boolean => {
+      const partition = range.firstPartition + i
+      const start = Math.max(firstOffsets[i] ?? 0, logStartOffsets[partition] ?? 0)
+      return end <= start || hasShare(partition)
+    }
+    return endOffsetsOf(topic, range, index)?.every(isReplaced) ?? false
+  }
+}
+
+/** Whether the drop would have no effect as long as a parent of its range exists. */
+export function waitsForParent(topic: Topic, { range: number, belowSegment }: Drop): boolean {
+  const range = rangeByNumber(topic, number)
+  if (range === undefined || relatives(topic, range.parents).length === 0) return false
+  return (
+    sizeScopeOf(topic, range) !== 'range' ||
+    range.segments.every((segment) => segment.segment >= belowSegment || isBoundary(segment))
+  )
+}
+
+/**
  * Applies retention to the ranges that this broker leads. Returns the number of dropped segments,
  * and the topic after the last drop.
  */
@@ -127,7 +173,7 @@ export async function applyRetention(
   let after = topic
   for (const drop of dropsOf(topic, now, localBytes)) {
     const range = rangeByNumber(topic, drop.range) as Range
-    if (!leadsRange(topic, range, nodeId)) continue
+    if (!leadsRange(topic, range, nodeId) || waitsForParent(after, drop)) continue
     const command = await guardedDrop(deps, topic, range, drop.belowSegment)
     const result = command && (await metadata.propose(command))
     // After a change of the topic, the next pass uses the new metadata.
@@ -144,12 +190,15 @@ export async function applyRetention(
  */
 async function guardedDrop(
   { metadata }: RetentionDeps,
-  { topicId, policy }: Topic,
+  topic: Topic,
   range: Range,
   belowSegment: number,
 ): Promise<CommandOf<'DropSegments'> | undefined> {
+  const { topicId, policy } = topic
   const command = { kind: 'DropSegments', topicId, range: range.range, belowSegment } as const
   const seen = basisOf(policy, range, belowSegment)
+  if (featureLevel(metadata.state) >= FEATURE_LEVEL_4)
+    return { ...command, seen, scope: sizeScopeOf(topic, range) }
   if (featureLevel(metadata.state) >= FEATURE_LEVEL_2) return { ...command, seen }
   // Older brokers cannot apply that condition. Instead, end the jobs that could commit before the
   // drop, and check the condition here.
@@ -173,7 +222,7 @@ function basisOf(policy: TopicPolicy, range: Range | undefined, belowSegment: nu
 }
 
 /**
- * A sealed range has no leader and blocks the retention of its descendants, so any of the topic's
+ * A sealed range has no leader and can block the retention of its descendants, so any of the topic's
  * leaders may drop it. Duplicate drops have no effect.
  */
 function leadsRange(topic: Topic, range: Range, nodeId: NodeId): boolean {

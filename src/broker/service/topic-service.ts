@@ -60,7 +60,7 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
       if (!result.ok) throw refused(result)
       await deps.dropping.get(topicId)
     },
-    alter: (_context, ref, changes, seen) => alter(deps, ref, changes, seen),
+    alter: (_context, ...request) => alter(deps, ...request),
     async checkAlter(_context, ref, changes) {
       const topic = await findFresh(metadata, ref)
       const command = alterCommand(deps, topic, changes)
@@ -98,6 +98,7 @@ async function alter(
   ref: TopicRef,
   changes: StoredChanges,
   seen?: StoredPolicy,
+  separatesPartitions: boolean = false,
 ): Promise<Topic> {
   const { metadata } = deps
   const topic = await findFresh(metadata, ref)
@@ -105,9 +106,12 @@ async function alter(
   if (conflict !== undefined) throw refused(conflict)
   const command = alterCommand(deps, topic, changes)
   // MirrorMaker sets the same configs on every topic again and again.
-  if (isSamePolicy(alteredPolicy(topic.policy, command.changes), topic.policy)) return topic
+  const isSame = isSamePolicy(alteredPolicy(topic.policy, command.changes), topic.policy)
+  if (isSame && !separatesPartitions) return topic
   const isGuarded = seen !== undefined && featureLevel(metadata.state) >= FEATURE_LEVEL_2
-  const result = await metadata.propose(isGuarded ? { ...command, seen } : command)
+  const result = await (separatesPartitions
+    ? metadata.propose({ ...command, kind: 'SeparatePartitions', seen: topic.policy })
+    : metadata.propose(isGuarded ? { ...command, seen } : command))
   if (!result.ok) throw refused(result)
   warnOfIdleKeys(deps, result.answer.topic)
   return result.answer.topic

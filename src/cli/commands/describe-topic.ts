@@ -4,6 +4,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { ClusterInfo, IsolationLevel } from '../../client/api.ts'
 import { backlogOf } from '../../model/group/lag.ts'
+import { isBoundary } from '../../model/segment/boundary.ts'
 import { isLost } from '../../model/segment/lost.ts'
 import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { hasRemoteStorage, isCompacted, type TopicPolicy } from '../../model/topic/policy.ts'
@@ -191,6 +192,7 @@ function shownOf(
 
 function stateOf(segment: ComparedSegment, replicationFactor: number): string {
   if (isLost(segment)) return 'lost'
+  if (isBoundary(segment)) return 'dropped'
   if (isOffloaded(segment)) return 'offloaded'
   const state = isSettling(segment) ? 'settling' : segment.state
   const count = segment.inSync.length
@@ -205,7 +207,7 @@ export function isSettling({ state, digest = '', tail, replicas }: SegmentView):
 }
 
 function replicasOf(segment: ComparedSegment, brokers: Brokers): string {
-  if (isLost(segment)) return '-'
+  if (isLost(segment) || isBoundary(segment)) return '-'
   if (isOffloaded(segment)) return 'object store'
   const inSync = segment.inSync
   return segment.replicas

@@ -91,6 +91,10 @@ const DROP_BASIS = s.struct({
 })
 export type DropBasis = s.ValueOf<typeof DROP_BASIS>
 
+/** See `sizeScopeOf`. */
+const DROP_SCOPE = s.choice(['topic', 'range', 'partition'])
+export type DropScope = s.ValueOf<typeof DROP_SCOPE>
+
 const COMPACTED_SEGMENT = s.struct({
   segment: s.u53,
   generation: s.u53,
@@ -184,6 +188,8 @@ export const COMMANDS = {
       right: CHILD,
       timeMs: s.u53,
     },
+    // Splits a range of a fixed topic, if SeparatePartitions has asked for that.
+    extension: { level: FEATURE_LEVEL_4, fields: { isPending: s.constant(true) } },
   }),
   MergeRange: command({
     number: 8,
@@ -213,6 +219,8 @@ export const COMMANDS = {
     fields: { ...TOPIC, range: s.u32, belowSegment: s.u53 },
     // Restricts the drop to these segments and limits.
     extension: { level: FEATURE_LEVEL_2, fields: { seen: DROP_BASIS } },
+    // Restricts it to this scope. With `range`, it does not wait for the range's parents.
+    secondExtension: { level: FEATURE_LEVEL_4, fields: { scope: DROP_SCOPE } },
   }),
   /** DeleteRecords: raises log start offsets. It never lowers them. */
   SetLogStart: command({
@@ -383,6 +391,13 @@ export const COMMANDS = {
     level: FEATURE_LEVEL_4,
     fields: { ...ADD_PARTITIONS, scaleRetention: s.bool, firstOffset: s.u53 },
   }),
+  /** AlterTopic, which also asks for a range per partition and `retention_scope=range`. */
+  SeparatePartitions: command({
+    number: 87,
+    level: FEATURE_LEVEL_4,
+    fields: { ...TOPIC, changes: CHANGES, seen: POLICY },
+    policyOf: ({ changes }) => changes,
+  }),
 }
 
 export type CommandKind = keyof typeof COMMANDS
@@ -397,6 +412,7 @@ interface Answers {
   CreateTopic: { readonly topic: Topic; readonly outcome: 'created' | 'existing' }
   DeleteTopic: { readonly topic: Topic }
   AlterTopic: { readonly topic: Topic }
+  SeparatePartitions: { readonly topic: Topic }
   AddPartitions: { readonly topic: Topic }
   AddPartitionsAt: { readonly topic: Topic }
   /** Describes the first committed roll, whose token may differ from that of a retry. */

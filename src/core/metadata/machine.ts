@@ -20,6 +20,7 @@ import type { Command, CommandOf, Result, Step } from './commands.ts'
 import { abortCompaction, beginCompaction, commitCompaction } from './compaction.ts'
 import { dropEmptySegments } from './empty-segments.ts'
 import { setSupportedLevel } from './features.ts'
+import { separatePartitions } from './own-ranges.ts'
 import { mergeRange, splitRange } from './ranges.ts'
 import { declareLost, recoverTopic, resumeCollection } from './recovery/commands.ts'
 import { dropReservation, releaseTopic, reserveTopic } from './reservations.ts'
@@ -122,6 +123,8 @@ function stepOf(state: MetadataState, command: Command): Step {
       return deleteTopic(state, topic, command)
     case 'AlterTopic':
       return alterTopic(topic, command)
+    case 'SeparatePartitions':
+      return separatePartitions(topic, command)
     case 'AddPartitions':
     case 'AddPartitionsAt':
       return addPartitions(topic, command)

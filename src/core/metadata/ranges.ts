@@ -8,6 +8,7 @@
 import type { ChildPlacement, CommandOf, GivenEnd, Refusal, ResultOf, Step } from './commands.ts'
 import { requireTiles } from './invariants.ts'
 import { rangeByNumber } from './lookup.ts'
+import { awaitsSplit } from './own-ranges.ts'
 import { rangeToSeal, withNextAttempt } from './segments.ts'
 import {
   lastSegment,
@@ -33,7 +34,7 @@ export function splitRange(
   const range = rangeToSeal(topic, command)
   if ('ok' in range) return { result: range }
   const { left, right, atPartition } = command
-  const fault = splitFault(topic, range, atPartition) ?? childFault(topic, [left, right])
+  const fault = splitFault(topic, range, command) ?? childFault(topic, [left, right])
   if (fault !== undefined) return { result: fault }
   const cut = atPartition - range.firstPartition
   const { nextOffsets, timeMs } = command
@@ -119,9 +120,14 @@ function childrenSealedBy(topic: Topic, end: GivenEnd): readonly number[] | unde
   return same ? range.children : undefined
 }
 
-function splitFault(topic: Topic, range: Range, at: number): Refusal | undefined {
+function splitFault(
+  topic: Topic,
+  range: Range,
+  { atPartition: at, isPending }: CommandOf<'SplitRange'>,
+): Refusal | undefined {
   const { firstPartition, endPartition } = range
-  if (topic.policy.rangeMode === 'fixed') return fixed(topic)
+  if (topic.policy.rangeMode === 'fixed' && !(isPending && awaitsSplit(topic, range)))
+    return fixed(topic)
   if (Number.isSafeInteger(at) && at > firstPartition && at < endPartition) return undefined
   const message = `range ${range.range} of '${topic.name}' holds partitions ${firstPartition} to ${endPartition - 1} and cannot be split at ${at}`
   return refuse('RANGE_FIXED', message)

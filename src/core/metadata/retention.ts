@@ -1,12 +1,15 @@
-// Retention and DeleteRecords commands. Retention drops whole sealed segments, parent ranges first,
-// and raises the log start offsets. DeleteRecords only raises the offsets. Log start offsets are
-// metadata and are not part of the range state (docs/internals/metadata.md).
+// Retention and DeleteRecords commands. Retention drops whole sealed segments and raises the log
+// start offsets. Parent ranges go first, unless a range has a size limit of its own. DeleteRecords only
+// raises the offsets. They are metadata and not part of the range state (docs/internals/metadata.md).
 
+import { BOUNDARY_DIGEST, BOUNDARY_GENERATION, isBoundary } from '../../model/segment/boundary.ts'
 import { storageNumber } from '../../model/segment/key.ts'
+import { overlap } from '../../model/topic/compaction.ts'
 import { rangeLimitBytes, retentionLimits } from '../../model/topic/policy.ts'
 import type { CommandOf, DropBasis, Refusal, ResultOf, Step } from './commands.ts'
 import { rangeByNumber } from './lookup.ts'
-import { raised, refuse, withRange, withRanges } from './topic.ts'
+import { sizeScopeOf } from './own-ranges.ts'
+import { openSegment, raised, refuse, withRange, withRanges } from './topic.ts'
 import { protectedFault } from './topics.ts'
 import type { Range, Segment, Topic } from './types.ts'
 
@@ -17,8 +20,9 @@ export function dropSegments(
   const range = rangeByNumber(topic, command.range)
   // The range was already dropped, so this is a retry.
   if (range === undefined) return { result: { ok: true, answer: { topic, dropped: [] } } }
-  const { belowSegment, seen } = command
-  if (seen !== undefined && !hasLimits(topic, range, seen)) {
+  const { belowSegment, seen, scope } = command
+  const hasScope = scope === undefined || scope === sizeScopeOf(topic, range)
+  if (!hasScope || (seen !== undefined && !hasLimits(topic, range, seen))) {
     return { result: refuse('METADATA_CONFLICT', `the retention of '${topic.name}' has changed`) }
   }
   const named = seen && new Set(seen.segments)
@@ -31,9 +35,12 @@ export function dropSegments(
   const count = keep < 0 ? range.segments.length : keep
   if (count === 0) return { result: { ok: true, answer: { topic, dropped: [] } } }
   const older = range.parents.find((parent) => rangeByNumber(topic, parent) !== undefined)
-  if (older !== undefined) return { result: olderFirst(topic, range, older) }
-  const dropped = range.segments.slice(0, count).map((segment) => segment.segment)
-  const changed = without(topic, range, count)
+  if (older !== undefined && scope !== 'range') return { result: olderFirst(topic, range, older) }
+  const gone = range.segments.slice(0, count)
+  const dropped = gone.flatMap((segment) => (isBoundary(segment) ? [] : segment.segment))
+  if (older !== undefined && dropped.length === 0)
+    return { result: { ok: true, answer: { topic, dropped } } }
+  const changed = (older === undefined ? without : withBoundary)(topic, range, count)
   return { result: { ok: true, answer: { topic: changed, dropped } }, topic: changed }
 }
 
@@ -48,6 +55,32 @@ function hasLimits({ policy }: Topic, range: Range, seen: DropBasis): boolean {
 function olderFirst(topic: Topic, range: Range, older: number): Refusal {
   const message = `range ${range.range} of '${topic.name}' continues range ${older}, which still has segments`
   return refuse('METADATA_CONFLICT', message, { range: older })
+}
+
+/** For an active range whose parents stay. Their records of its partitions fall below the log start. */
+function withBoundary(topic: Topic, range: Range, count: number): Topic {
+  const { segment, firstOffsets, openedAtMs } = range.segments[0] as Segment
+  const boundary: Segment = {
+    ...openSegment(segment, firstOffsets, { replicas: [], token: '', stateDigest: '' }, openedAtMs),
+    state: 'sealed',
+    endEntry: 0,
+    bytes: 0,
+    digest: BOUNDARY_DIGEST,
+    generation: BOUNDARY_GENERATION,
+  }
+  const rest = range.segments.slice(count)
+  const { compaction, logStartOffsets } = topic
+  // A job knows its inputs by number, and would take the boundary segment for one of them.
+  const jobs = compaction?.jobs.filter((job) => !overlap(job, range)) ?? []
+  return {
+    ...withRange(topic, { ...range, segments: [boundary, ...rest] }),
+    ...(compaction && { compaction: { ...compaction, jobs } }),
+    logStartOffsets: raised(
+      logStartOffsets,
+      range.firstPartition,
+      (rest[0] as Segment).firstOffsets,
+    ),
+  }
 }
 
 function without(topic: Topic, range: Range, count: number): Topic {

@@ -2,10 +2,10 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
-import { checkTopicName } from '../../model/topic/name.ts'
+import { checkTopicName, isSystemTopic } from '../../model/topic/name.ts'
 import type { StoredPolicy } from '../../model/topic/stored-policy.ts'
 import { type ConfigEdit, changesOf, checkOperations } from './configs/edit.ts'
-import { withRetentionScope } from './configs/partition-limit.ts'
+import { needsOwnRanges, withRetentionScope } from './configs/partition-limit.ts'
 import { type Failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 import { distinct, mapInChunks } from './items.ts'
@@ -78,9 +78,10 @@ async function alterTopic(
     const policy = await policyOf(session, name, edits)
     const edited = changesOf(edits, policy, defaultsFor(session, policy))
     const changes = withRetentionScope(session, edited, policy)
+    const separates = !isSystemTopic(name) && needsOwnRanges(session, changes, policy)
     try {
       if (validateOnly) await broker.topics.checkAlter(context, { name }, changes)
-      else await broker.topics.alter(context, { name }, changes, policy)
+      else await broker.topics.alter(context, { name }, changes, policy, separates)
       return
     } catch (error) {
       if (!hasCode(error, 'METADATA_CONFLICT') || attempt === ATTEMPTS_MAX) throw error

@@ -16,9 +16,8 @@ import type { PartitionBytes } from '../../../model/topic/resize.ts'
 import { ifPresent } from '../../metadata/topic-lookup.ts'
 import { REPORT_INTERVAL_MS } from '../../range/partition-meter.ts'
 import type { ControlOptions } from '../types.ts'
-import type { Resizer } from './resizer.ts'
+import { RETRY_MIN_MS, type Resizer } from './resizer.ts'
 
-const RETRY_MIN_MS = 2000
 const WARN_INTERVAL_MS = 10 * 60_000
 const MESSAGES: Readonly<Record<ScalingDecision['kind'], string>> = {
   split: 'splitting a busy range',

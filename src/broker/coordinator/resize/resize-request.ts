@@ -2,6 +2,7 @@
 
 import { EastGuardError } from '../../../base/errors.ts'
 import { rangeByNumber } from '../../../core/metadata/lookup.ts'
+import { awaitsSplit } from '../../../core/metadata/own-ranges.ts'
 import type { Range, Topic } from '../../../core/metadata/types.ts'
 import { RANGES_MAX, scalingPolicy } from '../../../model/topic/policy.ts'
 import type { ResizeRequest } from '../../../model/topic/resize.ts'
@@ -29,7 +30,8 @@ export function resultOf(topic: Topic, request: ResizeRequest): readonly number[
 
 /** Throws RANGE_FIXED. */
 export function validateResize(topic: Topic, request: ResizeRequest): ValidResize {
-  if (topic.policy.rangeMode === 'fixed') {
+  const parent = request.kind === 'split' ? rangeByNumber(topic, request.range) : undefined
+  if (topic.policy.rangeMode === 'fixed' && !(parent && awaitsSplit(topic, parent))) {
     const message = `topic ${topic.name} has range_mode fixed, so its ranges cannot change`
     throw refusal(message, 'only topics created with --mode auto split and merge')
   }
@@ -57,7 +59,7 @@ function validateSplit(topic: Topic, range: Range, given: number | undefined): V
   if (topic.active.length >= RANGES_MAX)
     throw refusal(`${what}: a topic has at most ${RANGES_MAX} ranges`, 'merge quiet ranges first')
   const { maxRanges } = scalingPolicy(topic.policy)
-  if (topic.active.length >= maxRanges) {
+  if (topic.active.length >= maxRanges && !awaitsSplit(topic, range)) {
     throw refusal(`${what}: max_ranges is ${maxRanges}`, 'raise max_ranges with alter-topic')
   }
   return { kind: 'split', parents: [range], at }

@@ -10,6 +10,7 @@
 import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError, messageOf } from '../../../base/errors.ts'
 import { openOf, rangeByNumber } from '../../../core/metadata/lookup.ts'
+import { awaitsSplit } from '../../../core/metadata/own-ranges.ts'
 import type { Range, Segment, Topic } from '../../../core/metadata/types.ts'
 import { childToken } from '../../../core/segment/child-token.ts'
 import type { Candidates } from '../../../core/segment/reconciler-types.ts'
@@ -25,7 +26,9 @@ import { planResize, resizeCommand } from './resize-command.ts'
 import { validateResize } from './resize-request.ts'
 
 /** Limit on accepted resizes of different topics. */
-const JOBS_MAX = 16
+export const JOBS_MAX = 16
+/** The first back-off of an automatic resize that has failed. */
+export const RETRY_MIN_MS = 2000
 /** The others wait, because concurrent resizes prolong each other's pause of the producers. */
 const RUNNING_MAX = 2
 /** Below the time-out of the request. */
@@ -58,6 +61,8 @@ interface Job {
   /** Undefined while other jobs have all turns. */
   turnSinceMs?: number
   leaderWaitEndMs?: number
+  /** The topic's policy asks for this split. */
+  isPending?: boolean
   /** Undefined while waiting for a roll, a new leader or its turn. */
   resize?: Resize
   resolve(children: readonly number[]): void
@@ -185,6 +190,7 @@ export class Resizer {
       : 2 * timing.replicaAckTimeoutMs
     const token = (parent: Parent): string =>
       childToken(toHex(ports.random.bytes(TOKEN_BYTES)), parent)
+    job.isPending = awaitsSplit(topic, valid.parents[0])
     job.resize = new Resize(
       { plan, candidates, retryMs: timing.retryMs, timeoutMs, token },
       this.now,
@@ -226,7 +232,8 @@ export class Resizer {
   private commit(job: Job, resize: Resize, effect: ResizeCommit): void {
     const { metadata, wallClocks } = this.options
     const command = resizeCommand(job.topicId, resize.plan, effect, wallClocks.latest())
-    metadata.propose(command, job.term).then(
+    const isPending = command.kind === 'SplitRange' && job.isPending === true
+    metadata.propose(isPending ? { ...command, isPending } : command, job.term).then(
       (result) =>
         result.ok ? this.onCommitted(job, resize) : this.abort(job, resize, result.message),
       (error: unknown) => {

@@ -1,14 +1,22 @@
 // Kafka's retention.bytes is a limit per partition. Retention drops whole segments, which hold all
 // partitions of a range, so the limit needs a range per partition and `retention_scope=range`.
 
-import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_3, FEATURE_LEVEL_4 } from '../../../model/cluster/versions.ts'
 import {
   OWN_RANGE_PARTITIONS_MAX,
   POLICY_TABLE,
+  retentionLimits,
   type TopicPolicy,
 } from '../../../model/topic/policy.ts'
-import type { StoredChanges } from '../../../model/topic/stored-policy.ts'
+import {
+  alteredPolicy,
+  type StoredChanges,
+  type StoredPolicy,
+} from '../../../model/topic/stored-policy.ts'
 import type { KafkaClientSession } from '../handler.ts'
+import { defaultsFor } from '../topic-configs.ts'
+import { topicText } from './describe.ts'
+import { TOPIC_CONFIGS, type TopicConfig } from './table.ts'
 
 const NAME = POLICY_TABLE.retentionBytes.kafka
 
@@ -24,6 +32,32 @@ export function rangesFor(configs: StoredChanges, partitions: number): Partial<T
   return hasEffect && partitions <= OWN_RANGE_PARTITIONS_MAX
     ? { rangeMode: 'fixed', ranges: partitions }
     : {}
+}
+
+/**
+ * Whether the changes put a new limit into effect on a topic whose partitions share ranges. Tools
+ * write back the configs that they have read, which must not convert a topic after an upgrade.
+ */
+export function needsOwnRanges(
+  session: KafkaClientSession,
+  changes: StoredChanges,
+  before: StoredPolicy,
+): boolean {
+  const { broker, context } = session
+  const { rangeMode, ranges, partitions } = before
+  if (partitions > OWN_RANGE_PARTITIONS_MAX || (rangeMode === 'fixed' && ranges === partitions))
+    return false
+  const after = alteredPolicy(before, changes)
+  if (!setsLimit(after) || broker.cluster.featureLevels(context).current < FEATURE_LEVEL_4)
+    return false
+  const config = TOPIC_CONFIGS.get(NAME) as TopicConfig
+  const limitOf = (policy: StoredPolicy): string | undefined => {
+    const text = topicText(config, policy, defaultsFor(session, policy))
+    const hasEffect = text !== undefined && retentionLimits(policy).retentionBytes >= 0
+    return hasEffect ? config.type.normalize(text) : undefined
+  }
+  const limit = limitOf(after)
+  return limit !== undefined && limit !== limitOf(before)
 }
 
 /** Adds the scope that the changes imply for a topic with this policy. */

@@ -100,8 +100,8 @@ test('partitions get their own ranges up to a count, and only for a real limit',
     assert.equal(await rangesOf('pinned'), 257)
   }))
 
-test('a shared limit warns once when it empties a partition, but not when age does [long]', () =>
-  simulate(KAFKA_CLUSTER, async (cluster) => {
+test('at feature level 3 a later limit is shared, and warns once when it empties a partition, but not when age does [long]', () =>
+  simulate(KAFKA_CLUSTER, { settings: atLevel(3) }, async (cluster) => {
     const configs = new ConfigClient(await connectKafka(cluster))
     await configs.create()
     await configs.edit([[SET, NAME, LIMIT[NAME]]])
