@@ -55,6 +55,7 @@ async function fetchLost(...after: Uint8Array[]): Promise<number[][]> {
   }
   const session = {
     broker,
+    client: {},
     context: {},
     ports: { clock: new SimClock() },
     cutOff: { onRecords() {} },
