@@ -63,8 +63,7 @@ export class Brokers {
   /** Undefined unless the broker may be alive and has the client's listener. */
   node(id: NodeId | undefined): KafkaNode | undefined {
     const known = id === undefined ? undefined : this.all.get(id)
-    if (known?.kafka === undefined || !known.mayBeAlive) return undefined
-    return { nodeId: known.nodeNumber, ...known.kafka, rack: known.rackLabel || null }
+    return known?.mayBeAlive === true ? nodeOf(known) : undefined
   }
 
   /** Whether the broker is alive, but lacks the named listener that the client uses. */
@@ -80,6 +79,12 @@ export class Brokers {
 
   nodes(): KafkaNode[] {
     return [...this.all.keys()].flatMap((id) => this.node(id) ?? [])
+  }
+
+  /** The members that are down, as far as their addresses are known. Kafka calls them fenced. */
+  downNodes(): KafkaNode[] {
+    const down = [...this.all.values()].filter((each) => !each.mayBeAlive && !each.isRemoved)
+    return down.flatMap((each) => nodeOf(each) ?? [])
   }
 
   /** Kafka broker ids, including those of brokers that are down. */
@@ -122,4 +127,8 @@ export class Brokers {
     const leader = this.node(open?.replicas[0])
     return open && leader && { leaderId: leader.nodeId, leaderEpoch: leaderEpochOf(view, open) }
   }
+}
+
+function nodeOf({ nodeNumber, kafka, rackLabel }: BrokerEndpoint): KafkaNode | undefined {
+  return kafka && { nodeId: nodeNumber, ...kafka, rack: rackLabel || null }
 }

@@ -13,10 +13,15 @@ export const describeCluster: Handler = handler(DESCRIBE_CLUSTER, (request, sess
   if (request.endpointType !== BROKER_ENDPOINTS)
     return failure('UNSUPPORTED_ENDPOINT_TYPE', `there is no endpoint type ${request.endpointType}`)
   const brokers = new Brokers(session)
+  const fenced = request.includeFencedBrokers ? brokers.downNodes() : []
   return {
     clusterId: session.broker.identity.clusterId,
     controllerId: brokers.controllerId,
-    brokers: brokers.nodes().map((node) => ({ ...node, brokerId: node.nodeId })),
+    brokers: [...brokers.nodes(), ...fenced].map((node) => ({
+      brokerId: node.nodeId,
+      isFenced: fenced.includes(node),
+      ...node,
+    })),
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
       ? authorizedOperations(session, 'cluster')
       : undefined,

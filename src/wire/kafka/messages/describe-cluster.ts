@@ -1,11 +1,12 @@
 export const DESCRIBE_CLUSTER = {
   name: 'DescribeCluster',
   key: 60,
-  versions: [0, 1],
+  versions: [0, 2],
   flexibleFrom: 0,
   request: {
     includeClusterAuthorizedOperations: 'bool',
     endpointType: 'int8 1+ default=1',
+    includeFencedBrokers: 'bool 2+',
   },
   response: {
     throttleTimeMs: 'int32',
@@ -21,6 +22,7 @@ export const DESCRIBE_CLUSTER = {
         host: 'string',
         port: 'int32',
         rack: 'string?',
+        isFenced: 'bool 2+',
       },
     ],
     clusterAuthorizedOperations: 'int32 default=-2147483648',

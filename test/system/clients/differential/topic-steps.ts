@@ -251,6 +251,7 @@ export const TOPIC_STEPS: readonly Step[] = [
     run.ask(DESCRIBE_CLUSTER, {
       includeClusterAuthorizedOperations: run.chance(0.5),
       endpointType: run.mostly(1, 0, 2, 3),
+      includeFencedBrokers: true,
     }),
   (run) =>
     run.ask(API_VERSIONS, {
