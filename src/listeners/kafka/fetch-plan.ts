@@ -8,6 +8,7 @@ import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import type { FETCH } from '../../wire/kafka/messages/fetch.ts'
 import { type Item, type RequestOf, type ResponseOf, ZERO_UUID } from '../../wire/kafka/schema.ts'
 import type { Brokers } from './brokers.ts'
+import { endOfEpoch } from './epochs.ts'
 import type { KafkaClientSession } from './handler.ts'
 import { isolationOf } from './isolation.ts'
 import { mapInChunks } from './items.ts'
@@ -31,6 +32,11 @@ const TOPIC_ID_VERSION = 13
 /** Keeps a consumer that must first refresh its metadata from polling in a loop. */
 const PAUSE_MS = 100
 
+interface DivergingEpoch {
+  readonly epoch: number
+  readonly endOffset: number
+}
+
 export interface PartitionRead {
   readonly ref: TopicRef
   readonly topicId: TopicId
@@ -41,6 +47,8 @@ export interface PartitionRead {
   readonly maxBytes: number
   /** The replica in the client's rack, which serves the records instead of this broker. */
   readonly preferredReadReplica: number | undefined
+  /** Set if the client has read records that the log no longer has. It then gets no others. */
+  readonly divergingEpoch: DivergingEpoch | undefined
   /** Whether it gets no records, because another broker may be delivering them. */
   isHeld: boolean
   /** Undefined until the partition has been rejected or read. */
@@ -85,15 +93,18 @@ export async function planFetch(
       const { partition } = requested
       const open = 'errorCode' in found ? undefined : openSegment(found, partition)
       const preferredReadReplica = open && replicaInRack(session, brokers, open, request.rackId)
+      const divergingEpoch = 'errorCode' in found ? undefined : divergenceOf(found, requested)
+      const getsRecords = preferredReadReplica === undefined && divergingEpoch === undefined
       return {
         ref,
         topicId: id,
         partition,
-        offset: requested.fetchOffset,
+        offset: divergingEpoch?.endOffset ?? requested.fetchOffset,
         currentLeaderEpoch: requested.currentLeaderEpoch,
         isolation,
-        maxBytes: preferredReadReplica === undefined ? Math.max(1, requested.partitionMaxBytes) : 0,
+        maxBytes: getsRecords ? Math.max(1, requested.partitionMaxBytes) : 0,
         preferredReadReplica,
+        divergingEpoch,
         isHeld: false,
         response:
           'errorCode' in found
@@ -106,6 +117,21 @@ export async function planFetch(
   onFetchRouted(session, isMisdirected)
   if (mustRefresh) await sleep(session.ports.clock, PAUSE_MS)
   return topics
+}
+
+/**
+ * Where the epoch of the client's last record ends, if that is before its offset. Only a real epoch
+ * below the request's current one counts: some clients send 0 or the current one in its place.
+ */
+function divergenceOf(
+  topic: TopicView,
+  asked: Item<TopicRequest['partitions']>,
+): DivergingEpoch | undefined {
+  const { partition, fetchOffset, lastFetchedEpoch: epoch } = asked
+  if (epoch <= 0 || epoch >= asked.currentLeaderEpoch) return undefined
+  const end = endOfEpoch(topic, partition, epoch) ?? Infinity
+  const endOffset = Math.max(end, topic.logStartOffsets[partition] ?? 0)
+  return endOffset < fetchOffset ? { epoch, endOffset } : undefined
 }
 
 function withoutTopic(

@@ -72,9 +72,7 @@ async function readAll(
   const fetches = rotationOf(session).fetches++
   const start = (fetches + Math.floor(fetches / readable.length)) % readable.length
   const partitions = [...readable.slice(start), ...readable.slice(0, start)]
-  const mayWait = all.every(
-    (read) => read.response === undefined && read.preferredReadReplica === undefined,
-  )
+  const mayWait = all.every((read) => read.response === undefined && read.maxBytes > 0)
   const result = await poll(
     session,
     partitions,
@@ -202,12 +200,13 @@ function withBounds(
 
 function responseTo(
   session: KafkaClientSession,
-  { ref, partition, currentLeaderEpoch, preferredReadReplica }: PartitionRead,
+  { ref, partition, currentLeaderEpoch, preferredReadReplica, divergingEpoch }: PartitionRead,
   { error, entries, highWatermark, logStart: logStartOffset }: FetchedPartition,
   version: number,
 ): PartitionResponse {
   if (error !== undefined) return topicFailure(ref, error, 'NOT_LEADER_OR_FOLLOWER')
-  if (entries.length === 0) return { highWatermark, logStartOffset, preferredReadReplica }
+  if (entries.length === 0)
+    return { highWatermark, logStartOffset, preferredReadReplica, divergingEpoch }
   const batches = withoutEmptyBatches(entries.map(({ batch }) => batch))
   if (version < ZSTD_VERSION && batches.some((batch) => batchCodec(batch) === 'zstd')) {
     return { errorCode: KAFKA_ERROR.UNSUPPORTED_COMPRESSION_TYPE }

@@ -56,6 +56,13 @@ export const FETCH = {
             highWatermark: 'int64',
             lastStableOffset: 'int64 default=-1',
             logStartOffset: 'int64 5+ default=-1',
+            divergingEpoch: [
+              '{} 12+ tag=0',
+              {
+                epoch: 'int32 default=-1',
+                endOffset: 'int64 default=-1',
+              },
+            ],
             currentLeader: [
               '{} 12+ tag=1',
               {

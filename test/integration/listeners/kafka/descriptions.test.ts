@@ -6,18 +6,28 @@ import { gzipSync } from 'node:zlib'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../../../src/model/batch/encode.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { API_VERSIONS } from '../../../../src/wire/kafka/messages/api-versions.ts'
+import { DESCRIBE_CLUSTER } from '../../../../src/wire/kafka/messages/describe-cluster.ts'
 import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
 import { DESCRIBE_PRODUCERS } from '../../../../src/wire/kafka/messages/describe-producers.ts'
 import { DESCRIBE_QUORUM } from '../../../../src/wire/kafka/messages/describe-quorum.ts'
+import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { OFFSET_COMMIT } from '../../../../src/wire/kafka/messages/offset-commit.ts'
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
-import { batchAt, first, locate, send, withTopic } from '../../../support/kafka/partition.ts'
+import {
+  batchAt,
+  first,
+  locate,
+  send,
+  timestampsIn,
+  withTopic,
+} from '../../../support/kafka/partition.ts'
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import { coordinatorFor } from '../../../support/kafka/raw-consumer.ts'
-import { atLevel, KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { atLevel, KAFKA_CLUSTER, KAFKA_PORT } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
 import { endOfEpoch } from './support.ts'
 
@@ -203,6 +213,55 @@ test("Metadata does not create a topic with the name of one of Kafka's internal 
       [3, 3, 3, 3, 0],
     )
     assert.equal((await cluster.admin.listTopics()).length, 1)
+  }))
+
+test('DescribeCluster lists a crashed or stopped broker as fenced, but only on request', () =>
+  simulate(KAFKA_CLUSTER, { brokers: 5 }, async (cluster) => {
+    const client = await connectKafka(cluster, { host: brokerHost(0), port: KAFKA_PORT })
+    const listed = async (includeFencedBrokers: boolean): Promise<string[]> => {
+      const { brokers } = await client.call(DESCRIBE_CLUSTER, { includeFencedBrokers }, 2)
+      return brokers
+        .map(({ host, port, rack, isFenced }) => `${host}:${port} ${rack} ${isFenced}`)
+        .sort()
+    }
+    const rows = (brokers: number[], isFenced: boolean): string[] =>
+      brokers.map(brokerHost).map((host) => `${host}:${KAFKA_PORT} ${host} ${isFenced}`)
+    await cluster.machineAt(brokerHost(3)).stop()
+    cluster.machineAt(brokerHost(4)).kill()
+    await cluster.until(async () => (await listed(false)).length === 3)
+    assert.deepEqual(await listed(false), rows([0, 1, 2], false))
+    assert.deepEqual(await listed(true), [...rows([0, 1, 2], false), ...rows([3, 4], true)])
+  }))
+
+test('a fetch beyond the end of its last epoch is told at once where that epoch ends', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { leader, epoch: old } = await withTopic(cluster, { segmentEntries: 2, retentionMs: -1 })
+    for (const timestamp of [0, 1, 2]) await send(leader, batchAt([timestamp]))
+    const { epoch: current } = await locate(cluster)
+    assert.equal(current, old + 1)
+    const fetchAt = async (
+      fetchOffset: number,
+      lastFetchedEpoch: number,
+      currentLeaderEpoch = current,
+    ) => {
+      const partitions = [
+        { fetchOffset, lastFetchedEpoch, currentLeaderEpoch, partitionMaxBytes: 1000 },
+      ]
+      const request = { minBytes: 1, maxWaitMs: 5000, topics: [{ topic: 't', partitions }] }
+      const startMs = cluster.now
+      const fetched = first(first((await leader.call(FETCH, request, 12)).responses).partitions)
+      const { errorCode, highWatermark, divergingEpoch } = fetched
+      assert.deepEqual([errorCode, highWatermark], [0, 3])
+      const isAtOnce = cluster.now - startMs < 100
+      return [divergingEpoch.epoch, divergingEpoch.endOffset, timestampsIn(fetched), isAtOnce]
+    }
+    assert.deepEqual(await fetchAt(2, old), [-1, -1, [2], true])
+    assert.deepEqual(await fetchAt(3, old), [old, 2, [], true])
+    assert.deepEqual(await fetchAt(99, old), [old, 2, [], true])
+    assert.deepEqual(await fetchAt(3, current), [-1, -1, [], false])
+    // Clients that do not track the epochs of records.
+    assert.deepEqual(await fetchAt(3, old, old), [-1, -1, [], false])
+    assert.deepEqual(await fetchAt(2, 0), [-1, -1, [2], true])
   }))
 
 test("a broker's configs include its rack", () =>
