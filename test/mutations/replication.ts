@@ -25,6 +25,14 @@ function stagingLog(test: string): Judge {
 }
 
 export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
+  // Kafka producers.
+  {
+    name: 'forward a batch without a sequence again when its outcome is unknown',
+    judge: REPLICATION,
+    file: 'src/broker/forwarding/ordered/partition-queue.js',
+    find: 'isSequenced(queued) && ',
+    replace: '',
+  },
   // Replicas.
   {
     name: 'acknowledge without waiting for one of the followers',

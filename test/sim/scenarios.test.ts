@@ -117,7 +117,9 @@ const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
     seeds: 150,
     sample: [1],
     perRun: { 'virtual seconds': 60, segments: 20, 'durability checks': 10 },
+    inSample: ['idempotent Kafka batches', 'retried Kafka batches'],
     inSoak: [
+      'plain Kafka batches',
       ...FAULTS,
       'cutShort',
       'power cut of several',
@@ -234,6 +236,8 @@ const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
       'pipeline outputs': 100,
     },
     inSample: [
+      'plain Kafka batches',
+      'idempotent Kafka batches',
       'deletions',
       'policy changes',
       'added partitions',
@@ -319,7 +323,13 @@ function everyClusterStep(): CombinedPlan {
     { atMs: 29_000, kind: 'full', broker: 3, forMs: 2000 },
     { atMs: 31_000, kind: 'fault', fault: { kind: 'kill', broker: 0, downMs: 2000 } },
   ]
-  return { ...plan, groups, steps }
+  const writers = { aged: 'plain', keyed: 'idempotent' } as const
+  const topics = plan.topics.map((topic) =>
+    topic.name === 'aged' || topic.name === 'keyed'
+      ? { ...topic, kafka: writers[topic.name] }
+      : topic,
+  )
+  return { ...plan, topics, groups, steps }
 }
 
 /** Transactions, the SDK's loops and backups on one broker, where they cost least. */

@@ -29,6 +29,8 @@ export const EXEMPTIONS = {
   // Lost records.
   'acks-below-all':
     'With acks 1 or 0, a record may be lost, repeated or reordered, but not change once it was read (limitations.md).',
+  'kafka-without-idempotence':
+    'Under faults, a Kafka producer without idempotence keeps its order only on one connection (reference/kafka-forwarding.md).',
   'only-replica-lost':
     'Records with one replica are checked only until a disk is lost (limitations.md).',
   'damaged-only-replica':

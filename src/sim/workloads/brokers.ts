@@ -23,7 +23,7 @@ import { newestTopic } from '../newest-topics.ts'
 import { type MachineClock, plannedClock } from '../ports/machine-clock.ts'
 import { SimObjectStore } from '../ports/object-store.ts'
 import { brokerHost, SMALL_FILES } from '../settings.ts'
-import { KAFKA_PORT } from './kafka-client.ts'
+import { kafkaSettings } from './kafka-client.ts'
 import { Operator } from './operator.ts'
 import type { Step } from './plan.ts'
 import { memberHost, WORKERS } from './plan.ts'
@@ -224,11 +224,7 @@ export class Brokers implements Workload {
       memory: pools && { ...limits, pools: { ...limits.pools, ...pools } },
       capabilities: { ...CAPABILITIES, featureLevel },
       kafka: {
-        port: KAFKA_PORT,
-        advertiseHost: host,
-        advertisePort: 0,
-        requestBytesMax: 4 * MIB,
-        autoCreateTopics: false,
+        ...kafkaSettings(host),
         consumerTiming: { sessionTimeoutMs: SESSION_MS, heartbeatIntervalMs: 700 },
       },
     }

@@ -80,9 +80,17 @@ function drawPlan(seed: number, isWide: boolean): CombinedPlan {
     steps.push(drawSlowBroker(slow, setup))
   const half = prng(seed * 7919 + 730)
   if (half.below(3) > 0 && brokers > 2) steps.push(drawHalfFailureStep(half, setup))
+  const kafka = prng(seed * 7919 + 740)
+  if (kafka.below(2) === 0) setup.topics = setup.topics.map((topic) => withKafka(kafka, topic))
   steps.sort((a, b) => a.atMs - b.atMs)
   const hasChain = prng(seed * 7919 + 560).below(2) === 0 && !isLevel1
   return { seed, ...setup, steps, hasTransactions: !isLevel1, hasChain, ...pools, ...objectStore }
+}
+
+function withKafka(rng: Prng, topic: TopicPlan): TopicPlan {
+  // Compaction needs repeated keys, which a producer without idempotence does not write.
+  const kafka = topic.name === 'keyed' ? 'idempotent' : oneOf(rng, ['plain', 'idempotent'] as const)
+  return rng.below(3) === 0 ? topic : { ...topic, kafka }
 }
 
 function withRemoteStorage(rng: Prng, topic: TopicPlan): TopicPlan {

@@ -12,7 +12,7 @@ import { untilNone } from '../../context.ts'
 import { type HalfFailure, injectHalfFailure } from '../../faults/half-failures.ts'
 import { brokerHost, membershipOf } from '../../settings.ts'
 import type { Loop } from '../../simulation.ts'
-import { KAFKA_PORT } from '../../workloads/kafka-client.ts'
+import { kafkaSettings } from '../../workloads/kafka-client.ts'
 import { ScenarioRun } from '../run.ts'
 import { Clients } from './clients.ts'
 import type { HalfFailuresPlan, Step } from './plan.ts'
@@ -201,12 +201,6 @@ function settingsOf(zones: string, broker: number): Settings {
       rackLabel: zones.charAt(broker),
       metadataReplicationFactor: 0,
     },
-    kafka: {
-      port: KAFKA_PORT,
-      advertiseHost: host,
-      advertisePort: 0,
-      requestBytesMax: 4 * MIB,
-      autoCreateTopics: false,
-    },
+    kafka: kafkaSettings(host),
   }
 }

@@ -116,7 +116,7 @@ export function replicationPlan(seed: number): ReplicationPlan {
   const mode = rng.below(2) === 0 ? 'safety' : 'liveness'
   const loss = rng.below(2) === 0 ? oneOf(rng, LOSSES) : undefined
   const topics = topicPlans(rng, loss !== undefined)
-  const writers = writerPlans(rng, topics)
+  const writers = withKafka(seed, writerPlans(rng, topics))
   const readers = READERS.map((reader, i) => ({
     ...reader,
     host: `r${i + 1}`,
@@ -174,6 +174,14 @@ function topicPlans(rng: Prng, lossy: boolean): readonly TopicPlan[] {
     segmentEntries: 4 + rng.below(12),
   }
   return [main, beside]
+}
+
+/** In half of the runs, one writer at acks=all is a Kafka client. The other choices do not depend on it. */
+function withKafka(seed: number, writers: readonly WriterPlan[]): readonly WriterPlan[] {
+  const rng = prng(seed * 7919 + 740)
+  const kafka = oneOf(rng, ['plain', 'idempotent', undefined, undefined] as const)
+  const replaced = rng.below(2)
+  return writers.map((writer, i) => (kafka && i === replaced ? { ...writer, kafka } : writer))
 }
 
 function writerPlans(rng: Prng, topics: readonly TopicPlan[]): readonly WriterPlan[] {

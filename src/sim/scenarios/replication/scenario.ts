@@ -24,6 +24,7 @@ import { plannedClock } from '../../ports/machine-clock.ts'
 import { brokerHost, membershipOf } from '../../settings.ts'
 import { type Loop } from '../../simulation.ts'
 import { CLIENT_TIMEOUT_MS, connectClient, retry } from '../../workloads/client.ts'
+import { kafkaSettings } from '../../workloads/kafka-client.ts'
 import { Operator } from '../../workloads/operator.ts'
 import { GroupReader } from '../../workloads/records/group-reader.ts'
 import type { ReaderPlan } from '../../workloads/records/reader.ts'
@@ -64,6 +65,7 @@ export function replicationSettings(
     metadataTiming: METADATA_TIMING,
     segmentTiming: { ...TIMING, frozenTimeoutMs: plan.frozenTimeoutMs },
     leaseSyncMs: 250,
+    ...(plan.writers.some(({ kafka }) => kafka) && { kafka: kafkaSettings(brokerHost(broker)) }),
     membership: membershipOf(broker === 0 && !isWiped ? [0] : [...plan.brokers.keys()], REPLACE_MS),
   }
 }

@@ -2,11 +2,11 @@
 // duplicated, so only their reads are tracked.
 
 import { type Prng, prng } from '../../../base/prng.ts'
-import type { Producer, RecordPlace } from '../../../client/api.ts'
 import { exempt } from '../../checkers/exemptions.ts'
 import type { RecordChecker } from '../../checkers/records.ts'
 import type { Context } from '../../context.ts'
 import { CLIENT_TIMEOUT_MS, connectClient, rejectionOf } from '../client.ts'
+import { KafkaProducer, type KafkaProducerKind, type RecordSender } from '../kafka-producer.ts'
 
 const RECORDS_MAX = 10
 const RECORD_BYTES_MAX = 200
@@ -16,6 +16,8 @@ export interface WriterPlan {
   readonly topic: number
   readonly acks: 'all' | '1' | '0'
   readonly thinkMsMax: number
+  /** Writes through the Kafka listener, at acks=all. */
+  readonly kafka?: KafkaProducerKind
 }
 
 export interface WriterOptions {
@@ -24,7 +26,7 @@ export interface WriterOptions {
   readonly number: number
   readonly checker: RecordChecker
   /** Called synchronously on an acks=all acknowledgement. */
-  readonly onAcknowledged: (name: string, place: RecordPlace) => void
+  readonly onAcknowledged: (name: string, place: { partition: number; offset: number }) => void
   /** The lowest offset at which a record sent now may be acknowledged. */
   readonly beginOf: (partition: number) => number
 }
@@ -34,21 +36,23 @@ export class Writer {
   private readonly options: WriterOptions
   private readonly rng: Prng
 
-  private readonly producer: Producer
+  private readonly producer: RecordSender
   private readonly sending = new Set<Promise<void>>()
   /** Partitions with a failed send, which may leave a gap in the producer's sequence. */
   private readonly failed = new Set<number>()
 
   constructor(context: Context, options: WriterOptions) {
-    const { plan, number } = options
+    const { plan, number, topic } = options
     this.context = context
     this.options = options
     this.rng = prng(context.world.seed * 31 + number)
-    this.producer = connectClient(context, plan.host).producer({
-      acks: plan.acks,
-      deliveryTimeoutMs: CLIENT_TIMEOUT_MS,
-      lingerMs: this.rng.below(3),
-    })
+    this.producer = plan.kafka
+      ? new KafkaProducer(context, plan.host, topic.name, plan.kafka)
+      : connectClient(context, plan.host).producer({
+          acks: plan.acks,
+          deliveryTimeoutMs: CLIENT_TIMEOUT_MS,
+          lingerMs: this.rng.below(3),
+        })
   }
 
   async work(untilMs: number): Promise<void> {
@@ -77,7 +81,10 @@ export class Writer {
     const { checker, number, plan, topic, onAcknowledged, beginOf } = this.options
     const strict = !(plan.acks !== 'all' && exempt('acks-below-all'))
     const begin = beginOf(partition)
-    const { name, value } = checker.send(topic.name, number, partition, bytes, strict)
+    // The checker compares the order of one producer's records.
+    const isUnordered = plan.kafka === 'plain' && exempt('kafka-without-idempotence')
+    const producer = isUnordered ? -1 - checker.sent : number
+    const { name, value } = checker.send(topic.name, producer, partition, bytes, strict)
     return this.producer.send({ topic: topic.name, partition, value }).then(
       (place) => {
         if (place.offset >= 0 && place.offset < begin) {

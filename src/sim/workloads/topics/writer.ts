@@ -2,12 +2,13 @@
 // new keys, which compaction must keep.
 
 import { type Prng, prng } from '../../../base/prng.ts'
-import type { Client, Producer } from '../../../client/api.ts'
+import type { Client } from '../../../client/api.ts'
 import { exempt } from '../../checkers/exemptions.ts'
 import { BATCH_BYTES_MAX } from '../../checkers/removal.ts'
 import { ID_HEADER, type TopicHistory, timestampOf } from '../../checkers/topic-history.ts'
 import type { Context } from '../../context.ts'
 import { expected, rejectionOf } from '../client.ts'
+import { KafkaProducer, type RecordSender } from '../kafka-producer.ts'
 import type { Step } from '../plan.ts'
 import { type Workload } from '../workload.ts'
 
@@ -17,7 +18,7 @@ const ROUND_MS_MAX = 600
 export class KeyWriter implements Workload {
   private readonly context: Context
   private readonly topic: TopicHistory
-  private readonly producer: Producer
+  private readonly producer: RecordSender
   private readonly rng: Prng
   private idleUntilMs = 0
   private stopped = false
@@ -26,12 +27,15 @@ export class KeyWriter implements Workload {
     this.context = context
     this.topic = topic
     this.rng = prng(seed)
-    this.producer = client.producer({
-      acks: 'all',
-      codec: topic.plan.codec,
-      maxBatchBytes: BATCH_BYTES_MAX,
-      deliveryTimeoutMs: 8000,
-    })
+    const { name, kafka } = topic.plan
+    this.producer = kafka
+      ? new KafkaProducer(context, 'writer', name, kafka)
+      : client.producer({
+          acks: 'all',
+          codec: topic.plan.codec,
+          maxBatchBytes: BATCH_BYTES_MAX,
+          deliveryTimeoutMs: 8000,
+        })
   }
 
   start(): void {
@@ -57,7 +61,9 @@ export class KeyWriter implements Workload {
     const { context, rng, topic } = this
     const { name, valueBytes } = topic.plan
     const id = String(topic.writes.length)
-    const isReused = rng.below(2) === 0
+    // The checks take a key's last write for its state, which needs their order.
+    const isOrdered = !(topic.plan.kafka === 'plain' && exempt('kafka-without-idempotence'))
+    const isReused = rng.below(2) === 0 && isOrdered
     const key = isReused ? `key-${partition}-${rng.below(REUSED_KEYS)}` : `new-${id}`
     const value = isReused && rng.below(4) === 0 ? null : id.padEnd(rng.below(valueBytes), '.')
     const write = topic.onSend(partition, key, value)
