@@ -24,6 +24,10 @@ func main() {
 		copyInTransactions(kgo.SeedBrokers(brokers...), os.Args[3], os.Args[4], os.Args[5], os.Args[6])
 	case "matrix":
 		matrix(os.Args[2], os.Args[3], os.Args[4], os.Args[5])
+	case "matrix-sarama":
+		saramaMatrix(os.Args[2], os.Args[3], os.Args[4], os.Args[5])
+	case "matrix-kafka-go":
+		kafkaGoMatrix(os.Args[2], os.Args[3], os.Args[4], os.Args[5])
 	case "member":
 		member(kgo.SeedBrokers(brokers...), os.Args[3], os.Args[4], os.Args[5])
 	case "consume-kafka-go":

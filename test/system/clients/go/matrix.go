@@ -2,7 +2,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -61,14 +60,13 @@ func purgeIfRecreated(client *kgo.Client) {
 }
 
 func eachRound(client *kgo.Client, send func(records []*kgo.Record, commits bool)) {
-	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		value, end, _ := strings.Cut(lines.Text(), " ")
+	for value, commits := range rounds {
 		var records []*kgo.Record
-		for partition := range int32(8) {
+		for partition := range int32(partitions) {
 			records = append(records, &kgo.Record{Partition: partition, Value: []byte(value)})
 		}
 		purgeIfRecreated(client)
-		send(records, end == "commit")
+		send(records, commits)
 	}
 }
 

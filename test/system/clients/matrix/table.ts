@@ -9,12 +9,15 @@ import {
   nodeWithConfluent,
   nodeWithPlatformatic2,
   python,
+  pythonProgram,
 } from '../install.ts'
 import type { Harm } from './history.ts'
 
 export const MODES = {
   plain: 'producer',
   idempotent: 'producer',
+  '10ms-acks-0': 'producer',
+  '10ms-acks-all': 'producer',
   transactional: 'transactions',
   'unflushed-abort': 'transactions',
   group: 'consumer',
@@ -161,6 +164,30 @@ const CLIENTS: readonly Client[] = [
       group: { kill: ['errors', 'rejoins'] },
       'consumer-protocol': {},
     },
+  },
+  {
+    id: 'sarama',
+    title: 'sarama 1.62.0',
+    command: () => go('matrix-sarama'),
+    modes: { plain: {}, idempotent: {}, transactional: {}, group: {} },
+  },
+  {
+    id: 'kafka-go',
+    title: 'kafka-go 0.4.51',
+    command: () => go('matrix-kafka-go'),
+    modes: { plain: {}, '10ms-acks-0': {}, '10ms-acks-all': {}, group: {} },
+  },
+  {
+    id: 'kafka-python',
+    title: 'kafka-python 3.0.13',
+    command: () => pythonProgram('matrix_kafka_python.py'),
+    modes: { plain: {}, idempotent: {}, transactional: {}, group: {} },
+  },
+  {
+    id: 'aiokafka',
+    title: 'aiokafka 0.15.0',
+    command: () => pythonProgram('matrix_aiokafka.py'),
+    modes: { plain: {}, idempotent: {}, transactional: {}, group: {} },
   },
   {
     id: 'java',
