@@ -59,7 +59,7 @@ interface ConnectionEvents {
 }
 
 export class KafkaConnection extends ClientConnection {
-  /** When it last sent a request that a former leader would serve. */
+  /** When it last sent a request that a former leader or coordinator would serve. */
   forwardableRequestAt: number = Number.NEGATIVE_INFINITY
   /** Until then, a stopping broker has the time to send the client elsewhere before it closes. */
   redirectsUntil: number = Number.NEGATIVE_INFINITY
@@ -142,6 +142,9 @@ export class KafkaConnection extends ClientConnection {
         this.usesNoAcks = acks === 0 && this.usesNoAcks !== false
         this.hasUsedNoAcks ||= acks === 0
         this.hasOnlySequences &&= isIdempotent
+      },
+      onCoordinatorRequest: () => {
+        if (context.hidesMoves === true) this.forwardableRequestAt = this.now()
       },
       close: (reason) => this.reject(reason),
     }

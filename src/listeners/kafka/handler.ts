@@ -25,6 +25,8 @@ export interface Services {
   readonly ports: KafkaPorts
   readonly settings: KafkaSettings & RequestLimits & DescribedSettings
   readonly dismissals: Dismissals
+  /** Whether the broker has handed over what it led, and only waits for its clients to leave. */
+  isStopping(): boolean
 }
 
 /** A request that is waiting for an event, such as a long poll. */
@@ -55,6 +57,8 @@ export interface KafkaClientSession extends Services {
   delay(request: DelayedRequest): void
   /** Tells the connection what kind of producer it has, which decides how it is closed. */
   onProduce(acks: number, isIdempotent: boolean): void
+  /** Tells the connection that its client takes this broker for its coordinator. */
+  onCoordinatorRequest(): void
   /** Stops reading requests and closes the connection after the responses in flight. */
   close(reason: string): void
 }

@@ -22,6 +22,7 @@ type Ports = ListenerPorts & KafkaPorts
 export class KafkaListener extends TcpListener<KafkaConnection, Ports, Services['settings']> {
   private readonly logLimiter = new LogRateLimiter(LOG_EVERY_MS, LOGGED_HOSTS_MAX)
   private services: Services | undefined
+  private isStopping = false
 
   constructor(ports: Ports, settings: Services['settings']) {
     super('Kafka', ports, settings)
@@ -29,12 +30,14 @@ export class KafkaListener extends TcpListener<KafkaConnection, Ports, Services[
 
   open(broker: BrokerApi): void {
     const { ports, settings } = this
-    this.services = { broker, ports, settings, dismissals: newDismissals() }
+    const isStopping = (): boolean => this.isStopping
+    this.services = { broker, ports, settings, dismissals: newDismissals(), isStopping }
     this.scheduleTimeoutChecks()
   }
 
-  /** Gives the clients that were not told of a hand-over time to find the new leaders. */
+  /** Gives the clients that were not told of a hand-over time to find the new leaders and coordinators. */
   override async awaitClients(withinMs: number): Promise<void> {
+    this.isStopping = true
     const { clock } = this.ports
     const startMs = clock.monotonic()
     const untilMs = startMs + Math.min(REFRESH_MS, withinMs)

@@ -1,4 +1,5 @@
 import { ADD_OFFSETS_TO_TXN } from '../../../wire/kafka/messages/add-offsets-to-txn.ts'
+import { redirectIfStopping } from '../coordinator-redirect.ts'
 import { type Handler, handler } from '../handler.ts'
 import { producerOf, transactionFailure, WITHOUT_PRODUCER_FENCED } from '../transactions.ts'
 
@@ -6,8 +7,10 @@ const PRODUCER_FENCED_VERSION = 2
 
 export const addOffsetsToTxn: Handler = handler(
   ADD_OFFSETS_TO_TXN,
-  async (request, { broker, context }, { version }) => {
+  async (request, session, { version }) => {
+    const { broker, context } = session
     try {
+      redirectIfStopping(session)
       await broker.transactions.addGroup(context, producerOf(request), request.groupId)
       return {}
     } catch (error) {

@@ -2,6 +2,7 @@ import { sleep } from '../../../base/timing.ts'
 import { ASSIGNORS, JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../../../model/group/consumer-group.ts'
 import { CONSUMER_GROUP_HEARTBEAT } from '../../../wire/kafka/messages/consumer-group-heartbeat.ts'
 import type { RequestOf } from '../../../wire/kafka/schema.ts'
+import { redirectIfStopping } from '../coordinator-redirect.ts'
 import { failure } from '../errors.ts'
 import { groupFailure } from '../groups.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
@@ -37,6 +38,7 @@ export const consumerGroupHeartbeat: Handler = handler(
         return { memberId, memberEpoch, heartbeatIntervalMs: unknown.forMs, assignment: null }
     }
     try {
+      redirectIfStopping(session)
       const result = await broker.kafkaGroups.consumerHeartbeat(context, {
         group: request.groupId,
         memberId: request.memberId,

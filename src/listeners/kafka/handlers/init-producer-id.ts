@@ -1,5 +1,6 @@
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { INIT_PRODUCER_ID } from '../../../wire/kafka/messages/init-producer-id.ts'
+import { redirectIfStopping } from '../coordinator-redirect.ts'
 import { failureOf } from '../errors.ts'
 import { type Handler, handler } from '../handler.ts'
 import { producerOf, transactionFailure, WITHOUT_PRODUCER_FENCED } from '../transactions.ts'
@@ -8,7 +9,8 @@ const PRODUCER_FENCED_VERSION = 4
 
 export const initProducerId: Handler = handler(
   INIT_PRODUCER_ID,
-  async (request, { broker, context }, { version }) => {
+  async (request, session, { version }) => {
+    const { broker, context } = session
     const { transactionalId, producerId, producerEpoch } = request
     if (transactionalId === '' || (producerId === -1) !== (producerEpoch === -1))
       return refusal(KAFKA_ERROR.INVALID_REQUEST)
@@ -22,6 +24,7 @@ export const initProducerId: Handler = handler(
     // restart would keep the epoch, and its first batches would pass for duplicates.
     const isNew = producerId === -1 || (producerId === 0 && producerEpoch === 0)
     try {
+      redirectIfStopping(session)
       const next = await broker.transactions.init(context, {
         transactionalId,
         timeoutMs: Math.max(0, request.transactionTimeoutMs),
