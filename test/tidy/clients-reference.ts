@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { HARMS, type Harm } from '../system/clients/matrix/history.ts'
-import { RECIPES, ROWS } from '../system/clients/matrix/table.ts'
+import { type Fault, RECIPES, ROWS } from '../system/clients/matrix/table.ts'
 
 const DEFAULT_ROWS = ROWS.filter(({ mode }) => RECIPES[mode] === undefined)
 
@@ -22,18 +22,17 @@ export function clientsTable(): string {
   )
 }
 
-export function faultsTable(): string {
-  const words = (harms: readonly Harm[] = []): string => harms.map((harm) => HARMS[harm]).join(', ')
+export function faultTable(fault: Fault): string {
+  const words = (harms: readonly Harm[] = []): string =>
+    harms.map((harm) => HARMS[harm]).join(', ') || 'unharmed'
   return table(
-    ['client', 'mode', 'rolling restart', '`kill -9`'],
-    DEFAULT_ROWS.filter(({ onKafka }) => Object.keys(onKafka).length > 0).map(
-      ({ client, mode, onKafka }) => [
-        client.title,
-        mode,
-        words(onKafka.restart),
-        words(onKafka.kill),
-      ],
-    ),
+    ['client', 'mode', 'Kafka', 'EastGuard, at worst'],
+    DEFAULT_ROWS.filter((row) => row.kafka?.[fault] !== undefined).map((row) => [
+      row.client.title,
+      row.mode,
+      words(row.kafka?.[fault]),
+      words(row.eastguard?.[fault]),
+    ]),
   )
 }
 

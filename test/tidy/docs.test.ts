@@ -9,7 +9,7 @@ import { CONFIG_KEYS, camelKey, keySpec } from '../../src/app/config/key.ts'
 import { configReference } from '../../src/app/config/reference.ts'
 import { ERRORS, type ErrorKind } from '../../src/base/errors.ts'
 import { ALLOWED } from '../system/clients/differential/allowed.ts'
-import { clientsTable, faultsTable, withRecipes } from './clients-reference.ts'
+import { clientsTable, faultTable, withRecipes } from './clients-reference.ts'
 import { effectiveConfigsTable, ineffectiveConfigsTable } from './kafka-configs-reference.ts'
 import { limitsReference, nativeLimitsTables } from './limits-reference.ts'
 import { levelsTable, nativeProtocolTable, topicsTable } from './policy-reference.ts'
@@ -137,7 +137,7 @@ test("the tables of Kafka's topic configs match the listener's table", () => {
 
 test('the client page has the rows and the recipes of the client matrix', () => {
   const path = 'docs/kafka/clients.md'
-  const tables = [clientsTable(), faultsTable()]
+  const tables = [clientsTable(), faultTable('restart'), faultTable('kill')]
   const generated = /(?<=<!-- Made from .*\n\n)(\|.*\n)+/g
   const made = readFileSync(path, 'utf8').replace(generated, () => tables.shift() ?? '')
   assert.deepEqual(tables, [])

@@ -4,14 +4,20 @@ import assert from 'node:assert/strict'
 import type { Admin, RangeView } from '../../../../src/index.ts'
 import { pause } from '../../../support/time.ts'
 import { createTopics, deleteTopics, partitionsOf } from './clusters.ts'
+import { measureLatency } from './latency.ts'
+import type { RunningClient } from './running-client.ts'
 import { FEED, type Workload } from './workload.ts'
 
 const RESIZES = 4
 /** Long enough for every producer to send while a broker is down, and again once it is back. */
 const SETTLE_MS = 3000
+const ROUNDS_BEFORE_MOVE = 12
+const ROUNDS_AFTER_MOVE = 40
+/** By then kafka-go and @platformatic/kafka have refreshed their metadata, and use the new leader. */
+const REFRESH_MS = 6500
 export const RECREATION = 'recreating the topics'
 
-export const PLANNED = { rolls, splits, drain, balancing, merges, recreation }
+export const PLANNED = { latency, rolls, splits, drain, balancing, merges, recreation }
 export const FAULTS = {
   restart: (workload: Workload) => takeDownInTurn(workload, 'stop'),
   kill: (workload: Workload) => takeDownInTurn(workload, 'kill'),
@@ -52,6 +58,52 @@ async function splitWidest(workload: Workload, topic: string): Promise<void> {
 async function epochs({ harness, topics }: Workload): Promise<Map<string, number>> {
   const partitions = await partitionsOf(harness, topics)
   return new Map(partitions.map(({ topic, leaderEpoch }) => [topic, leaderEpoch]))
+}
+
+/** Moves all partitions of each producer's topic once. The feeder's stay, so it is the control. */
+async function latency(workload: Workload): Promise<void> {
+  const { harness, feeder, moves } = workload
+  const admin = adminOf(workload)
+  const producers = [...workload.running.values()].filter(({ role }) => role !== 'consumer')
+  const takeRounds = () =>
+    new Map([feeder, ...producers].map((client) => [client, client.roundsMs.splice(0)]))
+  const startMs = performance.now()
+  takeRounds()
+  await workload.step('the rounds before a move', () => workload.sendRounds(ROUNDS_BEFORE_MOVE))
+  const before = takeRounds()
+  const movesBefore = new Map(moves)
+  const movesOf = (topic: string): number => (moves.get(topic) ?? 0) - (movesBefore.get(topic) ?? 0)
+  await workload.step('one move', async () => {
+    // The open segments are older than that, so they roll now, and the next ones only much later.
+    const segmentMs = Math.round(performance.now() - startMs)
+    await Promise.all(
+      producers.map(({ topic }) =>
+        admin.alterTopic(topic, { segmentMs, leaderRotation: 'round-robin' }),
+      ),
+    )
+    const unmoved = new Set(producers)
+    await harness.until('every topic that is written has moved', async () => {
+      await workload.countMoves()
+      for (const client of unmoved) {
+        if (movesOf(client.topic) === 0 && !client.isStopped) continue
+        await admin.alterTopic(client.topic, { segmentMs: 3_600_000, leaderRotation: 'sticky' })
+        unmoved.delete(client)
+      }
+      return unmoved.size === 0
+    })
+    await pause(REFRESH_MS)
+    await workload.sendRounds(ROUNDS_AFTER_MOVE)
+  })
+  const after = takeRounds()
+  const durationsOf = (client: RunningClient) => ({
+    before: before.get(client) ?? [],
+    after: after.get(client) ?? [],
+  })
+  for (const client of producers) {
+    const measured = measureLatency(durationsOf(client), durationsOf(feeder), movesOf(client.topic))
+    console.log(`${client.program.name.padEnd(34)}${measured.detail}`)
+    client.findings.push(...measured.findings)
+  }
 }
 
 /** Segments roll by age, first with the same leader and then with the next one. */

@@ -13,6 +13,7 @@ export const HARMS = {
   rejoins: 'rejoins',
   died: 'stops with an error',
   stalled: 'stalls',
+  slow: 'stays slow after a move',
 } as const
 
 export type Harm = keyof typeof HARMS

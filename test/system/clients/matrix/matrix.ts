@@ -18,6 +18,7 @@ const EVENTS = { ...PLANNED, ...FAULTS }
 
 type Event = keyof typeof EVENTS
 type Results = ReadonlyMap<Row, readonly Finding[]>
+type IsAllowed = (row: Row, finding: Finding) => boolean
 
 /** Patterns for the names. The default is all. */
 interface Selection {
@@ -48,7 +49,7 @@ export function testMatrix(selection: Selection): void {
     })
   }
   for (const fault of matching(FAULTS, selection.events))
-    test(`matrix: a ${fault} of each broker does no more harm than on Kafka`, () =>
+    test(`matrix: a ${fault} of each broker does only the harm that the table lists`, () =>
       compare(clusters, rows, fault))
 }
 
@@ -64,26 +65,26 @@ async function compare(
   rows: readonly Row[],
   fault: Fault,
 ): Promise<void> {
-  const kafka: Results = clusters.includes('kafka') ? await run('kafka', rows, [fault]) : new Map()
+  if (clusters.includes('kafka')) {
+    const isListed = (row: Row, { harm }: Finding) => row.kafka?.[fault]?.includes(harm) === true
+    for (const line of unexpected(await run('kafka', rows, [fault]), isListed))
+      console.log(`not in the table for Kafka: ${line}`)
+  }
   if (!clusters.includes('eastguard')) return
   assertUnharmed(await run('eastguard', rows, [fault]), (row, { harm }) =>
-    (
-      RECIPES[row.mode] ?? [
-        ...(row.onKafka[fault] ?? []),
-        ...(kafka.get(row) ?? []).map((each) => each.harm),
-      ]
-    ).includes(harm),
+    (RECIPES[row.mode] ?? row.eastguard?.[fault] ?? []).includes(harm),
   )
 }
 
-function assertUnharmed(
-  results: Results,
-  isAllowed: (row: Row, finding: Finding) => boolean,
-): void {
-  const harmed = [...results].flatMap(([row, findings]) => {
+function unexpected(results: Results, isAllowed: IsAllowed): string[] {
+  return [...results].flatMap(([row, findings]) => {
     const others = findings.filter((finding) => !isAllowed(row, finding))
     return others.length === 0 ? [] : [`${row.name}: ${summary(others)}`]
   })
+}
+
+function assertUnharmed(results: Results, isAllowed: IsAllowed): void {
+  const harmed = unexpected(results, isAllowed)
   assert.ok(harmed.length === 0, `these clients were harmed:\n${harmed.join('\n')}`)
 }
 

@@ -24,6 +24,8 @@ export class RunningClient {
   readonly topic: string
   readonly program: Program
   readonly findings: Finding[] = []
+  /** How long each round took, without the time that it waited for earlier ones. */
+  readonly roundsMs: number[] = []
   /** What is happening to the cluster. */
   step: string = 'the start'
   /** The last round that the producer was given. */
@@ -32,6 +34,7 @@ export class RunningClient {
   records: number = 0
   isStopped: boolean = false
   private unanswered = 0
+  private busySinceMs = 0
   private joins = 0
   private readonly latest: number[] = PARTITIONS.map(() => 0)
   private readonly answers: Answer[] = []
@@ -62,6 +65,7 @@ export class RunningClient {
   sendRound(): void {
     const limit = UNANSWERED_ROUNDS_MAX[this.role] * PARTITIONS.length
     if (this.isStopped || this.unanswered >= limit) return
+    if (this.isIdle) this.busySinceMs = performance.now()
     this.round++
     this.unanswered += PARTITIONS.length
     const end = this.round % ABORT_EVERY === 0 ? 'abort' : 'commit'
@@ -87,13 +91,19 @@ export class RunningClient {
     this.program.child.kill('SIGTERM')
   }
 
+  private endRound(): void {
+    const now = performance.now()
+    this.roundsMs.push(now - this.busySinceMs)
+    this.busySinceMs = now
+  }
+
   private parse(line: string): void {
     const [word, ...fields] = line.split(' ')
     const [partition = 0, round = 0, offset = 0] = fields.map(Number)
     if (word === 'record') this.read.push({ partition, round, offset })
     if (word === 'acked' || word === 'aborted' || word === 'failed') {
       this.answers.push({ partition, round, outcome: word })
-      this.unanswered--
+      if (--this.unanswered % PARTITIONS.length === 0) this.endRound()
     }
     if (word === 'record' || word === 'acked') {
       this.latest[partition] = Math.max(this.latest[partition] ?? 0, round)

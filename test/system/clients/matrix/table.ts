@@ -1,4 +1,4 @@
-// The supported clients and their modes. The table in docs/kafka/clients.md is made from this.
+// The supported clients and their modes. The tables in docs/kafka/clients.md are made from this.
 
 import { fileURLToPath } from 'node:url'
 import {
@@ -38,11 +38,17 @@ export const RECIPES: Readonly<Partial<Record<Mode, readonly Harm[]>>> = {
 
 export type Fault = 'restart' | 'kill'
 
-/**
- * What the row has suffered from each fault on Apache Kafka. That depends on timing, so one run
- * shows only a part. Add nothing that a run on Kafka has not shown.
- */
-type OnKafka = Readonly<Partial<Record<Fault, readonly Harm[]>>>
+type Harms = Readonly<Partial<Record<Fault, readonly Harm[]>>>
+
+interface Results {
+  /**
+   * What the row has suffered from each fault on Apache Kafka. That depends on timing, so one run
+   * shows only a part. Add nothing that a run on Kafka has not shown.
+   */
+  readonly kafka?: Harms
+  /** All that it may suffer on EastGuard. Each harm must be listed for Kafka too. */
+  readonly eastguard?: Harms
+}
 
 interface Client {
   readonly id: string
@@ -51,14 +57,13 @@ interface Client {
   command(): CommandLine
   /** By design, it fails a topic whose id has changed, until the program purges that topic. */
   readonly refusesRecreatedTopics?: true
-  readonly modes: Readonly<Partial<Record<Mode, OnKafka>>>
+  readonly modes: Readonly<Partial<Record<Mode, Results>>>
 }
 
-export interface Row {
+export interface Row extends Results {
   readonly name: string
   readonly client: Client
   readonly mode: Mode
-  readonly onKafka: OnKafka
 }
 
 export function program(name: string): string {
@@ -71,13 +76,28 @@ const CLIENTS: readonly Client[] = [
     title: 'kafkajs 2.2.4',
     command: () => [process.execPath, program('kafkajs')],
     modes: {
-      plain: { restart: ['missing', 'repeated'], kill: ['missing', 'repeated', 'errors'] },
-      idempotent: { restart: ['missing', 'repeated'], kill: ['missing', 'errors'] },
-      transactional: {
-        restart: ['missing', 'partial', 'repeated', 'errors', 'died'],
-        kill: ['missing', 'partial', 'errors', 'died'],
+      plain: {
+        kafka: { restart: ['missing', 'repeated'], kill: ['missing', 'repeated', 'errors'] },
+        eastguard: { restart: ['missing', 'repeated'], kill: ['missing', 'repeated', 'errors'] },
       },
-      group: { restart: ['repeated', 'rejoins'], kill: ['repeated', 'rejoins'] },
+      idempotent: {
+        kafka: { restart: ['missing', 'repeated'], kill: ['missing', 'errors'] },
+        eastguard: { restart: ['missing', 'repeated'], kill: ['missing', 'errors'] },
+      },
+      transactional: {
+        kafka: {
+          restart: ['missing', 'partial', 'repeated', 'errors', 'died'],
+          kill: ['missing', 'partial', 'errors', 'died'],
+        },
+        eastguard: {
+          restart: ['missing', 'partial', 'repeated', 'errors', 'died'],
+          kill: ['missing', 'partial', 'errors', 'died'],
+        },
+      },
+      group: {
+        kafka: { restart: ['repeated', 'rejoins'], kill: ['repeated', 'rejoins'] },
+        eastguard: { restart: ['repeated', 'rejoins'], kill: ['repeated', 'rejoins'] },
+      },
       'safe-producer': {},
       'safe-transactions': {},
     },
@@ -87,11 +107,23 @@ const CLIENTS: readonly Client[] = [
     title: '@platformatic/kafka 1.35.0',
     command: () => [process.execPath, program('platformatic')],
     modes: {
-      plain: { restart: ['missing', 'repeated', 'errors'], kill: ['missing', 'errors'] },
+      plain: {
+        kafka: { restart: ['missing', 'repeated', 'errors'], kill: ['missing', 'errors'] },
+        eastguard: { restart: ['missing', 'repeated', 'errors'], kill: ['missing', 'errors'] },
+      },
       idempotent: {},
-      transactional: { restart: ['errors', 'stalled'], kill: ['errors', 'died', 'stalled'] },
-      group: { restart: ['died'], kill: ['died'] },
-      'consumer-protocol': { restart: ['died'], kill: ['died'] },
+      transactional: {
+        kafka: { restart: ['errors', 'stalled'], kill: ['errors', 'died', 'stalled'] },
+        eastguard: { restart: ['errors', 'stalled'], kill: ['errors', 'died', 'stalled'] },
+      },
+      group: {
+        kafka: { restart: ['died'], kill: ['died'] },
+        eastguard: { restart: ['died'], kill: ['died'] },
+      },
+      'consumer-protocol': {
+        kafka: { restart: ['died'], kill: ['died'] },
+        eastguard: { restart: ['died'], kill: ['died'] },
+      },
       'safe-producer': {},
       'safe-transactions': {},
       'safe-consumer': {},
@@ -102,11 +134,26 @@ const CLIENTS: readonly Client[] = [
     title: '@platformatic/kafka 2.15.0',
     command: () => nodeWithPlatformatic2(program('platformatic')),
     modes: {
-      plain: { restart: ['repeated', 'errors'], kill: ['repeated', 'errors'] },
-      idempotent: { restart: ['stalled'], kill: ['stalled'] },
-      transactional: { restart: ['errors', 'died'], kill: ['errors', 'died'] },
-      group: { restart: ['repeated', 'died'], kill: ['died'] },
-      'consumer-protocol': { restart: ['repeated', 'died'], kill: ['died'] },
+      plain: {
+        kafka: { restart: ['repeated', 'errors'], kill: ['repeated', 'errors'] },
+        eastguard: { restart: ['repeated', 'errors'], kill: ['repeated', 'errors'] },
+      },
+      idempotent: {
+        kafka: { restart: ['stalled'], kill: ['stalled'] },
+        eastguard: { restart: ['stalled'], kill: ['stalled'] },
+      },
+      transactional: {
+        kafka: { restart: ['errors', 'died'], kill: ['errors', 'died'] },
+        eastguard: { restart: ['errors', 'died'], kill: ['errors', 'died'] },
+      },
+      group: {
+        kafka: { restart: ['repeated', 'died'], kill: ['died'] },
+        eastguard: { restart: ['repeated', 'died'], kill: ['died'] },
+      },
+      'consumer-protocol': {
+        kafka: { restart: ['repeated', 'died'], kill: ['died'] },
+        eastguard: { restart: ['repeated', 'died'], kill: ['died'] },
+      },
       'safe-producer': {},
       'safe-transactions': {},
       'safe-consumer': {},
@@ -117,7 +164,10 @@ const CLIENTS: readonly Client[] = [
     title: '@confluentinc/kafka-javascript 1.11.1',
     command: () => nodeWithConfluent(program('confluent')),
     modes: {
-      plain: { kill: ['repeated'] },
+      plain: {
+        kafka: { kill: ['repeated'] },
+        eastguard: { kill: ['repeated'] },
+      },
       idempotent: {},
       transactional: {},
       group: {},
@@ -132,9 +182,15 @@ const CLIENTS: readonly Client[] = [
       return [process.execPath, program('kcat')]
     },
     modes: {
-      plain: { kill: ['repeated'] },
+      plain: {
+        kafka: { kill: ['repeated'] },
+        eastguard: { kill: ['repeated'] },
+      },
       idempotent: {},
-      transactional: { restart: ['errors'], kill: ['errors'] },
+      transactional: {
+        kafka: { restart: ['errors'], kill: ['errors'] },
+        eastguard: { restart: ['errors'], kill: ['errors'] },
+      },
       group: {},
     },
   },
@@ -143,11 +199,17 @@ const CLIENTS: readonly Client[] = [
     title: 'confluent-kafka for Python 2.16.2',
     command: () => python('matrix'),
     modes: {
-      plain: { kill: ['repeated'] },
+      plain: {
+        kafka: { kill: ['repeated'] },
+        eastguard: { kill: ['repeated'] },
+      },
       idempotent: {},
       transactional: {},
       // After the "skipped sequence numbers" that Kafka causes too, librdkafka sends nothing for a minute.
-      'unflushed-abort': { restart: ['errors', 'stalled'], kill: ['errors', 'stalled'] },
+      'unflushed-abort': {
+        kafka: { restart: ['errors', 'stalled'], kill: ['errors', 'stalled'] },
+        eastguard: { restart: ['errors', 'stalled'], kill: ['errors', 'stalled'] },
+      },
       group: {},
       'consumer-protocol': {},
     },
@@ -158,10 +220,16 @@ const CLIENTS: readonly Client[] = [
     command: () => go('matrix'),
     refusesRecreatedTopics: true,
     modes: {
-      plain: { restart: ['repeated'], kill: ['repeated'] },
+      plain: {
+        kafka: { restart: ['repeated'], kill: ['repeated'] },
+        eastguard: { restart: ['repeated'], kill: ['repeated'] },
+      },
       idempotent: {},
       transactional: {},
-      group: { kill: ['errors', 'rejoins'] },
+      group: {
+        kafka: { kill: ['errors', 'rejoins'] },
+        eastguard: { kill: ['errors', 'rejoins'] },
+      },
       'consumer-protocol': {},
     },
   },
@@ -169,32 +237,94 @@ const CLIENTS: readonly Client[] = [
     id: 'sarama',
     title: 'sarama 1.62.0',
     command: () => go('matrix-sarama'),
-    modes: { plain: {}, idempotent: {}, transactional: {}, group: {} },
+    modes: {
+      plain: {
+        kafka: { restart: ['missing', 'errors'], kill: ['errors'] },
+        eastguard: { restart: ['missing', 'errors'], kill: ['errors'] },
+      },
+      idempotent: {
+        kafka: { restart: ['errors'], kill: ['errors'] },
+        eastguard: { restart: ['errors'], kill: ['errors'] },
+      },
+      transactional: {
+        kafka: { restart: ['errors'] },
+        eastguard: { restart: ['errors'] },
+      },
+      group: {
+        kafka: { kill: ['repeated', 'errors', 'rejoins'] },
+        eastguard: { kill: ['repeated', 'errors', 'rejoins'] },
+      },
+    },
   },
   {
     id: 'kafka-go',
     title: 'kafka-go 0.4.51',
     command: () => go('matrix-kafka-go'),
-    modes: { plain: {}, '10ms-acks-0': {}, '10ms-acks-all': {}, group: {} },
+    modes: {
+      plain: {
+        kafka: { restart: ['missing'], kill: ['missing', 'errors'] },
+        eastguard: { restart: ['missing'], kill: ['missing', 'errors'] },
+      },
+      '10ms-acks-0': {
+        kafka: { restart: ['missing'], kill: ['missing', 'errors'] },
+        eastguard: { restart: ['missing'], kill: ['missing', 'errors'] },
+      },
+      '10ms-acks-all': {
+        kafka: { restart: ['repeated'], kill: ['repeated', 'errors'] },
+        eastguard: { restart: ['repeated'], kill: ['repeated', 'errors'] },
+      },
+      group: {
+        kafka: {
+          restart: ['repeated', 'errors', 'rejoins'],
+          kill: ['repeated', 'errors', 'rejoins'],
+        },
+        eastguard: {
+          restart: ['repeated', 'errors', 'rejoins'],
+          kill: ['repeated', 'errors', 'rejoins'],
+        },
+      },
+    },
   },
   {
     id: 'kafka-python',
     title: 'kafka-python 3.0.13',
     command: () => pythonProgram('matrix_kafka_python.py'),
-    modes: { plain: {}, idempotent: {}, transactional: {}, group: {} },
+    modes: {
+      plain: {
+        kafka: { restart: ['reordered', 'repeated'], kill: ['repeated'] },
+        eastguard: { restart: ['reordered', 'repeated'], kill: ['repeated'] },
+      },
+      idempotent: {},
+      transactional: {
+        kafka: { kill: ['stalled'] },
+        eastguard: { kill: ['stalled'] },
+      },
+      group: {},
+    },
   },
   {
     id: 'aiokafka',
     title: 'aiokafka 0.15.0',
     command: () => pythonProgram('matrix_aiokafka.py'),
-    modes: { plain: {}, idempotent: {}, transactional: {}, group: {} },
+    modes: {
+      plain: {
+        kafka: { restart: ['missing'] },
+        eastguard: { restart: ['missing'] },
+      },
+      idempotent: {},
+      transactional: {},
+      group: {},
+    },
   },
   {
     id: 'java',
     title: 'Java 4.4.0',
     command: () => javaConsumer('Matrix'),
     modes: {
-      plain: { kill: ['reordered', 'repeated'] },
+      plain: {
+        kafka: { kill: ['reordered', 'repeated'] },
+        eastguard: { kill: ['reordered', 'repeated'] },
+      },
       idempotent: {},
       transactional: {},
       group: {},
@@ -204,10 +334,10 @@ const CLIENTS: readonly Client[] = [
 ]
 
 export const ROWS: readonly Row[] = CLIENTS.flatMap((client) =>
-  Object.entries(client.modes).map(([mode, onKafka]) => ({
+  Object.entries(client.modes).map(([mode, results]) => ({
     name: `${client.id}.${mode}`,
     client,
     mode: mode as Mode,
-    onKafka,
+    ...results,
   })),
 )

@@ -104,6 +104,19 @@ export class Workload {
     )
   }
 
+  /** Lets each producer finish that many more rounds. */
+  async sendRounds(count: number): Promise<void> {
+    const done = new Map(this.clients.map((client) => [client, client.roundsMs.length]))
+    this.isPaused = false
+    // Each round has its own deadline.
+    for (let i = 0; i < count; i++) {
+      await this.untilEach(
+        (client) =>
+          client.role === 'consumer' || client.roundsMs.length > (done.get(client) ?? 0) + i,
+      )
+    }
+  }
+
   untilIdle(): Promise<void> {
     return this.untilEach((client) =>
       client.role === 'consumer' ? client.progress >= this.feeder.round : client.isIdle,
