@@ -17,6 +17,7 @@ import { registerGauges } from './gauges.ts'
 import { GroupService } from './groups/group-log.ts'
 import { KafkaGroupCoordinator } from './groups/kafka/coordinator.ts'
 import { kafkaGroupsApi } from './groups/kafka/forwarding.ts'
+import { SessionHandover } from './groups/kafka/session-handover.ts'
 import { OffsetCoordinator } from './groups/offset-coordinator.ts'
 import { nativeMembers, offsetsApi } from './groups/offset-service.ts'
 import { TopicList } from './listing/topic-list.ts'
@@ -131,7 +132,7 @@ export class Broker {
     this.groups = new GroupService(systemTopics, parts.ports)
     const offsets = this.makeOffsetCoordinator(systemTopics, (): RecordsApi => records)
     this.offsets = offsets
-    this.kafkaGroups = new KafkaGroupCoordinator(ports, offsets, systemTopics, metadata, topicList)
+    this.kafkaGroups = this.makeKafkaGroups(systemTopics)
     this.systemMaintenance = new SystemMaintenance({ ...parts, options, systemTopics, offsets })
     this.lifecycle.start()
     const router = new Router(calls, clock, options.contact)
@@ -211,6 +212,15 @@ export class Broker {
         records().findOffsets({ ...requestContext(), routing: 'remote-reads' }, queries),
       kafkaGroupSaved: (group) => this.kafkaGroups.whenSaved(group),
     })
+  }
+
+  /** It must learn of metadata changes before the ranges do, to tell a planned move from a fail-over. */
+  private makeKafkaGroups(systemTopics: SystemTopics): KafkaGroupCoordinator {
+    const { offsets, topicList, data } = this
+    const { ports, metadata } = this.parts
+    const { clock, log } = ports
+    const handover = new SessionHandover({ clock, log, calls: data.calls, metadata, systemTopics })
+    return new KafkaGroupCoordinator(ports, offsets, systemTopics, metadata, topicList, handover)
   }
 
   private makeScrubber(): Scrubber {

@@ -60,8 +60,8 @@ export const CONSUMER_PROTOCOL_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a coordinator that returns goes on with what it has in memory',
-    file: `${BROKER}/coordinator.js`,
-    find: '!keepsLeader(before, seen, partition)',
+    file: `${BROKER}/leader-changes.js`,
+    find: 'changes.length > 0',
     replace: 'false',
   },
   {

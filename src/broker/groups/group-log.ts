@@ -7,13 +7,14 @@ import { ByteWriter } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { GroupState } from '../../core/group/group-state.ts'
 import { GROUPS_SECTION, type GroupTable } from '../../core/group/group-table.ts'
-import { HeartbeatAges, LEADING_CHECK_MS, RECONNECT_MS } from '../../core/group/heartbeat-ages.ts'
+import { HeartbeatAges, LEADING_CHECK_MS } from '../../core/group/heartbeat-ages.ts'
 import {
   GROUP_MESSAGE,
   type GroupMessage,
   type GroupUpdate,
   type PublishRequest,
   type PublishResult,
+  RECONNECT_MS,
   WATCH_MS,
   type WatchRequest,
 } from '../../model/group/membership.ts'

@@ -9,7 +9,7 @@ import type { PeerHandler, PeerMethod } from '../rpc/method.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import type { SystemTopics } from './system-topics.ts'
 
-const CALL_TIMEOUT_MS = 5000
+export const CALL_TIMEOUT_MS = 5000
 const LEADER_UNREACHABLE = new Set<ErrorCode>([
   'CONNECTION_FAILED',
   'CONNECTION_LOST',

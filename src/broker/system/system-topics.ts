@@ -128,6 +128,17 @@ export class SystemTopics {
     )
   }
 
+  /** Whether this broker has offered an end of the partition's segment without a fault, and is still leased. */
+  isInPlannedRoll(name: string, partition: number): boolean {
+    const topic = this.known(name)
+    const leader = topic && this.runtimes.get(topic.topicId)?.leaderOf(partition)
+    const end = leader?.segment?.proposedEnd
+    if (leader === undefined || end === undefined) return false
+    return (
+      end.failed.length === 0 && end.why !== 'degraded' && this.context.leased(leader.replica.key)
+    )
+  }
+
   /**
    * Appends one record with acks=all and resolves with its offset once the sections have applied
    * it. Rejects with the error that a section returned for it. The record counts towards the share

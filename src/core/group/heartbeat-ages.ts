@@ -3,15 +3,17 @@
 // can jump, and so cannot show that a lease has ended.
 
 import { countWhere } from '../../base/collections/binary-search.ts'
-import { type GroupMember, SESSION_TIMEOUT_MS_MAX } from '../../model/group/membership.ts'
+import {
+  type GroupMember,
+  RECONNECT_MS,
+  SESSION_TIMEOUT_MS_MAX,
+} from '../../model/group/membership.ts'
 import { timeoutOf } from './liveness.ts'
 
 /** Ages are understated by at most this much. */
 const RESOLUTION_MS = 250
 /** How often `onLeading` is due. */
 export const LEADING_CHECK_MS = 1000
-/** How long members have to reconnect after an outage before they count as timed out. */
-export const RECONNECT_MS = 5000
 
 /** The records before `nextOffset` were in the log at `atMs`. */
 interface Checkpoint {

@@ -26,6 +26,7 @@ import type { ConsumerCodec } from './consumer/conversion.ts'
 import { FlapDetector } from './flap-detector.ts'
 import {
   copyProfile,
+  isWaiting,
   MEMBERS_MAX,
   type Member,
   Members,
@@ -153,6 +154,11 @@ export class ClassicGroup {
     for (const member of this.members.all()) this.members.delete(member, 'REBALANCE_IN_PROGRESS')
   }
 
+  /** The members whose sessions are running. */
+  timedMembers(): readonly Member[] {
+    return this.members.all().filter((member) => !isWaiting(member))
+  }
+
   /** When to call `tick`. Heartbeats and commits never make it earlier. */
   nextDeadline(): number {
     return Math.min(
@@ -190,7 +196,7 @@ export class ClassicGroup {
     const member = this.members.find(request)
     if (typeof member === 'string') return member
     if (request.generationId !== this.generationId) return 'ILLEGAL_GENERATION'
-    member.seenAt = now
+    member.session.renew(now)
     return member
   }
 
@@ -257,7 +263,7 @@ export class ClassicGroup {
     // The leader rejoins to reassign, for example when a topic has gained partitions.
     const needsRebalance = !isSame || (this.phase === 'Stable' && memberId === this.leader)
     if (!isJoinPhase && !needsRebalance) {
-      member.seenAt = now
+      member.session.renew(now)
       reply(this.joinResult(member, this.leader))
     } else if (
       !isJoinPhase &&
@@ -334,7 +340,7 @@ export class ClassicGroup {
       member.joining?.(this.joinResult(member, this.leader))
       member.joining = undefined
       member.isNew = false
-      member.seenAt = now
+      member.session.renew(now)
     }
   }
 
@@ -388,7 +394,7 @@ export class ClassicGroup {
     const { syncing, assignment } = member
     if (syncing === undefined) return
     member.syncing = undefined
-    member.seenAt = now
+    member.session.renew(now)
     const { phase, protocolType, protocolName } = this
     syncing(
       phase === 'Stable'

@@ -30,7 +30,8 @@ import { type ConsumerCodec, toClassicGroup, toConsumerGroup } from './consumer/
 import { type GroupHost, GroupState } from './consumer/group-state.ts'
 import { heartbeat, type ResolvedHeartbeat } from './consumer/heartbeat.ts'
 import { checkCommit } from './consumer/offset-checks.ts'
-import type { Reply } from './members.ts'
+import type { Member, Reply } from './members.ts'
+import type { Silences } from './session.ts'
 
 export interface KafkaGroupHost extends GroupHost {
   readonly codec: ConsumerCodec
@@ -41,6 +42,8 @@ export class KafkaGroup {
   private form: ClassicGroup | GroupState
   /** The revisions of earlier forms. */
   private earlierRevisions = 0
+  /** A change of form starts new sessions, and forgets which members had renewed theirs. */
+  private hasChangedForm = false
 
   constructor(snapshot: AnyGroupSnapshot, now: number, host: KafkaGroupHost) {
     this.host = host
@@ -114,6 +117,23 @@ export class KafkaGroup {
       : checkCommit(form, request)
   }
 
+  /** For the next coordinator. */
+  silences(now: number): Silences {
+    return new Map(
+      this.timedMembers().map(({ profile, session }) => [profile.memberId, session.silentMs(now)]),
+    )
+  }
+
+  /** Continues the previous coordinator's sessions. This can make `nextDeadline` earlier. */
+  resumeSessions(silences: Silences): void {
+    if (this.hasChangedForm) return
+    for (const { profile, session } of this.timedMembers()) {
+      const silentMs = silences.get(profile.memberId)
+      if (silentMs !== undefined) session.resume(silentMs, profile.sessionTimeoutMs)
+    }
+    this.consumer?.updateNextDeadline()
+  }
+
   /** When to call `tick`. */
   nextDeadline(): number {
     return this.form instanceof ClassicGroup ? this.form.nextDeadline() : this.form.nextDeadline
@@ -122,6 +142,10 @@ export class KafkaGroup {
   tick(now: number): void {
     this.form.tick(now)
     this.revertIfClassic(now)
+  }
+
+  private timedMembers(): readonly Pick<Member, 'profile' | 'session'>[] {
+    return this.form instanceof ClassicGroup ? this.form.timedMembers() : this.form.members.all()
   }
 
   private classicMembers(group: GroupState): ClassicMembers {
@@ -164,5 +188,6 @@ export class KafkaGroup {
   private become(form: ClassicGroup | GroupState): void {
     this.earlierRevisions = this.revision
     this.form = form
+    this.hasChangedForm = true
   }
 }

@@ -12,6 +12,7 @@ import {
   SESSION_MS_MIN,
   type SyncResult,
 } from '../../model/group/kafka-group.ts'
+import { Session } from './session.ts'
 
 export const MEMBERS_MAX = 1000
 const PROTOCOLS_MAX = 32
@@ -27,7 +28,7 @@ export interface Member {
   profile: MemberProfile
   assignment: Uint8Array
   readonly addedAt: number
-  seenAt: number
+  readonly session: Session
   /** Not yet part of any generation. */
   isNew: boolean
   hasSynced: boolean
@@ -65,7 +66,7 @@ export class Members {
       profile,
       assignment: assignment ?? EMPTY,
       addedAt: now,
-      seenAt: now,
+      session: new Session(now),
       isNew: assignment === undefined,
       hasSynced: true,
     }
@@ -128,10 +129,12 @@ export function selectProtocol(profiles: readonly MemberProfile[]): string {
   return [...votes].sort((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1))[0]?.[0] ?? ''
 }
 
-export function sessionDeadline({ joining, syncing, seenAt, profile }: Member): number {
-  return joining === undefined && syncing === undefined
-    ? seenAt + profile.sessionTimeoutMs
-    : Infinity
+export function isWaiting({ joining, syncing }: Member): boolean {
+  return joining !== undefined || syncing !== undefined
+}
+
+export function sessionDeadline(member: Member): number {
+  return isWaiting(member) ? Infinity : member.session.deadline(member.profile.sessionTimeoutMs)
 }
 
 /** Copies the metadata, which may be a view of a request frame. */

@@ -15,6 +15,8 @@ export const GROUP_PARTITIONS_MAX = 32_768
 export const MEMBER_NAME_MAX = 255
 export const SESSION_TIMEOUT_MS_MIN = 300
 export const SESSION_TIMEOUT_MS_MAX = 1_800_000
+/** How long members have to reconnect after an outage before they count as timed out. */
+export const RECONNECT_MS = 5000
 
 const PER_MEMBER = { max: [GROUP_MEMBERS_MAX, 'members'] } as const
 const PER_PARTITION = { max: [GROUP_PARTITIONS_MAX, 'partitions'] } as const

@@ -6,8 +6,6 @@ import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { LogRateLimiter } from '../../../base/limits/log-rate-limiter.ts'
 import { checkFetch } from '../../../core/kafka-group/consumer/offset-checks.ts'
-import { activeRange, openOf, segmentsOf } from '../../../core/metadata/lookup.ts'
-import type { Segment, Topic } from '../../../core/metadata/types.ts'
 import {
   type AnyGroupSnapshot,
   type HeartbeatResult,
@@ -29,13 +27,13 @@ import type { KafkaGroupListing, KafkaGroupsApi, ViewedHeartbeat } from '../../a
 import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
 import { brokerStopping } from '../../common/errors.ts'
 import type { BrokerPorts } from '../../common/options.ts'
-import { ifPresent } from '../../metadata/topic-lookup.ts'
-import type { MetadataLog } from '../../metadata/types.ts'
 import type { SystemTopics, TransactionalAppend } from '../../system/system-topics.ts'
 import type { OffsetCoordinator } from '../offset-coordinator.ts'
 import { type CommitDeps, commitOffsets } from './commits.ts'
+import { type LeaderChange, onLeaderChanges } from './leader-changes.ts'
 import { LoadedGroup, type Operation } from './loaded-group.ts'
 import { fromNative, fromStored } from './record.ts'
+import type { LeftGroup, SessionHandover } from './session-handover.ts'
 import { SubscriptionResolver } from './subscription-resolver.ts'
 import type { Listing, TopicSource } from './topic-changes.ts'
 
@@ -85,6 +83,7 @@ export class KafkaGroupCoordinator {
   private readonly store: GroupStore
   private readonly topics: Topics
   private readonly resolver: SubscriptionResolver
+  private readonly handover: SessionHandover | undefined
   private readonly commitDeps: CommitDeps
   private readonly loaded = new Map<string, LoadedGroup>()
   /** How many of the loaded groups each user's requests have loaded. */
@@ -104,7 +103,9 @@ export class KafkaGroupCoordinator {
     topics: Topics,
     metadata: TopicSource,
     listing: Listing,
+    handover?: SessionHandover,
   ) {
+    this.handover = handover
     this.ports = ports
     this.store = store
     this.topics = topics
@@ -114,8 +115,8 @@ export class KafkaGroupCoordinator {
       read: (group) => this.read(group),
       open: (group, stored) => this.open(group, stored),
     }
-    // Another coordinator may renew sessions and raise epochs without a write to the group.
-    this.unlisten = onLeaderChange(metadata, (partition) => this.unloadGroups(partition))
+    this.unlisten = onLeaderChanges(metadata, (changes) => this.onLeaderChanges(changes))
+    if (handover !== undefined) handover.onReceived = (...sessions) => this.onHandover(...sessions)
     this.timer = this.scheduleCheck()
   }
 
@@ -177,6 +178,7 @@ export class KafkaGroupCoordinator {
       this.loaded.delete(group)
       this.countLoaded(user, -1)
       if (!loaded.core.isIdle || loaded.core.revision > 0) this.scanAt.set(partition, 0)
+      if (!loaded.core.isIdle) this.handover?.onUnloaded(partition)
     }
     const loaded = new LoadedGroup(group, stored, {
       ports: this.ports,
@@ -186,6 +188,7 @@ export class KafkaGroupCoordinator {
       onUnloaded,
     })
     this.loaded.set(group, loaded)
+    loaded.resumeSessions(this.handover?.take(partition, group))
     if (!this.scanAt.has(partition)) this.scanAt.set(partition, 0)
     return loaded
   }
@@ -340,10 +343,31 @@ export class KafkaGroupCoordinator {
     }
   }
 
+  /** Another coordinator may renew sessions and raise epochs without a write to the group. */
+  private onLeaderChanges(changes: readonly LeaderChange[]): void {
+    const now = this.ports.clock.monotonic()
+    const left = new Map(changes.map(({ partition }): [number, LeftGroup[]] => [partition, []]))
+    for (const [group, loaded] of this.loaded) {
+      const { core, partition } = loaded
+      if (!left.has(partition)) continue
+      left.get(partition)?.push([group, () => core.silences(now)])
+      loaded.unload()
+    }
+    for (const change of changes)
+      this.handover?.onLeaderChange(change, left.get(change.partition) ?? [])
+  }
+
+  private onHandover(partition: number, groups: readonly string[]): void {
+    if (this.isStopped) return
+    for (const group of groups)
+      this.loaded.get(group)?.resumeSessions(this.handover?.take(partition, group))
+    // Sessions run only while their groups are loaded.
+    this.checkLeadership(partition)
+  }
+
   private unloadGroups(partition: number): void {
     if (!this.scanAt.has(partition)) return
-    for (const [group, loaded] of this.loaded)
-      if (groupPartition(group) === partition) loaded.unload()
+    for (const loaded of this.loaded.values()) if (loaded.partition === partition) loaded.unload()
   }
 
   /** Starts the sessions of saved members, so that they expire even if no request ever arrives. */
@@ -353,40 +377,4 @@ export class KafkaGroupCoordinator {
         await this.run<void>(header.group, (_core, _now, reply) => reply(), false)
     }
   }
-}
-
-/**
- * Reports the changes of the offsets topic after which a group's state in memory may be out of date.
- * Calls `listener` for each partition that may have had another leader. Returns an unsubscribe function.
- */
-function onLeaderChange(
-  metadata: Pick<MetadataLog, 'topicNamed' | 'onChange'>,
-  listener: (partition: number) => void,
-): () => void {
-  let seen = ifPresent(metadata.topicNamed(OFFSETS_TOPIC))
-  return metadata.onChange(() => {
-    const before = seen
-    seen = ifPresent(metadata.topicNamed(OFFSETS_TOPIC))
-    if (before === undefined || before === seen) return
-    for (let partition = 0; partition < SYSTEM_PARTITIONS; partition++)
-      if (seen === undefined || !keepsLeader(before, seen, partition)) listener(partition)
-  })
-}
-
-/**
- * False if the metadata has skipped a segment, as a snapshot can. The replicas of a sealed segment
- * may have moved, so they do not show who led it.
- */
-function keepsLeader(before: Topic, after: Topic, partition: number): boolean {
-  const [old, open] = [openSegment(before, partition), openSegment(after, partition)]
-  if (old === undefined || open === undefined || old.replicas[0] !== open.replicas[0]) return false
-  return (
-    open.segment === old.segment ||
-    segmentsOf(after, partition).at(-2)?.segment.segment === old.segment
-  )
-}
-
-function openSegment(topic: Topic, partition: number): Segment | undefined {
-  const range = activeRange(topic, partition)
-  return range && openOf(range)
 }

@@ -8,7 +8,9 @@ import type { GroupState } from '../../../core/kafka-group/consumer/group-state.
 import type { TopicLookup } from '../../../core/kafka-group/consumer/subscriptions.ts'
 import { KafkaGroup } from '../../../core/kafka-group/kafka-group.ts'
 import type { Reply } from '../../../core/kafka-group/members.ts'
+import type { Silences } from '../../../core/kafka-group/session.ts'
 import type { StoredGroup } from '../../../model/group/offsets.ts'
+import { groupPartition } from '../../../model/topic/system-topics.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import {
   decodeAssignment,
@@ -36,6 +38,7 @@ interface Dependencies {
 }
 
 export class LoadedGroup {
+  readonly partition: number
   core: KafkaGroup
   isUnloaded = false
   /** The user of the latest request that can make the group grow, towards whose share the saved state counts. */
@@ -49,10 +52,13 @@ export class LoadedGroup {
   private stored: StoredGroup | undefined
   private savedRevision = 0
   private isSaving = false
+  /** The core may then have forgotten which members have renewed their sessions. */
+  private hasRolledBack = false
   private timer: Timer | undefined
 
   constructor(group: string, stored: StoredGroup | undefined, deps: Dependencies) {
     this.group = group
+    this.partition = groupPartition(group)
     this.deps = deps
     this.stored = stored
     this.core = this.restore()
@@ -101,6 +107,12 @@ export class LoadedGroup {
       if (changesMembers || isConsumer || this.timer === undefined) this.schedule()
       this.flush()
     })
+  }
+
+  resumeSessions(silences: Silences | undefined): void {
+    if (silences === undefined || this.hasRolledBack) return
+    this.core.resumeSessions(silences)
+    this.schedule()
   }
 
   /** Rejects the waiting requests. */
@@ -153,6 +165,7 @@ export class LoadedGroup {
     for (const [reject, changesMembers] of this.waiting) reject(changesMembers ? error : retriable)
     this.waiting.clear()
     this.awaitingSave.length = 0
+    this.hasRolledBack = true
     this.core = this.restore()
     this.core.consumer?.keepDeadlines(refused)
     this.savedRevision = 0

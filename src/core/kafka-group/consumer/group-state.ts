@@ -11,6 +11,7 @@ import {
   selectAssignor,
 } from '../../../model/group/consumer-group.ts'
 import { type OnRemoved, type RemovalReason, sameProtocols } from '../members.ts'
+import { Session } from '../session.ts'
 import { assign } from './assignors.ts'
 import { type GroupSize, sizeRefusal } from './limits.ts'
 import { type ConsumerMember, ConsumerMembers, consumerProfileBytes } from './members.ts'
@@ -64,11 +65,12 @@ export class GroupState {
         assigned: epochsOf(assigned),
         revoking: epochsOf(revoking),
         target: new Set(keysOf(target)),
+        session: new Session(now),
       })
-      this.renewSession(member, now)
       if (member.revoking.size > 0) this.startRebalanceTimeout(member, now)
       else if (epoch !== STATIC_LEAVE_EPOCH) member.unstoredEpochMax = this.assignmentEpoch
     }
+    this.updateNextDeadline()
     this.oversize = this.refusalFor(this.size)
   }
 
@@ -149,7 +151,7 @@ export class GroupState {
     for (const member of this.members.all()) {
       const before = previous.members.get(member.profile.memberId)
       if (before === undefined) continue
-      member.sessionDeadline = before.sessionDeadline
+      member.session = before.session
       if (member.revoking.size > 0)
         member.rebalanceDeadline = Math.min(member.rebalanceDeadline, before.rebalanceDeadline)
     }
@@ -201,8 +203,8 @@ export class GroupState {
   }
 
   renewSession(member: ConsumerMember, now: number): void {
-    member.sessionDeadline = now + member.profile.sessionTimeoutMs
-    this.nextDeadline = Math.min(this.nextDeadline, member.sessionDeadline)
+    member.session.renew(now)
+    this.nextDeadline = Math.min(this.nextDeadline, sessionDeadline(member))
   }
 
   /** Does nothing if it is already running. */
@@ -216,15 +218,19 @@ export class GroupState {
 
   tick(now: number): void {
     this.remove(
-      this.members.all().filter(({ sessionDeadline }) => sessionDeadline <= now),
+      this.members.all().filter((member) => sessionDeadline(member) <= now),
       'session timeout',
     )
     this.remove(
       this.members.all().filter(({ rebalanceDeadline }) => rebalanceDeadline <= now),
       'rebalance timeout',
     )
+    this.updateNextDeadline()
+  }
+
+  updateNextDeadline(): void {
     this.nextDeadline = Math.min(
-      ...this.members.all().map((each) => Math.min(each.sessionDeadline, each.rebalanceDeadline)),
+      ...this.members.all().map((each) => Math.min(sessionDeadline(each), each.rebalanceDeadline)),
     )
   }
 
@@ -280,6 +286,10 @@ export class GroupState {
   }
 }
 
+function sessionDeadline({ session, profile }: ConsumerMember): number {
+  return session.deadline(profile.sessionTimeoutMs)
+}
+
 function newMember(profile: ConsumerProfile, subscription: SharedSubscription): ConsumerMember {
   return {
     profile,
@@ -290,7 +300,7 @@ function newMember(profile: ConsumerProfile, subscription: SharedSubscription): 
     assigned: new Map(),
     revoking: new Map(),
     target: new Set(),
-    sessionDeadline: Infinity,
+    session: new Session(Infinity),
     rebalanceDeadline: Infinity,
   }
 }

@@ -5,6 +5,7 @@ import { assert } from '../../../base/assert.ts'
 import { type ConsumerProfile, type Refusal } from '../../../model/group/consumer-group.ts'
 import type { MemberIdentity } from '../../../model/group/kafka-group.ts'
 import { profileBytes } from '../members.ts'
+import type { Session } from '../session.ts'
 import { type PartitionKey, topicIdOf } from './partition-keys.ts'
 import type { SharedSubscription } from './subscriptions.ts'
 
@@ -23,7 +24,7 @@ export interface ConsumerMember {
   readonly assigned: Map<PartitionKey, number>
   readonly revoking: Map<PartitionKey, number>
   target: ReadonlySet<PartitionKey>
-  sessionDeadline: number
+  session: Session
   /** By when it must release partitions or, with the classic protocol, rejoin or sync. */
   rebalanceDeadline: number
 }
