@@ -96,7 +96,9 @@ export class OrderedReads {
       const runtime = runtimes.get(position.topicId)
       const isValid = Number.isSafeInteger(position.offset) && position.offset >= 0
       if (runtime === undefined || !isValid) continue
-      const movedAtMs = runtime.terms.of(position.partition)?.movedAtMs ?? -Infinity
+      const term = runtime.terms.of(position.partition)
+      // No fetch of this topic can have failed at a leader before its first one.
+      const movedAtMs = (term?.epoch === 1 ? undefined : term?.movedAtMs) ?? -Infinity
       if (clock.monotonic() - movedAtMs < RETRIED_MS && deliveries.holdsRepeat(runtime, position))
         held.add(position)
       if (held.has(position) || needsAsking(runtime, position)) continue

@@ -9,7 +9,7 @@ import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { limitsWith } from '../../../support/broker/memory.ts'
-import { batchOfSize, first } from '../../../support/kafka/partition.ts'
+import { batchOfSize, first, poll } from '../../../support/kafka/partition.ts'
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import { allVia, RawTransaction } from '../../../support/kafka/raw-transaction.ts'
 import { kafkaListener, unsecured } from '../../../support/setups.ts'
@@ -127,6 +127,15 @@ test('a partition that is full in a sealed or offloaded segment ends the wait', 
       await expectNoWait()
     },
   ))
+
+test('a consumer can go back at once in a topic that was created after another was deleted', () =>
+  simulate(ONE_BROKER, async (c) => {
+    await withTopic(c)
+    await c.admin.deleteTopic('t')
+    const client = await withTopic(c)
+    await write(c, client, 0, 1)
+    for (let i = 0; i < 2; i++) assert.equal((await poll(client, 0)).records?.length, BATCH)
+  }))
 
 test('a fetch does not wait for more than the memory for responses can hold', () =>
   simulate(unsecured(1, { ...SETTINGS, memory: limitsWith({ responses: 2 * MIB }) }), async (c) => {
