@@ -59,7 +59,7 @@ async function outcome(c: Cluster, limits: Limits, arrive?: () => Promise<unknow
   const ms = c.now - startMs
   await arrival
   const counts = first(responses).partitions.map((each) => batchesIn(each.records ?? EMPTY).length)
-  return `${ms < ARRIVAL_MS ? 'at once' : ms < WAIT_MS ? 'on arrival' : 'at the deadline'}: ${counts}`
+  return `${ms < ARRIVAL_MS ? 'at once' : ms < WAIT_MS ? 'on arrival' : 'at the deadline'}: ${counts.join()}`
 }
 
 test('a full partition counts towards the minimum with its whole limit', () =>

@@ -147,8 +147,9 @@ async function outcomes(broker: Connections, log: Log): Promise<FetchOutcome[]> 
 /** Writes the log, and returns the function that makes more records readable. */
 async function fill(broker: Connections, log: Log): Promise<() => Promise<void>> {
   const client: Parameters<typeof allVia>[0] = {
-    call: async (api, body, version = api.versions[1]) =>
-      (await broker.call(api, version, body)) ?? assert.fail(`no response to ${api.name}`),
+    call: async (api, body, version?: number) =>
+      (await broker.call(api, version ?? api.versions[1], body)) ??
+      assert.fail(`no response to ${api.name}`),
   }
   const write = async (index: number, count: number): Promise<void> => {
     const partitionData = [{ index, records: [batchOfSize(BATCH_BYTES, Date.now())] }]
