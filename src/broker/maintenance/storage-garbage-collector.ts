@@ -151,6 +151,8 @@ export class StorageGarbageCollector {
     const hasDropped = rangeChanges(topic, before).some(({ before: old, after: now }) => {
       if (old === undefined) return false
       if (now === undefined) return true
+      // A boundary segment can replace a single one, which leaves their count as it was.
+      if (now.segments[0]?.generation !== old.segments[0]?.generation) return true
       const added = lastSegment(now).segment - lastSegment(old).segment
       return now.segments.length < old.segments.length + added
     })

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
+import { isBoundary } from '../../../../src/model/segment/boundary.ts'
 import type { PolicyInput } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { readAll, readValues } from '../../../support/client/read.ts'
@@ -111,6 +112,23 @@ test('each partition keeps its amount, and shared segments stay until no partiti
     assert.equal(ranges.length, 3)
     assert.ok(ranges.every(({ segments }) => segments.every((one) => one.replicas.length === 3)))
     assert.equal((await valuesIn(cluster, QUIET)).length, 9)
+  }))
+
+test('the files of a segment are deleted when a boundary segment takes its place [long]', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    await crowdedTopic(cluster)
+    await setLimit(cluster)
+    await untilRanges(cluster, 3)
+    const hasDropped = async (): Promise<boolean> =>
+      (await cluster.admin.describeTopic(topic)).logStartOffsets[BUSY] !== 0
+    while (!(await hasDropped())) {
+      await fill(cluster, BUSY, 1)
+      await cluster.sleep(2500)
+    }
+    const { ranges } = await cluster.admin.describeTopic(topic)
+    const { range, segments } = ranges.find((one) => one.segments.some(isBoundary)) ?? assert.fail()
+    const files = segmentFilesOf(cluster, topic).filter((path) => path.includes(`/range-${range}/`))
+    assert.equal(files.length, segments.flatMap(({ replicas }) => replicas).length)
   }))
 
 test('a shared segment stays while a partition has less than the limit in its own range [long]', () =>
