@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { applyRetention, dropsOf } from '../../../../src/broker/maintenance/retention.ts'
+import { type SegmentOfPartition, segmentsOf } from '../../../../src/core/metadata/lookup.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { MetadataState, Segment, Topic } from '../../../../src/core/metadata/types.ts'
 import { nodeId, topicId } from '../../../../src/model/ids.ts'
@@ -86,6 +87,7 @@ test('size retention keeps at least the limit after any splits and merges, whate
   const bytesOf = (range: number, { segment }: Segment): number =>
     ((range * 7 + segment * 13) % 10) * 100_000
   let dropped = 0
+  let trimmed = 0
   const holds = fc.property(fc.nat(), fc.nat(2e9), (seed, nowMs) => {
     const state = emptyState()
     randomRun(state, seed, 150, () => {})
@@ -95,6 +97,7 @@ test('size retention keeps at least the limit after any splits and merges, whate
         cleanupPolicy: 'delete',
         retentionMs: -1,
         retentionBytes: MIB,
+        retentionScope: 'topic',
       } as const
       const ranges = found.ranges.map((range) => ({
         ...range,
@@ -114,11 +117,38 @@ test('size retention keeps at least the limit after any splits and merges, whate
       }
       assert.ok(drops.length === 0 || kept >= MIB, `${kept} bytes are kept`)
       dropped += drops.length
+      if (found.policy.retentionScope !== 'range') continue
+      const separated = { ...topic, policy: { ...policy, retentionScope: 'range' } } as const
+      trimmed += checkShares(separated, nowMs, bytesOf)
     }
   })
   fc.assert(holds, { numRuns: 100, seed: 1 })
   assert.ok(dropped > 100)
+  assert.ok(trimmed > 0)
 })
+
+/** A partition that loses records keeps its range's share. Returns the number of such partitions. */
+function checkShares(
+  topic: Topic,
+  nowMs: number,
+  bytesOf: (range: number, segment: Segment) => number,
+): number {
+  const drops = dropsOf(topic, at(nowMs), bytesOf)
+  const isKept = ({ range, segment }: SegmentOfPartition): boolean =>
+    segment.segment >= (drops.find((drop) => drop.range === range.range)?.belowSegment ?? 0)
+  const trimmed = topic.logStartOffsets
+    .map((_, partition) => segmentsOf(topic, partition))
+    .filter((chain) => chain.some((one) => !isKept(one) && one.endOffset !== one.firstOffset))
+  for (const chain of trimmed) {
+    const { range } = chain.at(-1) as SegmentOfPartition
+    const kept = chain
+      .filter((one) => one.range === range && isKept(one))
+      .reduce((sum, { segment }) => sum + bytesOf(range.range, segment), 0)
+    const share = (MIB * (range.endPartition - range.firstPartition)) / topic.policy.partitions
+    assert.ok(kept >= share, `${kept} of ${share} bytes are kept`)
+  }
+  return trimmed.length
+}
 
 test('size retention counts settled segments of which the leader has no replica', async () => {
   await using rig = await Rig.make({ segmentEntries: 1, retentionMs: -1, retentionBytes: MIB })
