@@ -362,8 +362,9 @@ class Flusher implements SegmentEngine, FlushRequests<Segment> {
     this.jobs--
     for (const segment of segments) {
       this.running.delete(segment)
-      if (segment.writer.flushableBytes >= this.env.options.blockBytes)
-        this.queue(segment, 'blocks')
+      // Queued again, a segment that a pack has left out would join the next pack, without end.
+      const hasBlock = segment.writer.flushableBytes >= this.env.options.blockBytes
+      if (hasBlock && !this.ready.has(segment)) this.queue(segment, 'blocks')
     }
     this.schedule()
     this.pump()

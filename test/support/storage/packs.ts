@@ -37,7 +37,15 @@ export interface Opened {
 }
 
 /** The metadata lists `count` open, replicated segments. */
-export async function open(sim: SimDisk, count: number, level: number = 2): Promise<Opened> {
+export async function open(
+  sim: SimDisk,
+  count: number,
+  level: number = 2,
+  {
+    blockBytes,
+    topicName = () => 't',
+  }: { blockBytes?: number; topicName?: () => string | undefined } = {},
+): Promise<Opened> {
   const clock = manualClock()
   const lines: string[] = []
   const log = simLog(({ message }) => lines.push(message))
@@ -45,10 +53,15 @@ export async function open(sim: SimDisk, count: number, level: number = 2): Prom
     clock,
     log,
     catalog: {
-      topicName: () => 't',
+      topicName,
       segments: () => upTo(count).map((n) => ({ key: keyOf(n), hasOtherReplicas: true })),
     },
-    options: { cacheBytes: 1024 * 1024, unflushedBytesMax: 512 * 1024, flushAgeMs: 60_000 },
+    options: {
+      cacheBytes: 1024 * 1024,
+      unflushedBytesMax: 512 * 1024,
+      flushAgeMs: 60_000,
+      ...(blockBytes && { blockBytes }),
+    },
     featureLevel: () => level,
   })
   return { store, clock, lines }

@@ -285,6 +285,19 @@ test('entries for an unreadable packed segment stay in the WAL until it can be r
   assert.equal(await readBack(store, 0), 3)
 })
 
+test('full blocks of a deleted topic that a pack leaves out are not offered to packs for ever', async () => {
+  const sim = simDisk()
+  let lookups = -Infinity
+  const topicName = (): string | undefined => {
+    assert.ok(++lookups < 10_000, 'the flusher is in a loop')
+    return lookups < 0 ? 't' : undefined
+  }
+  const { store } = await open(sim, 0, 2, { blockBytes: 1, topicName })
+  await write(store, 20)
+  lookups = 0
+  await store.close()
+})
+
 test('segments still share a pack when its first write found the disk full', async () => {
   const sim = simDisk()
   const { store, clock } = await open(sim, 20)
