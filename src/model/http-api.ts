@@ -136,6 +136,7 @@ export interface ApiSegment {
   readonly openedAtMs: number
   /** Node ids. The first leads an open segment. */
   readonly replicas: readonly string[]
+  readonly missing?: 'lost' | 'dropped' | undefined
 }
 
 export interface ApiRange {

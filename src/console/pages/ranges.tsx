@@ -15,8 +15,8 @@ const percent = (share: number): string => `${share * 100}%`
 const keyOf = ({ range, segment }: Pick<Block, 'range' | 'segment'>): string =>
   `${range.range}/${segment.segment}`
 
-const stateOf = ({ state, replicas }: Block['segment']): string =>
-  replicas.length === 0 ? 'offloaded' : state
+const stateOf = ({ state, replicas, missing }: Block['segment']): string =>
+  missing ?? (replicas.length === 0 ? 'offloaded' : state)
 
 function originOf({ parents }: ApiRange): string {
   if (parents.length === 0) return 'Created'
@@ -34,10 +34,11 @@ function Segment({
 }): VNode {
   const { range, segment, left, right } = block
   const names = segment.replicas.map((id) => brokers.get(id)?.displayName ?? id).join(', ')
+  const place = names === '' ? 'In the object store' : `On ${names}`
   return (
     <div
       class={`segment ${stateOf(segment)}`}
-      title={`Range ${range.range}, segment ${segment.segment}, partitions ${partitionSpan(range)}\nOpened ${dateTime(segment.openedAtMs)}\n${names === '' ? 'In the object store' : `On ${names}`}`}
+      title={`Range ${range.range}, segment ${segment.segment}, partitions ${partitionSpan(range)}\nOpened ${dateTime(segment.openedAtMs)}\n${segment.missing ? `Its records are ${segment.missing}` : place}`}
       style={{
         ...hueOf(brokers.get(segment.replicas[0] ?? '')),
         left: percent(left),

@@ -179,7 +179,16 @@ const topic = topicSummary.extend({
       parents: z.array(int),
       children: z.array(int),
       segments: z.array(
-        z.object({ segment: int, state: text, openedAtMs: int, replicas: z.array(text) }),
+        z.object({
+          segment: int,
+          state: text,
+          openedAtMs: int,
+          replicas: z.array(text),
+          missing: z
+            .enum(['lost', 'dropped'])
+            .optional()
+            .describe('Why its records exist neither on a broker nor in the object store.'),
+        }),
       ),
     }),
   ),

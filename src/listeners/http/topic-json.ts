@@ -1,7 +1,9 @@
 // Topics in the form of the API.
 
 import type { ApiTopic, ApiTopicSummary } from '../../model/http-api.ts'
-import type { TopicView } from '../../model/topic/metadata.ts'
+import { isBoundary } from '../../model/segment/boundary.ts'
+import { isLost } from '../../model/segment/lost.ts'
+import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { compactionPolicy, retentionLimits } from '../../model/topic/policy.ts'
 import { policyTexts } from '../../model/topic/policy-keys.ts'
 import { summarize, type TopicSummary } from '../../model/topic/summary.ts'
@@ -30,6 +32,14 @@ export function detailsOf(topic: TopicView): ApiTopic {
     ...summaryOf(summarize(topic)),
     topicId: topic.topicId,
     policy,
-    ranges: topic.ranges,
+    ranges: topic.ranges.map((range) => ({
+      ...range,
+      segments: range.segments.map((segment) => ({ missing: missingOf(segment), ...segment })),
+    })),
   })
+}
+
+function missingOf(segment: SegmentView): 'lost' | 'dropped' | undefined {
+  if (isLost(segment)) return 'lost'
+  return isBoundary(segment) ? 'dropped' : undefined
 }

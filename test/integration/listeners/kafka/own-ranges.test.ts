@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { isBoundary } from '../../../../src/model/segment/boundary.ts'
+import { detailsOf } from '../../../../src/listeners/http/topic-json.ts'
 import type { PolicyInput } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { readAll, readValues } from '../../../support/client/read.ts'
@@ -89,6 +90,10 @@ test('each partition keeps its amount, and shared segments stay until no partiti
     const files = segmentFilesOf(cluster, topic).length
     await assertIsolated(cluster)
     assert.ok(segmentFilesOf(cluster, topic).length <= files + 3, 'dropped segments free the disk')
+
+    const shown = detailsOf(await cluster.admin.describeTopic(topic)).ranges
+    const missing = shown.flatMap(({ segments }) => segments.flatMap((one) => one.missing ?? []))
+    assert.deepEqual(missing, ['dropped'])
 
     const { leader } = await locate(cluster)
     assert.equal((await listOffset(leader, 0)).offset, 0)
