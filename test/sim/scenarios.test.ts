@@ -272,7 +272,7 @@ const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
       'exports',
       'revocations',
     ],
-    inSoak: ['unknown outcomes', 'excluded brokers'],
+    inSoak: ['unknown outcomes', 'excluded brokers', 'limits per partition'],
   },
   wide: {
     promise: 'brokers that keep only some topics serve all of them, and delete none',

@@ -55,6 +55,8 @@ export const EXEMPTIONS = {
     'With fewer than three brokers and a wrong clock, size retention may trim the wrong range first (operate/troubleshooting.md).',
   'size-excess':
     'Retention removes whole segments, so a topic stays somewhat above `retention_bytes` (reference/topics.md).',
+  'shared-segments-stay':
+    'Records from before a topic got a limit per partition may outlast it, so its size has no upper bound (kafka/configs.md).',
   'short-delete-retention':
     'A read can miss a deletion if `delete_retention_ms` is 2 s or less (develop/compaction.md).',
   'last-tombstone':

@@ -100,6 +100,12 @@ export function mayBeRemoved(
 export function wrongRemoval(topic: TopicHistory, hasReliableTime: boolean): string | undefined {
   const keepsNewest =
     hasReliableTime || topic.partitions.length === 1 || !exempt('size-order-with-wrong-clock')
+  const { partitionBytes, policy } = topic.plan
+  // The SDK adds partitions without raising the topic's limit.
+  const limitBytes =
+    partitionBytes === undefined
+      ? topic.policy.retentionBytes
+      : (partitionBytes * policy.partitions) / topic.partitions.length
   /** By partition, the last offset that size retention must have removed. */
   const trimmed = new Map<number, number>()
   for (const { reader, atMs, causes, writes } of topic.gaps.toSorted((a, b) => a.atMs - b.atMs)) {
@@ -113,14 +119,14 @@ export function wrongRemoval(topic: TopicHistory, hasReliableTime: boolean): str
       trimmed.set(partition, offset)
       const left = topic.writes.filter(
         (other) =>
+          (partitionBytes === undefined || other.partition === partition) &&
           other.sentMs <= atMs &&
           (other.storedMs >= write.sentMs || !keepsNewest) &&
           !other.refused &&
           (other.offset ?? Infinity) > (trimmed.get(other.partition) ?? -1),
       )
       const bytes = payloadBytes(left) + left.length * OVERHEAD_BYTES_MAX
-      if (bytes < topic.policy.retentionBytes)
-        return `${missed}, when at most ${bytes} newer bytes were left`
+      if (bytes < limitBytes) return `${missed}, when at most ${bytes} newer bytes were left`
     }
   }
   return undefined
@@ -147,6 +153,7 @@ export function pendingRemoval(topic: TopicHistory, read: readonly Write[]): str
     if (value === null && !(isLast && exempt('last-tombstone')))
       return remains('after delete_retention_ms')
   }
+  if (topic.plan.partitionBytes !== undefined && exempt('shared-segments-stay')) return undefined
   const bytes = payloadBytes(read)
   if (
     !limitsSize(policy) ||

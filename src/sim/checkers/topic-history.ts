@@ -22,6 +22,8 @@ export interface TopicPlan {
   readonly codec: 'none' | 'gzip'
   /** Whether the writer chooses the timestamps, which must then be read unchanged. */
   readonly hasOwnTimestamps?: boolean
+  /** The topic has no size limit until a step sets this as Kafka's `retention.bytes`. */
+  readonly partitionBytes?: number
   /** The writer is a Kafka client, which does not compress. */
   readonly kafka?: 'plain' | 'idempotent'
 }

@@ -13,7 +13,7 @@ import { KafkaReader, KafkaWriter } from '../../wire/kafka/primitives.ts'
 import type { ApiSchema, Decoded, Encodable } from '../../wire/kafka/schema.ts'
 import type { ProcessPorts } from '../process.ts'
 
-export const KAFKA_PORT = 9092
+const KAFKA_PORT = 9092
 const CONNECT_MS = 300
 const FRAME_BYTES_MAX = 2 ** 26
 
@@ -29,6 +29,14 @@ export function kafkaSettings(host: string): KafkaSettings {
 
 /** A failure after which a Kafka client retries. */
 export class KafkaRetry extends Error {}
+
+/** Undefined if the broker did not respond. */
+export function answerOf<T>(call: Promise<T>): Promise<T | undefined> {
+  return call.catch((error: unknown) => {
+    if (!(error instanceof KafkaRetry)) throw error
+    return undefined
+  })
+}
 
 export function requestFrame<A extends ApiSchema>(
   api: A,

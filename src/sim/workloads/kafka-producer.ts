@@ -13,7 +13,7 @@ import { METADATA } from '../../wire/kafka/messages/metadata.ts'
 import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
 import type { Context } from '../context.ts'
 import type { ProcessPorts } from '../process.ts'
-import { KafkaClient, KafkaRetry } from './kafka-client.ts'
+import { answerOf, KafkaClient } from './kafka-client.ts'
 
 export type KafkaProducerKind = 'plain' | 'idempotent'
 
@@ -259,13 +259,6 @@ export class KafkaProducer implements RecordSender {
     const { machines } = this.context.cluster
     return machines[Math.floor(this.ports.random.float() * machines.length)]?.host ?? ''
   }
-}
-
-function answerOf<T>(call: Promise<T>): Promise<T | undefined> {
-  return call.catch((error: unknown) => {
-    if (!(error instanceof KafkaRetry)) throw error
-    return undefined
-  })
 }
 
 function bytesOf(value: string | Uint8Array | null): Uint8Array | null {

@@ -73,6 +73,8 @@ export type TopicStep = { readonly topic: string } & (
   | { readonly kind: 'delete-records'; readonly share: number }
   | { readonly kind: 'split' | 'merge'; readonly share: number }
   | { readonly kind: 'compact' }
+  /** Sets the topic's `partitionBytes`, which gives each partition a range. */
+  | { readonly kind: 'limit-partitions' }
   /** The topic gets no writes for `forMs`. */
   | { readonly kind: 'idle'; readonly forMs: number }
   /** Aims a drop of segments at the commit of the next compaction (topics/compaction-race.ts). */

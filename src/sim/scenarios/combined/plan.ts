@@ -80,11 +80,23 @@ function drawPlan(seed: number, isWide: boolean): CombinedPlan {
     steps.push(drawSlowBroker(slow, setup))
   const half = prng(seed * 7919 + 730)
   if (half.below(3) > 0 && brokers > 2) steps.push(drawHalfFailureStep(half, setup))
+  const limit = prng(seed * 7919 + 741)
+  if (limit.below(2) === 0 && featureLevel === undefined) {
+    setup.topics = setup.topics.map((topic) =>
+      topic.name === 'sized' ? limitedLater(topic) : topic,
+    )
+    steps.push({ atMs: 4000 + limit.below(16_000), kind: 'limit-partitions', topic: 'sized' })
+  }
   const kafka = prng(seed * 7919 + 740)
   if (kafka.below(2) === 0) setup.topics = setup.topics.map((topic) => withKafka(kafka, topic))
   steps.sort((a, b) => a.atMs - b.atMs)
   const hasChain = prng(seed * 7919 + 560).below(2) === 0 && !isLevel1
   return { seed, ...setup, steps, hasTransactions: !isLevel1, hasChain, ...pools, ...objectStore }
+}
+
+function limitedLater(topic: TopicPlan): TopicPlan {
+  const policy = { ...topic.policy, partitions: 3, retentionBytes: -1, segmentBytes: 64 * KIB }
+  return { ...topic, policy, partitionBytes: 128 * KIB }
 }
 
 function withKafka(rng: Prng, topic: TopicPlan): TopicPlan {

@@ -5,7 +5,6 @@
 import type { Margin } from '../../../model/cluster/margin.ts'
 import type { Alert } from '../../../model/cluster/monitoring.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import { MIB } from '../../../model/topic/policy.ts'
 import { Pauses } from '../../checkers/pauses.ts'
 import type { Settings } from '../../cluster.ts'
 import { untilNone } from '../../context.ts'

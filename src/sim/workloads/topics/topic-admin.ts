@@ -2,12 +2,19 @@
 // it is sent. A request that changes what may be removed is repeated until it succeeds.
 
 import type { Admin } from '../../../client/api.ts'
+import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
+import { INCREMENTAL_ALTER_CONFIGS } from '../../../wire/kafka/messages/incremental-alter-configs.ts'
 import { exempt } from '../../checkers/exemptions.ts'
 import type { Cleanup, TopicHistory } from '../../checkers/topic-history.ts'
+import type { Machine } from '../../machine.ts'
 import { AdminCalls, expected, retry } from '../client.ts'
+import { answerOf, KafkaClient } from '../kafka-client.ts'
 import type { Step, TopicStep } from '../plan.ts'
 import type { CombinedContext } from '../workload.ts'
 import { type Workload } from '../workload.ts'
+
+const TOPIC_RESOURCE = 2
+const RETRY_MS = 200
 
 export class TopicAdmin implements Workload {
   private readonly context: CombinedContext
@@ -63,6 +70,7 @@ export class TopicAdmin implements Workload {
   private async change(step: TopicStep): Promise<void> {
     const { topic } = this
     if (step.kind === 'alter') await this.alter(step.to)
+    else if (step.kind === 'limit-partitions') await this.limitPartitions()
     else if (step.kind === 'add-partitions') await this.addPartitions(step.count)
     else if (step.kind === 'delete-records') {
       const before = (partition: number): number => Math.floor(step.share * topic.endOf(partition))
@@ -85,6 +93,25 @@ export class TopicAdmin implements Workload {
       if (!this.delayed.has(other)) other.replacedMs = Math.min(other.replacedMs, nowMs)
     }
     context.count('policy changes')
+  }
+
+  private async limitPartitions(): Promise<void> {
+    const { context, topic } = this
+    const { name, partitionBytes = 0 } = topic.plan
+    const policy = { ...topic.policy, retentionBytes: partitionBytes * topic.partitions.length }
+    topic.policies.push({ policy, requestedMs: context.nowMs(), replacedMs: Infinity })
+    const kafka = new KafkaClient(context.cluster.clientPorts('admin'), 'admin')
+    const configs = [{ name: 'retention.bytes', configOperation: 0, value: `${partitionBytes}` }]
+    const request = { resources: [{ resourceType: TOPIC_RESOURCE, resourceName: name, configs }] }
+    const { machines } = context.cluster
+    for (let turn = 0; ; turn++) {
+      const { host } = machines[turn % machines.length] as Machine
+      const response = await answerOf(kafka.call(host, INCREMENTAL_ALTER_CONFIGS, 1, request))
+      if (response?.responses[0]?.errorCode === KAFKA_ERROR.NONE) break
+      await context.sleep(RETRY_MS)
+    }
+    kafka.close()
+    context.count('limits per partition')
   }
 
   private async addPartitions(count: number): Promise<void> {
