@@ -1,4 +1,4 @@
-// Bugs in how retention, compaction and groups interact, and in transactions. The first four were in release 0.1.0.
+// Bugs in how retention, compaction and groups interact, and in transactions. Four of them were in release 0.1.0.
 
 import { EARLY_GRANT, STALE_COMMIT } from './consumer-protocol.ts'
 import type { Mutation } from './mutate.ts'
@@ -9,6 +9,12 @@ export const COMBINED_MUTATIONS: readonly Mutation[] = [
     file: 'src/broker/maintenance/retention.js',
     find: 'newerBytes(range, index) >= ',
     replace: 'newerBytes(range, index - 1) > ',
+  },
+  {
+    name: 'a limit per partition drops shared segments at once',
+    file: 'src/broker/maintenance/retention.js',
+    find: 'end <= start || hasShare(partition)',
+    replace: 'true',
   },
   {
     name: 'retention deletes a compacted segment that its proposer did not see',

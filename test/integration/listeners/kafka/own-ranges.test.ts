@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
-import { isBoundary } from '../../../../src/model/segment/boundary.ts'
 import { detailsOf } from '../../../../src/listeners/http/topic-json.ts'
+import { isBoundary } from '../../../../src/model/segment/boundary.ts'
 import type { PolicyInput } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { readAll, readValues } from '../../../support/client/read.ts'
