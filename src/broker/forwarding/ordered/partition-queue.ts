@@ -407,19 +407,20 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     const segment = runtime.openSegment(partition)?.segment
     if (this.retries === undefined || this.retries.segment !== segment)
       this.retries = { count: 0, sinceMs: clock.monotonic(), segment }
-    const isLate = this.isLate(oldest, clock.monotonic() - this.retries.sinceMs)
+    const retriedMs = clock.monotonic() - this.retries.sinceMs
+    // This broker may never learn of a move, or never reach the new leader.
+    const isHopeless = this.deps.hasBrokenLink() && retriedMs >= RETRY_FOR_MS
+    const isLate = this.isLate(oldest, retriedMs)
     // A client that has disconnected sends its unacknowledged batches again itself.
     const isAbandoned = oldest.writes.connection.isClosed && oldest.request.acks !== ACKS_NONE
     const hasRetried = this.retries.count > 0
-    if ((isLate && hasRetried) || this.deps.isStopped()) this.failAll(reason)
-    else if (isAbandoned && hasRetried) this.failAll(reason, oldest.writes)
+    if ((isHopeless && hasRetried) || this.deps.isStopped()) this.failAll(reason)
+    else if ((isLate || isAbandoned) && hasRetried) this.failAll(reason, oldest.writes)
     else await sleep(clock, backoffMs(++this.retries.count, BACKOFF_MS_MIN, BACKOFF_MS_MAX))
   }
 
   /** Whether the client must now look for the leader itself. */
   private isLate(oldest: QueuedBatch, retriedMs: number): boolean {
-    // This broker may never learn of a move, or never reach the new leader.
-    if (this.deps.hasBrokenLink() && retriedMs >= RETRY_FOR_MS) return true
     if (oldest.writes.connection.input.hidesMoves()) return this.leftMs(oldest) <= ANSWER_MS
     return retriedMs >= (this.leads || this.isLeaderWaiting ? ORDERED_LEASE_WAIT_MS : RETRY_FOR_MS)
   }

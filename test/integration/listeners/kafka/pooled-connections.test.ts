@@ -11,7 +11,14 @@ import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
 import { delayBrokerLinks } from '../../links.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
-import { afterMove, assertError, connectTo, delayed, withoutPeerMethod } from './support.ts'
+import {
+  afterMove,
+  assertError,
+  connectTo,
+  delayed,
+  sendWithin,
+  withoutPeerMethod,
+} from './support.ts'
 
 const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
 
@@ -113,6 +120,18 @@ test('a connection that closes while the pool is forwarded fails none of the oth
     await cluster.sleep(20)
     closing.socket.destroy()
     assertError(await answer, 'NONE')
+  }))
+
+test('a short time-out of one process fails no batch of another while the leader is down', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { former, formerHost, leaderHost } = await afterMove(cluster)
+    const impatient = await connectTo(cluster, formerHost)
+    cluster.kill(cluster.machines.findIndex(({ host }) => host === leaderHost))
+    await cluster.sleep(200)
+    const short = sendWithin(impatient, batchAt([1]), 400)
+    await cluster.sleep(20)
+    assertError(await sendWithin(former, batchAt([2]), 30_000), 'NONE')
+    assertError(await short, 'NOT_LEADER_OR_FOLLOWER')
   }))
 
 test('a pool keeps its order if the former leader is of release 0.3.0', (t) => {
