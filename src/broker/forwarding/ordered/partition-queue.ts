@@ -460,7 +460,10 @@ function mayRetry(queued: QueuedBatch, code: ErrorCode): boolean {
 
 function mayShareCall(a: QueuedBatch, b: QueuedBatch): boolean {
   const [x, y] = [a.request.transaction, b.request.transaction]
+  // A call has the time-out of its first batch, which must not fail those of a more patient process.
+  const isAsPatient = b.request.timeoutMs - a.request.timeoutMs <= ANSWER_MS
   return (
+    (a.writes === b.writes || isAsPatient) &&
     a.term === b.term &&
     a.request.acks === b.request.acks &&
     isSequenced(a) === isSequenced(b) &&
