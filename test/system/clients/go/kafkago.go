@@ -76,14 +76,26 @@ func kafkaGoRead(seeds []string, topic, group string) {
 	reader := kafka.NewReader(kafka.ReaderConfig{
 		Brokers: seeds, Topic: topic, GroupID: group, Logger: printJoin, ErrorLogger: log.Default(),
 	})
+	handled := make(chan kafka.Message, 1000)
+	go kafkaGoCommit(reader, handled)
 	for {
-		// ReadMessage would drop a message whose commit fails.
-		m, err := reader.FetchMessage(context.Background())
-		if err == nil {
+		if m, err := reader.FetchMessage(context.Background()); err != nil {
+			fmt.Println("error", err)
+		} else {
 			fmt.Println("record", m.Partition, string(m.Value), m.Offset)
-			err = reader.CommitMessages(context.Background(), m)
+			handled <- m
 		}
-		if err != nil {
+	}
+}
+
+// ReadMessage awaits a commit for each record, which cannot keep up on a busy machine, with Kafka either.
+func kafkaGoCommit(reader *kafka.Reader, handled <-chan kafka.Message) {
+	for first := range handled {
+		messages := []kafka.Message{first}
+		for len(handled) > 0 {
+			messages = append(messages, <-handled)
+		}
+		if err := reader.CommitMessages(context.Background(), messages...); err != nil {
 			fmt.Println("error", err)
 		}
 	}
