@@ -12,11 +12,24 @@ import { type KafkaClientSession, perSession } from './handler.ts'
 
 const lastRequest = perSession(() => ({ wasRefused: false }))
 
-/** Call it before serving a heartbeat or a transactional producer. Its error becomes NOT_COORDINATOR. */
-export function redirectIfStopping(session: KafkaClientSession): void {
+/** Serves a heartbeat or a transactional producer's request. The refusal becomes NOT_COORDINATOR. */
+export async function unlessStopping<R>(
+  session: KafkaClientSession,
+  serve: () => Promise<R>,
+): Promise<R> {
   session.onCoordinatorRequest()
-  if (!session.isStopping()) return
-  const last = lastRequest(session)
-  last.wasRefused = !last.wasRefused
-  if (last.wasRefused) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+  if (session.stopPhase() !== undefined) {
+    const last = lastRequest(session)
+    last.wasRefused = !last.wasRefused
+    if (last.wasRefused) throw refusal()
+    return await serve()
+  }
+  const result = await serve()
+  // This request has outlasted the wait, so there is no later one to refuse. It may be repeated.
+  if (session.stopPhase() === 'closing') throw refusal()
+  return result
+}
+
+function refusal(): EastGuardError {
+  return new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
 }

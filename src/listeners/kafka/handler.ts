@@ -25,8 +25,8 @@ export interface Services {
   readonly ports: KafkaPorts
   readonly settings: KafkaSettings & RequestLimits & DescribedSettings
   readonly dismissals: Dismissals
-  /** Whether the broker has handed over what it led, and only waits for its clients to leave. */
-  isStopping(): boolean
+  /** After handing over what it led, a broker waits for its clients to leave, and then closes. */
+  stopPhase(): 'waiting' | 'closing' | undefined
 }
 
 /** A request that is waiting for an event, such as a long poll. */

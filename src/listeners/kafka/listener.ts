@@ -22,7 +22,7 @@ type Ports = ListenerPorts & KafkaPorts
 export class KafkaListener extends TcpListener<KafkaConnection, Ports, Services['settings']> {
   private readonly logLimiter = new LogRateLimiter(LOG_EVERY_MS, LOGGED_HOSTS_MAX)
   private services: Services | undefined
-  private isStopping = false
+  private hasHandedOver = false
 
   constructor(ports: Ports, settings: Services['settings']) {
     super('Kafka', ports, settings)
@@ -30,14 +30,17 @@ export class KafkaListener extends TcpListener<KafkaConnection, Ports, Services[
 
   open(broker: BrokerApi): void {
     const { ports, settings } = this
-    const isStopping = (): boolean => this.isStopping
-    this.services = { broker, ports, settings, dismissals: newDismissals(), isStopping }
+    const stopPhase: Services['stopPhase'] = () => {
+      if (!this.hasHandedOver) return undefined
+      return this.stopped ? 'closing' : 'waiting'
+    }
+    this.services = { broker, ports, settings, dismissals: newDismissals(), stopPhase }
     this.scheduleTimeoutChecks()
   }
 
   /** Gives the clients that were not told of a hand-over time to find the new leaders and coordinators. */
   override async awaitClients(withinMs: number): Promise<void> {
-    this.isStopping = true
+    this.hasHandedOver = true
     const { clock } = this.ports
     const startMs = clock.monotonic()
     const untilMs = startMs + Math.min(REFRESH_MS, withinMs)

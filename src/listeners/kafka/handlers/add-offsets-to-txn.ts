@@ -1,5 +1,5 @@
 import { ADD_OFFSETS_TO_TXN } from '../../../wire/kafka/messages/add-offsets-to-txn.ts'
-import { redirectIfStopping } from '../coordinator-redirect.ts'
+import { unlessStopping } from '../coordinator-redirect.ts'
 import { type Handler, handler } from '../handler.ts'
 import { producerOf, transactionFailure, WITHOUT_PRODUCER_FENCED } from '../transactions.ts'
 
@@ -10,8 +10,9 @@ export const addOffsetsToTxn: Handler = handler(
   async (request, session, { version }) => {
     const { broker, context } = session
     try {
-      redirectIfStopping(session)
-      await broker.transactions.addGroup(context, producerOf(request), request.groupId)
+      await unlessStopping(session, () =>
+        broker.transactions.addGroup(context, producerOf(request), request.groupId),
+      )
       return {}
     } catch (error) {
       return transactionFailure(

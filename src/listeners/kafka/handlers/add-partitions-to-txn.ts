@@ -2,7 +2,7 @@ import { isSystemTopic } from '../../../model/topic/name.ts'
 import { TRANSACTION_PARTITIONS_MAX } from '../../../model/transaction/types.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { ADD_PARTITIONS_TO_TXN } from '../../../wire/kafka/messages/add-partitions-to-txn.ts'
-import { redirectIfStopping } from '../coordinator-redirect.ts'
+import { unlessStopping } from '../coordinator-redirect.ts'
 import { partitionError } from '../groups.ts'
 import { type Handler, handler } from '../handler.ts'
 import { mapInChunks, partitionsByTopic } from '../items.ts'
@@ -47,9 +47,10 @@ export const addPartitionsToTxn: Handler = handler(
       if (all.some(({ errorCode }) => errorCode !== undefined))
         return KAFKA_ERROR.OPERATION_NOT_ATTEMPTED
       if (all.length > TRANSACTION_PARTITIONS_MAX) return KAFKA_ERROR.POLICY_VIOLATION
-      redirectIfStopping(session)
       const partitions = all.flatMap(({ target }) => target ?? [])
-      await broker.transactions.addPartitions(context, producer, partitions)
+      await unlessStopping(session, () =>
+        broker.transactions.addPartitions(context, producer, partitions),
+      )
       return KAFKA_ERROR.NONE
     }
     const overrides = version < PRODUCER_FENCED_VERSION ? WITHOUT_PRODUCER_FENCED : {}

@@ -2,7 +2,7 @@ import { sleep } from '../../../base/timing.ts'
 import { ASSIGNORS, JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../../../model/group/consumer-group.ts'
 import { CONSUMER_GROUP_HEARTBEAT } from '../../../wire/kafka/messages/consumer-group-heartbeat.ts'
 import type { RequestOf } from '../../../wire/kafka/schema.ts'
-import { redirectIfStopping } from '../coordinator-redirect.ts'
+import { unlessStopping } from '../coordinator-redirect.ts'
 import { failure } from '../errors.ts'
 import { groupFailure } from '../groups.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
@@ -38,22 +38,23 @@ export const consumerGroupHeartbeat: Handler = handler(
         return { memberId, memberEpoch, heartbeatIntervalMs: unknown.forMs, assignment: null }
     }
     try {
-      redirectIfStopping(session)
-      const result = await broker.kafkaGroups.consumerHeartbeat(context, {
-        group: request.groupId,
-        memberId: request.memberId,
-        memberEpoch: request.memberEpoch,
-        groupInstanceId: request.instanceId,
-        clientId: clientId ?? '',
-        clientHost: context.remote?.host ?? '',
-        sessionTimeoutMs,
-        rebalanceTimeoutMs: request.rebalanceTimeoutMs,
-        rackId: request.rackId,
-        topics: request.subscribedTopicNames,
-        pattern: request.subscribedTopicRegex,
-        assignor,
-        owned: request.topicPartitions,
-      })
+      const result = await unlessStopping(session, () =>
+        broker.kafkaGroups.consumerHeartbeat(context, {
+          group: request.groupId,
+          memberId: request.memberId,
+          memberEpoch: request.memberEpoch,
+          groupInstanceId: request.instanceId,
+          clientId: clientId ?? '',
+          clientHost: context.remote?.host ?? '',
+          sessionTimeoutMs,
+          rebalanceTimeoutMs: request.rebalanceTimeoutMs,
+          rackId: request.rackId,
+          topics: request.subscribedTopicNames,
+          pattern: request.subscribedTopicRegex,
+          assignor,
+          owned: request.topicPartitions,
+        }),
+      )
       if (result.status !== 'NONE') return failure(result.status, result.message)
       const { memberId, memberEpoch, assignment, isWaiting } = result
       if (assignment !== null && session.client.missesRecreation)

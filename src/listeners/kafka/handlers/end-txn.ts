@@ -1,5 +1,5 @@
 import { END_TXN } from '../../../wire/kafka/messages/end-txn.ts'
-import { redirectIfStopping } from '../coordinator-redirect.ts'
+import { unlessStopping } from '../coordinator-redirect.ts'
 import { type Handler, handler } from '../handler.ts'
 import { producerOf, transactionFailure, WITHOUT_PRODUCER_FENCED } from '../transactions.ts'
 
@@ -10,13 +10,14 @@ const EPOCH_BUMP_VERSION = 5
 export const endTxn: Handler = handler(END_TXN, async (request, session, { version }) => {
   const { broker, context } = session
   try {
-    redirectIfStopping(session)
-    const { producerId, epoch } = await broker.transactions.end(context, {
-      ...producerOf(request),
-      commit: request.committed,
-      raisesEpoch: version >= EPOCH_BUMP_VERSION,
-      awaitsMarkers: false,
-    })
+    const { producerId, epoch } = await unlessStopping(session, () =>
+      broker.transactions.end(context, {
+        ...producerOf(request),
+        commit: request.committed,
+        raisesEpoch: version >= EPOCH_BUMP_VERSION,
+        awaitsMarkers: false,
+      }),
+    )
     return { producerId, producerEpoch: epoch }
   } catch (error) {
     return transactionFailure(

@@ -1,6 +1,6 @@
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { INIT_PRODUCER_ID } from '../../../wire/kafka/messages/init-producer-id.ts'
-import { redirectIfStopping } from '../coordinator-redirect.ts'
+import { unlessStopping } from '../coordinator-redirect.ts'
 import { failureOf } from '../errors.ts'
 import { type Handler, handler } from '../handler.ts'
 import { producerOf, transactionFailure, WITHOUT_PRODUCER_FENCED } from '../transactions.ts'
@@ -24,12 +24,13 @@ export const initProducerId: Handler = handler(
     // restart would keep the epoch, and its first batches would pass for duplicates.
     const isNew = producerId === -1 || (producerId === 0 && producerEpoch === 0)
     try {
-      redirectIfStopping(session)
-      const next = await broker.transactions.init(context, {
-        transactionalId,
-        timeoutMs: Math.max(0, request.transactionTimeoutMs),
-        resume: isNew ? undefined : producerOf({ ...request, transactionalId }),
-      })
+      const next = await unlessStopping(session, () =>
+        broker.transactions.init(context, {
+          transactionalId,
+          timeoutMs: Math.max(0, request.transactionTimeoutMs),
+          resume: isNew ? undefined : producerOf({ ...request, transactionalId }),
+        }),
+      )
       return { producerId: next.producerId, producerEpoch: next.epoch }
     } catch (error) {
       const overrides = version < PRODUCER_FENCED_VERSION ? WITHOUT_PRODUCER_FENCED : {}

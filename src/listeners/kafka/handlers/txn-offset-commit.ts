@@ -1,6 +1,6 @@
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { TXN_OFFSET_COMMIT } from '../../../wire/kafka/messages/txn-offset-commit.ts'
-import { redirectIfStopping } from '../coordinator-redirect.ts'
+import { unlessStopping } from '../coordinator-redirect.ts'
 import { type Handler, handler } from '../handler.ts'
 import { commitValid } from '../offset-commits.ts'
 import { producerOf, transactionFailure, WITHOUT_PRODUCER_FENCED } from '../transactions.ts'
@@ -16,10 +16,12 @@ export const txnOffsetCommit: Handler = handler(
     const producer = { ...producerOf(request), addsPartition: version >= IMPLICIT_ADD_VERSION }
     return commitValid(session, request.topics, async (offsets) => {
       try {
-        redirectIfStopping(session)
         const commit = { group, generationId, memberId, groupInstanceId, offsets }
         const { broker, context } = session
-        return KAFKA_ERROR[await broker.transactions.commitKafkaOffsets(context, producer, commit)]
+        const status = await unlessStopping(session, () =>
+          broker.transactions.commitKafkaOffsets(context, producer, commit),
+        )
+        return KAFKA_ERROR[status]
       } catch (error) {
         return transactionFailure(error, {
           ...WITHOUT_PRODUCER_FENCED,

@@ -2,8 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { EastGuardError } from '../../../../src/base/errors.ts'
+import { TransactionCoordinator } from '../../../../src/broker/transactions/coordinator.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
+import { END_TXN } from '../../../../src/wire/kafka/messages/end-txn.ts'
 import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
 import { HEARTBEAT } from '../../../../src/wire/kafka/messages/heartbeat.ts'
 import { JOIN_GROUP } from '../../../../src/wire/kafka/messages/join-group.ts'
@@ -162,6 +165,27 @@ test('a stopping broker forwards commits, and a heartbeat that is repeated after
       assertError(await each.call(HEARTBEAT, member), 'NONE')
     }
     await stopped
+  }))
+
+test('a producer whose commit outlasts the wait of a stopping broker is sent on too', (t) =>
+  simulate(KAFKA_CLUSTER, DEFAULT_DRAIN, async (cluster) => {
+    const first = await connect(cluster, TRANSACTION)
+    const producer = await startProducer(cluster, first)
+    await producer.addPartition(3)
+    const busy = t.mock.method(TransactionCoordinator.prototype, 'end', () =>
+      Promise.reject(new EastGuardError('NOT_READY', 'the coordinator is loading')),
+    )
+    const commit = { ...producer.identity, committed: true }
+    const answered = first.call(END_TXN, commit, 3)
+    const stopped = stop(cluster, first)
+    await cluster.sleep(8000)
+    busy.mock.restore()
+    assertError(await answered, 'NOT_COORDINATOR')
+    await stopped
+    const other = cluster.brokers.find(({ client }) => client.host !== first.socket.remote.host)
+    const seed = await connectTo(cluster, other?.client.host ?? assert.fail())
+    const next = await findCoordinator(cluster, TRANSACTION, seed)
+    assertError(await next.call(END_TXN, commit, 3), 'NONE')
   }))
 
 test('a stopping coordinator does not wait for a client that handles leader changes', () =>
