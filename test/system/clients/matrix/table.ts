@@ -240,15 +240,14 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { restart: ['missing', 'errors'], kill: ['errors'] },
-        eastguard: { restart: ['missing', 'errors'], kill: ['errors'] },
+        eastguard: { kill: ['errors'] },
       },
       idempotent: {
         kafka: { restart: ['errors'], kill: ['errors'] },
-        eastguard: { restart: ['errors'], kill: ['errors'] },
+        eastguard: { kill: ['errors'] },
       },
       transactional: {
         kafka: { restart: ['errors'] },
-        eastguard: { restart: ['errors'] },
       },
       group: {
         kafka: { kill: ['repeated', 'errors', 'rejoins'] },
@@ -271,7 +270,7 @@ const CLIENTS: readonly Client[] = [
       },
       '10ms-acks-all': {
         kafka: { restart: ['repeated'], kill: ['repeated', 'errors'] },
-        eastguard: { restart: ['repeated'], kill: ['repeated', 'errors'] },
+        eastguard: { kill: ['repeated', 'errors'] },
       },
       group: {
         kafka: {
@@ -292,7 +291,7 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { restart: ['reordered', 'repeated'], kill: ['repeated'] },
-        eastguard: { restart: ['reordered', 'repeated'], kill: ['repeated'] },
+        eastguard: { kill: ['repeated'] },
       },
       idempotent: {},
       transactional: {
@@ -309,7 +308,6 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { restart: ['missing'] },
-        eastguard: { restart: ['missing'] },
       },
       idempotent: {},
       transactional: {},
