@@ -239,7 +239,7 @@ const CLIENTS: readonly Client[] = [
     command: () => go('matrix-sarama'),
     modes: {
       plain: {
-        kafka: { restart: ['missing', 'errors'], kill: ['errors'] },
+        kafka: { restart: ['missing', 'errors'], kill: ['missing', 'errors'] },
         eastguard: { kill: ['errors'] },
       },
       idempotent: {
@@ -290,8 +290,8 @@ const CLIENTS: readonly Client[] = [
     command: () => pythonProgram('matrix_kafka_python.py'),
     modes: {
       plain: {
-        kafka: { restart: ['reordered', 'repeated'], kill: ['repeated'] },
-        eastguard: { kill: ['repeated'] },
+        kafka: { restart: ['reordered', 'repeated'], kill: ['reordered', 'repeated'] },
+        eastguard: { kill: ['reordered', 'repeated'] },
       },
       idempotent: {},
       transactional: {
@@ -307,7 +307,7 @@ const CLIENTS: readonly Client[] = [
     command: () => pythonProgram('matrix_aiokafka.py'),
     modes: {
       plain: {
-        kafka: { restart: ['missing'] },
+        kafka: { restart: ['missing'], kill: ['missing'] },
       },
       idempotent: {},
       transactional: {},
