@@ -54,9 +54,10 @@ export function testMatrix(selection: Selection): void {
 }
 
 /** A group may see that its topic is gone, and then rebalances. */
-function isNoticeOfDeletion({ client }: Row, { harm, detail }: Finding): boolean {
+function isNoticeOfDeletion({ client, mode }: Row, { harm, detail }: Finding): boolean {
   if (!detail.startsWith(RECREATION)) return false
   if (client.refusesRecreatedTopics && /UNKNOWN_TOPIC_ID|lost records/.test(detail)) return true
+  if (client.waitsBeyondLogEnd && mode === 'group' && harm === 'stalled') return true
   return harm === 'rejoins' || (harm === 'errors' && /: error .*unknown.topic/i.test(detail))
 }
 

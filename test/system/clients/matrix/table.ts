@@ -57,6 +57,8 @@ interface Client {
   command(): CommandLine
   /** By design, it fails a topic whose id has changed, until the program purges that topic. */
   readonly refusesRecreatedTopics?: true
+  /** Its consumer never resets a position beyond the end of the log, on Kafka either. */
+  readonly waitsBeyondLogEnd?: true
   readonly modes: Readonly<Partial<Record<Mode, Results>>>
 }
 
@@ -259,6 +261,7 @@ const CLIENTS: readonly Client[] = [
     id: 'kafka-go',
     title: 'kafka-go 0.4.51',
     command: () => go('matrix-kafka-go'),
+    waitsBeyondLogEnd: true,
     modes: {
       plain: {
         kafka: { restart: ['missing'], kill: ['missing', 'errors'] },
