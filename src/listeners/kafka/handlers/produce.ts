@@ -28,6 +28,8 @@ type PartitionResponse = Item<Item<ResponseOf<typeof PRODUCE>['responses']>['par
 const VERSION_MIN = 3
 /** Kafka applies the time-out only to replication, so clients may send 0. */
 const TIMEOUT_MS_MIN = 1000
+/** Kafka ignores the time-out with acks=0, since no response is due. This is its usual value. */
+const NO_ACKS_TIMEOUT_MS_MIN = 30_000
 const NO_BATCH = failure('INVALID_RECORD', 'a partition needs exactly one record batch v2')
 const NO_PARTITION = failure('UNKNOWN_TOPIC_OR_PARTITION', 'there is no such partition')
 const ABORTABLE_VERSION = 11
@@ -69,7 +71,8 @@ export const produce: Handler = handler(PRODUCE, async (request, session, { vers
     transactionalId === null
       ? undefined
       : { transactionalId, addsPartition: version >= IMPLICIT_ADD_VERSION }
-  const deadline = session.ports.clock.monotonic() + Math.max(TIMEOUT_MS_MIN, request.timeoutMs)
+  const leastMs = acks === 0 ? NO_ACKS_TIMEOUT_MS_MIN : TIMEOUT_MS_MIN
+  const deadline = session.ports.clock.monotonic() + Math.max(leastMs, request.timeoutMs)
   await pipelineOf(session).run(all, { acks, deadline, version, transaction })
   if (transactionalId !== null) {
     for (const write of all)

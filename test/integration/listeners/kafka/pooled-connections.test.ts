@@ -5,7 +5,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DRAIN_AGAIN } from '../../../../src/broker/forwarding/record-methods.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { batchAt, poll, send, timestampsIn, withTopic } from '../../../support/kafka/partition.ts'
+import { requestFrame } from '../../../../src/sim/workloads/kafka-client.ts'
+import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
+import {
+  batchAt,
+  poll,
+  produceRequest,
+  send,
+  timestampsIn,
+  withTopic,
+} from '../../../support/kafka/partition.ts'
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
@@ -132,6 +141,17 @@ test('a short time-out of one process fails no batch of another while the leader
     await cluster.sleep(20)
     assertError(await sendWithin(former, batchAt([2]), 30_000), 'NONE')
     assertError(await short, 'NOT_LEADER_OR_FOLLOWER')
+  }))
+
+test("a batch with acks=0 is not given up after its request's time-out", () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { former, formerHost, leader, leaderHost } = await afterMove(cluster)
+    cluster.world.network.change(formerHost, leaderHost, { latencyMs: [500, 500] })
+    const request = { ...produceRequest(batchAt([1])), acks: 0, timeoutMs: 500 }
+    for (let i = 0; i < 2; i++) former.socket.write([requestFrame(PRODUCE, 8, request)])
+    await cluster.sleep(8000)
+    assert.equal(former.isEnded, false)
+    assert.deepEqual(timestampsIn(await poll(leader, 1)), [1, 1])
   }))
 
 test('a pool keeps its order if the former leader is of release 0.3.0', (t) => {
