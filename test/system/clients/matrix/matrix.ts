@@ -49,7 +49,7 @@ export function testMatrix(selection: Selection): void {
     })
   }
   for (const fault of matching(FAULTS, selection.events))
-    test(`matrix: a ${fault} of each broker does only the harm that the table lists`, () =>
+    test(`matrix: a ${fault} of each broker does only the harm that it does on Kafka`, () =>
       compare(clusters, rows, fault))
 }
 
@@ -66,15 +66,17 @@ async function compare(
   rows: readonly Row[],
   fault: Fault,
 ): Promise<void> {
-  if (clusters.includes('kafka')) {
-    const isListed = (row: Row, { harm }: Finding) => row.kafka?.[fault]?.includes(harm) === true
-    for (const line of unexpected(await run('kafka', rows, [fault]), isListed))
-      console.log(`not in the table for Kafka: ${line}`)
+  for (const cluster of ['kafka', 'eastguard'] as const) {
+    if (!clusters.includes(cluster)) continue
+    const results = await run(cluster, rows, [fault])
+    const isListedFor =
+      (column: typeof cluster): IsAllowed =>
+      (row, { harm }) =>
+        (RECIPES[row.mode] ?? row[column]?.[fault] ?? []).includes(harm)
+    for (const line of unexpected(results, isListedFor(cluster)))
+      console.log(`not in the table for ${cluster}: ${line}`)
+    if (cluster === 'eastguard') assertUnharmed(results, isListedFor('kafka'))
   }
-  if (!clusters.includes('eastguard')) return
-  assertUnharmed(await run('eastguard', rows, [fault]), (row, { harm }) =>
-    (RECIPES[row.mode] ?? row.eastguard?.[fault] ?? []).includes(harm),
-  )
 }
 
 function unexpected(results: Results, isAllowed: IsAllowed): string[] {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ROWS } from './table.ts'
 
-test('the table allows no harm on EastGuard that the row has not suffered on Kafka', () => {
+test('the table lists no harm on EastGuard that the row has not suffered on Kafka', () => {
   const worse = ROWS.flatMap(({ name, kafka, eastguard }) =>
     (['restart', 'kill'] as const).flatMap((fault) =>
       (eastguard?.[fault] ?? [])

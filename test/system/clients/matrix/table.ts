@@ -46,7 +46,7 @@ interface Results {
    * shows only a part. Add nothing that a run on Kafka has not shown.
    */
   readonly kafka?: Harms
-  /** All that it may suffer on EastGuard. Each harm must be listed for Kafka too. */
+  /** The same for EastGuard. Each harm must be listed for Kafka too. */
   readonly eastguard?: Harms
 }
 
@@ -80,25 +80,19 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { restart: ['missing', 'repeated'], kill: ['missing', 'repeated', 'errors'] },
-        eastguard: { restart: ['missing', 'repeated'], kill: ['missing', 'repeated', 'errors'] },
       },
       idempotent: {
         kafka: { restart: ['missing', 'repeated'], kill: ['missing', 'errors'] },
-        eastguard: { restart: ['missing', 'repeated'], kill: ['missing', 'errors'] },
       },
       transactional: {
         kafka: {
           restart: ['missing', 'partial', 'repeated', 'errors', 'died'],
           kill: ['missing', 'partial', 'errors', 'died'],
         },
-        eastguard: {
-          restart: ['missing', 'partial', 'repeated', 'errors', 'died'],
-          kill: ['missing', 'partial', 'errors', 'died'],
-        },
       },
       group: {
         kafka: { restart: ['repeated', 'rejoins'], kill: ['repeated', 'rejoins'] },
-        eastguard: { restart: ['repeated', 'rejoins'], kill: ['repeated', 'rejoins'] },
+        eastguard: { restart: ['rejoins'] },
       },
       'safe-producer': {},
       'safe-transactions': {},
@@ -111,16 +105,16 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { restart: ['missing', 'repeated', 'errors'], kill: ['missing', 'errors'] },
-        eastguard: { restart: ['missing', 'repeated', 'errors'], kill: ['missing', 'errors'] },
+        eastguard: { kill: ['errors'] },
       },
       idempotent: {},
       transactional: {
         kafka: { restart: ['errors', 'stalled'], kill: ['errors', 'died', 'stalled'] },
-        eastguard: { restart: ['errors', 'stalled'], kill: ['errors', 'died', 'stalled'] },
+        eastguard: { kill: ['errors', 'died'] },
       },
       group: {
         kafka: { restart: ['died'], kill: ['died'] },
-        eastguard: { restart: ['died'], kill: ['died'] },
+        eastguard: { kill: ['died'] },
       },
       'consumer-protocol': {
         kafka: { restart: ['died'], kill: ['died'] },
@@ -138,23 +132,18 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { restart: ['repeated', 'errors'], kill: ['repeated', 'errors'] },
-        eastguard: { restart: ['repeated', 'errors'], kill: ['repeated', 'errors'] },
       },
       idempotent: {
         kafka: { restart: ['stalled'], kill: ['stalled'] },
-        eastguard: { restart: ['stalled'], kill: ['stalled'] },
       },
       transactional: {
         kafka: { restart: ['errors', 'died'], kill: ['errors', 'died'] },
-        eastguard: { restart: ['errors', 'died'], kill: ['errors', 'died'] },
       },
       group: {
         kafka: { restart: ['repeated', 'died'], kill: ['died'] },
-        eastguard: { restart: ['repeated', 'died'], kill: ['died'] },
       },
       'consumer-protocol': {
         kafka: { restart: ['repeated', 'died'], kill: ['died'] },
-        eastguard: { restart: ['repeated', 'died'], kill: ['died'] },
       },
       'safe-producer': {},
       'safe-transactions': {},
@@ -168,7 +157,6 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { kill: ['repeated'] },
-        eastguard: { kill: ['repeated'] },
       },
       idempotent: {},
       transactional: {},
@@ -186,12 +174,10 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { kill: ['repeated'] },
-        eastguard: { kill: ['repeated'] },
       },
       idempotent: {},
       transactional: {
         kafka: { restart: ['errors'], kill: ['errors'] },
-        eastguard: { restart: ['errors'], kill: ['errors'] },
       },
       group: {},
     },
@@ -203,14 +189,13 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { kill: ['repeated'] },
-        eastguard: { kill: ['repeated'] },
       },
       idempotent: {},
       transactional: {},
       // After the "skipped sequence numbers" that Kafka causes too, librdkafka sends nothing for a minute.
       'unflushed-abort': {
         kafka: { restart: ['errors', 'stalled'], kill: ['errors', 'stalled'] },
-        eastguard: { restart: ['errors', 'stalled'], kill: ['errors', 'stalled'] },
+        eastguard: { restart: ['errors'], kill: ['errors', 'stalled'] },
       },
       group: {},
       'consumer-protocol': {},
@@ -224,13 +209,11 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { restart: ['repeated'], kill: ['repeated'] },
-        eastguard: { restart: ['repeated'], kill: ['repeated'] },
       },
       idempotent: {},
       transactional: {},
       group: {
         kafka: { kill: ['errors', 'rejoins'] },
-        eastguard: { kill: ['errors', 'rejoins'] },
       },
       'consumer-protocol': {},
     },
@@ -324,7 +307,6 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { kill: ['reordered', 'repeated'] },
-        eastguard: { kill: ['reordered', 'repeated'] },
       },
       idempotent: {},
       transactional: {},
