@@ -281,8 +281,8 @@ const CLIENTS: readonly Client[] = [
       },
       idempotent: {},
       transactional: {
-        kafka: { kill: ['stalled'] },
-        eastguard: { kill: ['stalled'] },
+        kafka: { kill: ['missing', 'stalled'] },
+        eastguard: { kill: ['missing', 'stalled'] },
       },
       group: {},
     },
