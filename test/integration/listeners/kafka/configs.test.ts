@@ -119,6 +119,10 @@ test('values are accepted, refused and printed as in Kafka [long]', () =>
       minCleanableRatio: 0.5,
       timestampType: 'create',
       localRetentionMs: -1,
+      // From retention.bytes. The partitions keep their ranges when it is removed.
+      rangeMode: 'fixed',
+      ranges: 3,
+      retentionScope: 'range',
     })
   }))
 
