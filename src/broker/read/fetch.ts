@@ -51,7 +51,7 @@ export interface FetchLimits {
 
 interface Read {
   readonly partitions: readonly FetchedPartition[]
-  /** What each part counts towards `minBytes`. */
+  /** The bytes that each part counts towards `minBytes`. */
   readonly sizes: readonly number[]
   readonly blocked: boolean
 }

@@ -1,4 +1,4 @@
-// What is known about Kafka clients. No other file may tell clients apart: it asks for a trait.
+// The table of Kafka clients and their traits. Other files test a trait, never a client's name.
 //
 // Leaders move far more often here than in Kafka, which exposes client bugs that Kafka rarely
 // triggers. A client that is not recognised gets every precaution, because kafkajs, kafka-go and

@@ -42,7 +42,7 @@ export interface PartitionRecord {
   readonly timestamp?: number
 }
 
-/** What the writers need of a producer. The SDK's has it too. */
+/** The producer methods that the writers call. The SDK's producer has them too. */
 export interface RecordSender {
   send(record: PartitionRecord): Promise<{ readonly partition: number; readonly offset: number }>
   close(): Promise<void>

@@ -40,7 +40,7 @@ export interface Unanswered {
   hasEarlier(number: number, epoch: number): boolean
 }
 
-/** What the connections of a pool share for one topic. */
+/** The produce state that the connections of a pool share for one topic. */
 export interface PooledWrites<Queue = Unanswered> {
   readonly host: string
   /** By partition, for batches without a sequence. */
