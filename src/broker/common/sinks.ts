@@ -31,6 +31,8 @@ export interface ProduceRequest {
   /** Quotas and metrics replace it with a sink that wraps it. */
   sink: ProduceSink
   readonly slot: number
+  /** Whether the previous batch came in the same client request. Decides whether a split would help. */
+  readonly continuesRequest?: boolean
   /** Required for a transactional batch. */
   readonly transaction?: TransactionalWrite | undefined
   /** Set by the broker for a marker: the serial of the transaction that it ends. */

@@ -191,6 +191,7 @@ export class ProducePipeline {
           deadline: 0,
           sink,
           slot,
+          continuesRequest: slot > 0,
         }
         broker.records.produce(context, transaction ? { transaction, ...request } : request)
       }

@@ -107,6 +107,7 @@ export class ProduceHandler implements ProduceSink {
         deadline: 0,
         sink: this,
         slot,
+        continuesRequest: i > 0,
         transaction,
       })
       at = end
