@@ -25,6 +25,11 @@ export function processorUse(pid: number | undefined): ProcessorUse {
   return { pid, seconds, kernelSeconds, atMs: performance.now() }
 }
 
+/** CPU time of the main thread, which in Node runs the event loop. */
+export function mainThreadSeconds(pid: number | undefined): number {
+  return Number(readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')[0]) / 1e9
+}
+
 /** Time that the main thread spent waiting for a CPU. When it is high, rates are unreliable. */
 export function starvedSeconds(pid: number | undefined): number {
   return Number(readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')[1]) / 1e9

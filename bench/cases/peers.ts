@@ -1,22 +1,26 @@
 // peers: EastGuard beside Apache Kafka, NATS JetStream and Valkey Streams. The systems take turns,
 // each time with a new cluster and a new client process. Results are medians over the rounds.
 
-import { fork } from 'node:child_process'
+import { execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'
 import Table from 'cli-table3'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { messageOf } from '../../src/base/errors.ts'
 import { install, isPeer, VERSIONS } from '../peers/install.ts'
+import { CLIENT_WORKLOADS } from '../peers/small-clients.ts'
 import { type Report, type Run, WORKLOADS } from '../peers/types.ts'
 
 const SYSTEMS = [
   'eastguard',
   'eastguard:ranges',
   'eastguard:kafka',
+  'eastguard:go',
   'eastguard:java',
   'eastguard:tools',
   'kafka',
   'kafka:sync',
+  'kafka:go',
+  'kafka:go-sync',
   'kafka:java',
   'kafka:java-sync',
   'kafka:tools',
@@ -87,8 +91,9 @@ async function runInChild(run: Run, onReport: (report: Report) => void): Promise
   process.exitCode = 1
 }
 
-/** Kafka's tools have workloads of their own. */
+/** Kafka's tools have workloads of their own, and franz-go only runs those with small clients. */
 function workloadsOf(system: string, wanted: Run['workloads']): Run['workloads'] {
+  if (system.includes(':go')) return wanted.filter((name) => name in CLIENT_WORKLOADS)
   return wanted.filter((name) => name.startsWith('tools-') === system.includes(':tools'))
 }
 
@@ -98,6 +103,7 @@ function isAvailable(system: string, nodes: number): boolean {
     if (name === 'valkey' && nodes > 1) throw new Error('it needs --brokers 1')
     if (isPeer(name)) install(name)
     else if (system.endsWith(':java')) install('kafka')
+    if (system.includes(':go')) execFileSync('go', ['version'])
     if (system.includes(':tools')) install('kafka-tools')
     return true
   } catch (error) {

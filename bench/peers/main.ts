@@ -8,11 +8,21 @@ import type { KafkaTools } from './kafka-tools.ts'
 import { metered } from './metered.ts'
 import { nodeGenerator, sender } from './node-generator.ts'
 import { Servers } from './servers.ts'
+import { CLIENT_WORKLOADS, type ClientWorkload } from './small-clients.ts'
 import { startEastGuard } from './systems/eastguard.ts'
 import { startKafka } from './systems/kafka.ts'
 import { startNats } from './systems/nats.ts'
 import { startValkey } from './systems/valkey.ts'
-import type { Figures, Load, Records, Report, Run, Workload } from './types.ts'
+import type {
+  BrokerTotals,
+  Figures,
+  Load,
+  LoadGenerator,
+  Records,
+  Report,
+  Run,
+  Workload,
+} from './types.ts'
 
 const STARTS = {
   eastguard: startEastGuard,
@@ -58,13 +68,31 @@ const generator = system.generator ?? nodeGenerator(system)
 const written = new Map<string, number>()
 let hasRunTiny = false
 
-async function measure(load: () => Promise<Load>): Promise<Figures> {
-  const before = await system.walSyncs?.()
-  const figures = await metered(servers, generator, load)
-  const after = await system.walSyncs?.()
-  if (before === undefined || after === undefined || after.count === before.count) return figures
-  const meanSeconds = (after.seconds - before.seconds) / (after.count - before.count)
-  return { ...figures, 'ms mean WAL sync': 1000 * meanSeconds }
+async function measure(
+  load: () => Promise<Load>,
+  client: Pick<LoadGenerator, 'cpuSeconds'> = generator,
+): Promise<Figures> {
+  const before = await system.brokerTotals?.()
+  const loopsBefore = servers.mainThreadSeconds
+  const startSeconds = elapsed()
+  const figures = await metered(servers, client, load)
+  const seconds = elapsed() - startSeconds
+  const loops = servers.mainThreadSeconds.map((used, i) => used - (loopsBefore[i] as number))
+  const after = await system.brokerTotals?.()
+  if (before === undefined || after === undefined) return figures
+  const added = (key: keyof BrokerTotals): number => after[key] - before[key]
+  const loopSeconds = loops.reduce((sum, used) => sum + used)
+  return {
+    ...figures,
+    '% of the busiest event loop': (100 * Math.max(...loops)) / seconds,
+    ...(added('requests') > 0 && {
+      'requests/s': added('requests') / seconds,
+      'event loop µs/request': (1e6 * loopSeconds) / added('requests'),
+    }),
+    ...(added('syncs') > 0 && {
+      'ms mean WAL sync': (1000 * added('syncSeconds')) / added('syncs'),
+    }),
+  }
 }
 
 async function createTopic(
@@ -143,6 +171,27 @@ async function platform(): Promise<Figures> {
   }
 }
 
+/** Gives no figures for a system without such clients. */
+async function smallClients(workload: ClientWorkload): Promise<Figures> {
+  if (system.startClients === undefined) return {}
+  await Promise.all(workload.topics.map((topic) => system.create(topic, workload.partitions)))
+  const clients = system.startClients(workload.clients)
+  const hasReaders = workload.clients.some(({ reads }) => reads.length > 0)
+  await clients.sample(workload.warmupSeconds * run.warmup)
+  let deliveries: Figures = {}
+  const figures = await measure(async () => {
+    const load = await clients.sample(seconds)
+    if (hasReaders)
+      deliveries = {
+        'delivered/s': load.delivered / seconds,
+        'ms p99 to the consumer': load.deliveryP99Ms,
+      }
+    return load
+  }, clients)
+  await clients.stop()
+  return { ...figures, ...deliveries }
+}
+
 /** `workloadsOf` in cases/peers.ts gives these workloads only to systems that have the tools. */
 function tools(): KafkaTools {
   if (system.tools === undefined) throw new Error(`${run.system} does not use Kafka's tools`)
@@ -191,6 +240,10 @@ const workloads: Record<Workload, () => Promise<Figures>> = {
   transactions: () => transactions(1, 10),
   'transactions-16': () => transactions(16, 100),
   platform,
+  services: () => smallClients(CLIENT_WORKLOADS.services()),
+  requests: () => smallClients(CLIENT_WORKLOADS.requests()),
+  wide: () => smallClients(CLIENT_WORKLOADS.wide()),
+  lz4: () => smallClients(CLIENT_WORKLOADS.lz4()),
   async idle() {
     await pause(5000)
     const before = servers.cpuSeconds

@@ -6,7 +6,7 @@ import type { Figures, Load, LoadGenerator } from './types.ts'
 
 export async function metered(
   servers: Servers,
-  generator: LoadGenerator,
+  generator: Pick<LoadGenerator, 'cpuSeconds'>,
   load: () => Promise<Load>,
 ): Promise<Figures> {
   const read = () => ({

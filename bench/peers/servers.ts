@@ -5,7 +5,7 @@ import { mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { PortPool } from '../../src/app/test-cluster/port-pool.ts'
 import { pause } from '../../test/support/time.ts'
-import { processorUse, residentBytes, writeCalls } from '../process.ts'
+import { mainThreadSeconds, processorUse, residentBytes, writeCalls } from '../process.ts'
 
 export const HOST = '127.0.0.1'
 const RETRY_FOR_MS = 120_000
@@ -70,6 +70,11 @@ export class Servers {
 
   get cpuSeconds(): number {
     return this.children.reduce((sum, { pid }) => sum + processorUse(pid).seconds, 0)
+  }
+
+  /** For each server. */
+  get mainThreadSeconds(): number[] {
+    return this.children.map(({ pid }) => mainThreadSeconds(pid))
   }
 
   get kernelSeconds(): number {

@@ -18,6 +18,10 @@ export const WORKLOADS = [
   'transactions',
   'transactions-16',
   'platform',
+  'services',
+  'requests',
+  'wide',
+  'lz4',
   'idle',
 ] as const
 export type Workload = (typeof WORKLOADS)[number]
@@ -70,6 +74,37 @@ export interface LoadGenerator {
   readonly cpuSeconds: number
 }
 
+/** What one client does. */
+export interface ClientPlan {
+  /** Its client id, and the name of its consumer group. */
+  readonly name: string
+  /** Each record goes to one of these topics, at random. */
+  readonly writes: readonly string[]
+  readonly reads: readonly string[]
+  /** Records that are sent at random intervals, whether or not earlier ones were acknowledged. */
+  readonly perSecond: number
+  /** Callers that each await one send after another. */
+  readonly callers: number
+  readonly valueBytes: number
+  /** The number of different keys, or 0 for none. */
+  readonly keys: number
+  readonly lz4: boolean
+}
+
+/** Latencies count from the time at which a record was due. */
+export interface ClientLoad extends Load {
+  readonly delivered: number
+  readonly deliveryP99Ms: number
+}
+
+/** Clients that run until they are stopped. A failed send or read ends the benchmark. */
+export interface RunningClients {
+  /** What they do in the next `seconds`. */
+  sample(seconds: number): Promise<ClientLoad>
+  stop(): Promise<void>
+  readonly cpuSeconds: number
+}
+
 export type Send = (topic: string, key: string | undefined, value: Buffer) => Promise<unknown>
 
 export interface System {
@@ -83,12 +118,21 @@ export interface System {
   readonly transaction?: (producer: number, work: (send: Send) => void) => Promise<unknown>
   /** Reads `count` records from the start of the topic. */
   consume(topic: string, count: number): Promise<void>
+  /** Starts a client per plan. */
+  startClients?(plans: readonly ClientPlan[]): RunningClients
   /** Resolves when the new cluster has finished its background set-up. */
   settle?(): Promise<unknown>
   /** Cumulative counts, reported after each workload. */
   counts?(): Figures
-  /** The group commits of all brokers so far. */
-  walSyncs?(): Promise<{ readonly count: number; readonly seconds: number }>
+  brokerTotals?(): Promise<BrokerTotals>
+}
+
+/** Of all EastGuard brokers, since their start. */
+export interface BrokerTotals {
+  readonly syncs: number
+  readonly syncSeconds: number
+  /** Produced batches, fetches, commits and lookups. */
+  readonly requests: number
 }
 
 export type StartSystem = (

@@ -1,11 +1,12 @@
 // EastGuard with default settings. Variant `ranges` has a range per partition. Variants `kafka`,
-// `java` and `tools` use the Kafka listener, with the same client code as Apache Kafka.
+// `go`, `java` and `tools` use the Kafka listener, with the same client code as Apache Kafka.
 // BENCH_WAL_DIR names a directory below which each broker gets a `wal_dir`.
 
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { EastGuard, type Producer } from '../../../src/index.ts'
+import { sdkClients } from '../sdk-clients.ts'
 import { HOST } from '../servers.ts'
 import type { StartSystem, System } from '../types.ts'
 import { kafkaClient } from './kafka-client.ts'
@@ -15,7 +16,7 @@ const WAL_PARENT = process.env['BENCH_WAL_DIR']
 
 export const startEastGuard: StartSystem = async (servers, nodes, variant) => {
   const ports = await servers.ports(nodes, 'client', 'cluster', 'data', 'http', 'kafka')
-  const usesKafka = variant === 'kafka' || variant === 'java' || variant === 'tools'
+  const usesKafka = variant !== undefined && variant !== 'ranges'
   const launch = async ({ kafka, ...own }: (typeof ports)[number]): Promise<void> => {
     const founder = ports[0]?.cluster
     servers.launch(`${BIN}eastguard.js`, [
@@ -45,15 +46,19 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant) => {
         )
       : sdkClient(seeds, variant === 'ranges')),
     settle: () => promisify(execFile)(process.execPath, wait),
-    async walSyncs() {
+    async brokerTotals() {
       const pages = await Promise.all(
         ports.map(async ({ http }) => (await fetch(`http://${HOST}:${http}/metrics`)).text()),
       )
-      const total = (part: string): number => {
-        const line = new RegExp(`^eastguard_wal_sync_seconds_${part} (.*)`, 'm')
-        return pages.reduce((sum, page) => sum + Number(line.exec(page)?.[1]), 0)
+      const total = (name: string): number => {
+        const lines = pages.join('').matchAll(new RegExp(`^eastguard_${name}(?:{.*})? (.*)`, 'gm'))
+        return [...lines].reduce((sum, [, value]) => sum + Number(value), 0)
       }
-      return { count: total('count'), seconds: total('sum') }
+      return {
+        syncs: total('wal_sync_seconds_count'),
+        syncSeconds: total('wal_sync_seconds_sum'),
+        requests: total('request_duration_seconds_count'),
+      }
     },
     // No broker fails here, so each of these rolls replaced a follower that was only late.
     counts: () => ({
@@ -71,6 +76,7 @@ function sdkClient(seeds: string[], rangePerPartition: boolean): System {
   const producer = client.producer({ acks: 'all' })
   const transactional: Producer[] = []
   return {
+    startClients: (plans) => sdkClients(seeds, plans),
     transaction(number, work) {
       const own = (transactional[number] ??= client.producer({
         transactionalId: `bench-${number}`,

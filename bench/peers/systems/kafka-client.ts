@@ -1,6 +1,7 @@
 // The client for both Apache Kafka and EastGuard's Kafka listener.
 
 import { Admin, Consumer, type MessageToProduce, Producer } from '@platformatic/kafka'
+import { goClients } from '../go-clients.ts'
 import { javaGenerator } from '../java-generator.ts'
 import { KafkaTools } from '../kafka-tools.ts'
 import { HOST, type Servers } from '../servers.ts'
@@ -34,6 +35,9 @@ export function kafkaClient(
   const send = batching(new Producer({ ...common, acks: -1 }))
   return {
     ...(variant?.startsWith('java') && { generator: javaGenerator(ports) }),
+    ...(variant?.startsWith('go') && {
+      startClients: (plans) => goClients(servers.dir, bootstrapBrokers, plans),
+    }),
     ...(variant?.startsWith('tools') && { tools: new KafkaTools(bootstrapBrokers.join()) }),
     async create(topic, partitions) {
       await admin.createTopics({ topics: [topic], partitions, replicas: ports.length })

@@ -1,6 +1,6 @@
 // Apache Kafka in KRaft mode, each node a broker and a controller, with the JVM options of Kafka's
-// start script. Variant `sync` flushes every append, `java` uses Kafka's own clients, and `tools`
-// its own tools.
+// start script. Variant `sync` flushes every append, `java` uses Kafka's own clients, `tools`
+// its own tools, and `go` franz-go.
 
 import { prepareKafkaNode } from '../kafka-node.ts'
 import type { StartSystem } from '../types.ts'

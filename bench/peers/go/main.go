@@ -1,0 +1,165 @@
+// The clients of small-clients.ts with franz-go: one client per plan, without linger and otherwise with
+// its default settings. Reads a number of seconds per line, and prints the JSON result of that time.
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"log"
+	"math/rand"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+type plan struct {
+	Name       string
+	Writes     []string
+	Reads      []string
+	PerSecond  float64
+	Callers    int
+	ValueBytes int
+	Keys       int
+	Lz4        bool
+}
+
+type latencies struct {
+	sync.Mutex
+	all []time.Duration
+}
+
+var (
+	began           = time.Now()
+	acks, delivered latencies
+)
+
+func main() {
+	var plans []plan
+	check(json.Unmarshal([]byte(os.Args[2]), &plans))
+	for _, each := range plans {
+		start(strings.Split(os.Args[1], ","), each)
+	}
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		seconds, err := strconv.ParseFloat(lines.Text(), 64)
+		check(err)
+		acks.take()
+		delivered.take()
+		time.Sleep(time.Duration(seconds * float64(time.Second)))
+		sent, read := acks.take(), delivered.take()
+		slices.Sort(sent)
+		slices.Sort(read)
+		fmt.Printf(`{"records":%d,"p50Ms":%f,"p99Ms":%f,"delivered":%d,"deliveryP99Ms":%f}`+"\n",
+			len(sent), percentileMs(sent, 50), percentileMs(sent, 99), len(read), percentileMs(read, 99))
+	}
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func start(brokers []string, p plan) {
+	codec := kgo.NoCompression()
+	if p.Lz4 {
+		codec = kgo.Lz4Compression()
+	}
+	options := []kgo.Opt{
+		kgo.SeedBrokers(brokers...), kgo.ClientID(p.Name), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(codec),
+	}
+	if len(p.Reads) > 0 {
+		options = append(options, kgo.ConsumeTopics(p.Reads...), kgo.ConsumerGroup(p.Name))
+	}
+	client, err := kgo.NewClient(options...)
+	check(err)
+	if len(p.Reads) > 0 {
+		go consume(client)
+	}
+	if p.PerSecond > 0 {
+		go produceAtRandom(client, p)
+	}
+	for range p.Callers {
+		produceInTurn(client, p)
+	}
+}
+
+func consume(client *kgo.Client) {
+	for {
+		fetches := client.PollFetches(context.Background())
+		check(fetches.Err())
+		fetches.EachRecord(func(record *kgo.Record) { delivered.add(record) })
+	}
+}
+
+func produceAtRandom(client *kgo.Client, p plan) {
+	for due := time.Since(began); ; {
+		due += time.Duration(rand.ExpFloat64() / p.PerSecond * float64(time.Second))
+		time.Sleep(due - time.Since(began))
+		client.Produce(context.Background(), newRecord(p, due), onStored)
+	}
+}
+
+func produceInTurn(client *kgo.Client, p plan) {
+	client.Produce(context.Background(), newRecord(p, time.Since(began)), func(record *kgo.Record, err error) {
+		onStored(record, err)
+		produceInTurn(client, p)
+	})
+}
+
+func onStored(record *kgo.Record, err error) {
+	check(err)
+	acks.add(record)
+}
+
+// Half of each value is taken from here, so that lz4 halves it.
+var noise = func() []byte {
+	bytes := make([]byte, 16<<20)
+	rand.New(rand.NewSource(1)).Read(bytes)
+	return bytes
+}()
+
+// The value starts with the time at which the record was due.
+func newRecord(p plan, due time.Duration) *kgo.Record {
+	value := make([]byte, p.ValueBytes)
+	copy(value[:len(value)/2], noise[rand.Intn(len(noise)-len(value)):])
+	binary.BigEndian.PutUint64(value, uint64(due))
+	record := &kgo.Record{Topic: p.Writes[rand.Intn(len(p.Writes))], Value: value}
+	if p.Keys > 0 {
+		record.Key = strconv.AppendInt([]byte("key-"), int64(rand.Intn(p.Keys)), 10)
+	}
+	return record
+}
+
+func (l *latencies) add(record *kgo.Record) {
+	// The record with which a new topic was checked.
+	if len(record.Value) < 8 {
+		return
+	}
+	elapsed := time.Since(began) - time.Duration(binary.BigEndian.Uint64(record.Value))
+	l.Lock()
+	defer l.Unlock()
+	l.all = append(l.all, elapsed)
+}
+
+func (l *latencies) take() []time.Duration {
+	l.Lock()
+	defer l.Unlock()
+	all := l.all
+	l.all = nil
+	return all
+}
+
+func percentileMs(sorted []time.Duration, percent int) float64 {
+	if len(sorted) == 0 {
+		return 0
+	}
+	return float64(sorted[len(sorted)*percent/100]) / float64(time.Millisecond)
+}

@@ -1,0 +1,72 @@
+// The workloads with many small clients. Each client has its own connections, and sends without linger.
+
+import { type ClientPlan, KEYS } from './types.ts'
+
+export interface ClientWorkload {
+  readonly topics: readonly string[]
+  readonly partitions: number
+  readonly clients: readonly ClientPlan[]
+  readonly warmupSeconds: number
+}
+
+const IDLE = {
+  writes: [],
+  reads: [],
+  perSecond: 0,
+  callers: 0,
+  valueBytes: 800,
+  keys: KEYS,
+  lz4: false,
+}
+
+function names(prefix: string, count: number): string[] {
+  return Array.from({ length: count }, (_, i) => `${prefix}-${i}`)
+}
+
+function services(): ClientWorkload {
+  const topics = names('services', 40)
+  const topicAt = (i: number): string[] => [topics[i % topics.length] as string]
+  const clients = names('service', 80).map((name, i) => ({
+    ...IDLE,
+    name,
+    writes: topicAt(i),
+    reads: topicAt(i + 1),
+    perSecond: 3500 / 80,
+  }))
+  return { topics, partitions: 10, clients, warmupSeconds: 120 }
+}
+
+function requests(): ClientWorkload {
+  const topics = ['requests']
+  const clients = names('caller', 100).map((name) => ({
+    ...IDLE,
+    name,
+    writes: topics,
+    callers: 1,
+  }))
+  return { topics, partitions: 12, clients, warmupSeconds: 60 }
+}
+
+function wide(): ClientWorkload {
+  const topics = names('wide', 40)
+  const clients = [
+    { ...IDLE, name: 'wide-producer', writes: topics, perSecond: 100 },
+    { ...IDLE, name: 'wide-consumer', reads: topics },
+  ]
+  return { topics, partitions: 64, clients, warmupSeconds: 60 }
+}
+
+function lz4(): ClientWorkload {
+  const topics = ['lz4']
+  const client = {
+    ...IDLE,
+    name: 'lz4',
+    writes: topics,
+    callers: 4096,
+    valueBytes: 1024,
+    lz4: true,
+  }
+  return { topics, partitions: 12, clients: [client], warmupSeconds: 20 }
+}
+
+export const CLIENT_WORKLOADS = { services, requests, wide, lz4 }
