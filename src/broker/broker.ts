@@ -265,11 +265,12 @@ export class Broker {
       outcomes,
       verifier,
     })
-    const { produceBudget } = context
+    const { produceBudget, work } = context
     const records = recordsApi({
       ...local,
       partitions,
       produceBudget,
+      work,
       router,
       producerIds,
       outcomes,

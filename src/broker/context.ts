@@ -14,6 +14,7 @@ import { DeliveryMeter } from './range/delivery-meter.ts'
 import { LeaderTicker } from './range/leader-ticker.ts'
 import { PartitionMeter } from './range/partition-meter.ts'
 import { BlockedLeaders, ProduceQueueBudget } from './range/produce-queue.ts'
+import { RangeWorkMeter } from './range/range-work-meter.ts'
 import { ReplicaIndex } from './range/replica-index.ts'
 import type { ReplicatorFactory } from './range/replicator.ts'
 import { SegmentSealer } from './range/segment-sealer.ts'
@@ -36,6 +37,7 @@ export function makeContext(
 ): RangeContext {
   const { clock, log, metrics } = ports
   const traffic = new TrafficMeter()
+  const work = new RangeWorkMeter(metrics.eventLoopBusyMs?.bind(metrics))
   const detector = new FollowerFailureDetector(options.segmentTiming.replicaAckTimeoutMs)
   return {
     store,
@@ -78,7 +80,8 @@ export function makeContext(
     damaged,
     totals: { batches: 0, bytes: 0 },
     traffic,
-    deliveries: new DeliveryMeter(clock, metrics, traffic),
+    deliveries: new DeliveryMeter(clock, metrics, traffic, work),
+    work,
     counters: makeCounters(metrics),
   }
 }

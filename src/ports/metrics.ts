@@ -22,6 +22,8 @@ export interface Metrics {
   residentBytes?(): number
   /** The CPU time that the process has used. Absent in a simulation. */
   cpuMs?(): number
+  /** The time in which the event loop has not waited for events. A simulation may model it. */
+  eventLoopBusyMs?(): number
   /** All metrics in the Prometheus text format. */
   render(): Promise<string>
 }

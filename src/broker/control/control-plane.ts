@@ -144,6 +144,8 @@ export class ControlPlane implements CoordinatorClient {
       case 'balance-turn':
       case 'balance-result':
       case 'move-range':
+      case 'broker-work':
+      case 'work-offer':
         return this.coordinator.placer.receive(from, message)
       case 'broker-delays':
         return this.options.onDelays(from, message)
@@ -163,6 +165,7 @@ export class ControlPlane implements CoordinatorClient {
       case 'fence-answer':
       case 'stage-report':
       case 'partition-load':
+      case 'work-move':
       case 'inspect-answer':
         return this.coordinator.receive(from, message)
     }

@@ -18,7 +18,7 @@ import { RangeFollower } from '../range/follower.ts'
 import { RangeLeader } from '../range/leader.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
-import type { Replicas } from '../range/types.ts'
+import type { Replicas, WorkSample } from '../range/types.ts'
 import type { SegmentRepairer } from '../repair/segment-repairer.ts'
 import type { Stager } from '../staging/stager.ts'
 
@@ -36,6 +36,7 @@ export interface LocalReplicasOptions {
     | 'nodeId'
     | 'store'
     | 'ticker'
+    | 'work'
   >
   readonly runtimes: TopicRuntimes
   readonly stager: Stager
@@ -227,6 +228,10 @@ export class LocalReplicas implements Replicas {
 
   sampleRates(elapsedMs: number): readonly RangeRate[] {
     return this.options.context.replicaIndex.writes.sample(elapsedMs)
+  }
+
+  sampleWork(elapsedMs: number): WorkSample | undefined {
+    return this.options.context.work.sample(elapsedMs)
   }
 
   isActive(shard: number): boolean {

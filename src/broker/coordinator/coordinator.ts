@@ -19,7 +19,7 @@ import { SMALL_SNAPSHOT_BYTES_MAX } from '../../model/limits.ts'
 import type { Forceable } from '../../model/segment/ends.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import type { ResizeRequest } from '../../model/topic/resize.ts'
-import type { LeaseRequest, SegmentMessage, ShardAt } from '../../wire/peer/segments.ts'
+import type { LeaseRequest, SegmentMessage, ShardAt, WorkMove } from '../../wire/peer/segments.ts'
 import { AdaptiveTicker } from '../common/adaptive-ticker.ts'
 import { timeoutCounter } from '../common/timeouts.ts'
 import { rangeId, SegmentLoad } from '../metadata/segment-load.ts'
@@ -68,6 +68,7 @@ export type Report = Extract<
       | 'stage-report'
       | 'inspect-answer'
       | 'partition-load'
+      | 'work-move'
   }
 >
 
@@ -154,7 +155,7 @@ export class Coordinator {
       },
     })
     const coordinates = (topicId: TopicId): boolean => this.ledOfTopic(topicId) !== undefined
-    this.autoscaler = new Autoscaler(options, this.resizer, coordinates)
+    this.autoscaler = new Autoscaler(options, this.resizer, this.placer.work, coordinates)
     this.pendingSplits = new PendingSplits(options, this.resizer, coordinates)
     this.unlisten = [
       metadata.onChange((changed, shard) => this.onMetadataChanged(changed, shard)),
@@ -400,6 +401,19 @@ export class Coordinator {
     }
   }
 
+  private onWorkMove({ handover, fromPermille, toPermille }: WorkMove): void {
+    const { key, replicas, split, workPermille } = handover
+    if (this.ledOfTopic(key.topicId) === undefined) return
+    const figures = {
+      leaderLoadPercent: fromPermille / 10,
+      newLeaderLoadPercent: toPermille / 10,
+      workPercent: workPermille / 10,
+    }
+    this.ticker.wake()
+    if (split === undefined) this.placer.move(handover, figures)
+    else this.autoscaler.splitForRelief(key, split.at, { side: split.side, replicas }, figures)
+  }
+
   private isWritten(key: RangeKey): boolean {
     return this.load.rateOf(rangeId(key)) > 0
   }
@@ -408,6 +422,7 @@ export class Coordinator {
 
   receive(from: NodeId, message: Report): void {
     if (message.kind === 'lease-request') return this.leaseRequested(from, message)
+    if (message.kind === 'work-move') return this.onWorkMove(message)
     const { key } = message
     const led = this.ledOfTopic(key.topicId)
     if (led === undefined) return

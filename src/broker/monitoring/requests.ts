@@ -80,6 +80,7 @@ export class RequestMeter {
         observeFetch: (readMs: number, hasError: boolean) => {
           this.fetch.observe(readMs)
           if (hasError) this.fetch.errors++
+          records.observeFetch(readMs, hasError)
         },
         findOffsets: this.timed('list_offsets', records.findOffsets.bind(records)),
       },

@@ -6,6 +6,7 @@ import type { BackgroundBudget } from '../common/background-budget.ts'
 import type { TrafficMeter } from '../common/traffic.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { DeliveryMeter } from './delivery-meter.ts'
+import type { RangeWorkMeter } from './range-work-meter.ts'
 import type { ReplicaIndex } from './replica-index.ts'
 import type { RuntimeDeps } from './topic-runtime.ts'
 
@@ -15,6 +16,7 @@ export interface RangeContext extends RuntimeDeps {
   readonly budget: BackgroundBudget
   readonly traffic: TrafficMeter
   readonly deliveries: DeliveryMeter
+  readonly work: RangeWorkMeter
   /** Called when the local copy of a segment is found damaged. */
   damaged(key: SegmentKey): void
   /** Called after an attempt to write a snapshot for the successor segment `key`. */

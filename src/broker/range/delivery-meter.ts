@@ -13,6 +13,7 @@ import type { Isolation } from '../../model/transaction/types.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Histogram, Metrics } from '../../ports/metrics.ts'
 import type { TrafficMeter } from '../common/traffic.ts'
+import type { RangeWorkMeter } from './range-work-meter.ts'
 import type { TopicRuntime } from './topic-runtime.ts'
 
 /** A connection's further partitions are timed only when a fetch or stream has waited for them. */
@@ -67,10 +68,12 @@ class FollowedOffsets {
 export class DeliveryMeter {
   private readonly clock: Clock
   private readonly traffic: TrafficMeter
+  private readonly work: RangeWorkMeter
   private readonly latency: Histogram
   private readonly byConnection = new WeakMap<object, FollowedOffsets>()
 
-  constructor(clock: Clock, metrics: Metrics, traffic: TrafficMeter) {
+  constructor(clock: Clock, metrics: Metrics, traffic: TrafficMeter, work: RangeWorkMeter) {
+    this.work = work
     this.clock = clock
     this.traffic = traffic
     this.latency = metrics.histogram(
@@ -88,12 +91,15 @@ export class DeliveryMeter {
   onDelivered(connection: object, reader: Reader, entries: readonly Entry[]): number {
     const { runtime, offset } = reader
     let next = offset
+    let bytes = 0
     for (const { baseOffset, recordCount, batch } of entries) {
       this.traffic.onConsumed(runtime, recordCount, batch.length)
       next = baseOffset + recordCount
+      bytes += batch.length
     }
     let offsets = this.byConnection.get(connection)
     const follows = reader.followedOffset === offset || offsets?.get(reader) === offset
+    this.work.onRead(connection, reader, entries.length, bytes, !follows)
     if (follows && entries.length > 0) this.time(reader, entries)
     if (!follows && !isAtEnd(reader, next)) {
       offsets?.forget(reader)

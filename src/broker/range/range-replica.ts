@@ -40,6 +40,7 @@ export interface ReplicaDeps extends LoadDeps {
   /** Replicas that have, or recently had, readers waiting for new records. */
   readonly watched: Set<RangeReplica>
   readonly replicaIndex: { update(replica: RangeReplica, leads: boolean): void }
+  readonly work: { onAppended(bytes: number): void }
   /** The known client addresses of these brokers. */
   reachable(nodes: readonly NodeId[]): readonly RedirectBroker[]
   /** Called when a segment is no longer open here: it rolled or its replica was closed. */
@@ -202,6 +203,7 @@ export class RangeReplica implements SegmentListener {
     this.openLog().append(entry)
     this.state.append(entry)
     this.appendClock.onAppended(entry.logTimeMs, this.context.clock.monotonic())
+    this.context.work.onAppended(entry.batch.length)
     this.pending.push(entry, sink, slot, acks)
   }
 

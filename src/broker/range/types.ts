@@ -5,6 +5,8 @@
 
 import type { ErrorCode } from '../../base/errors.ts'
 import type { Topic } from '../../core/metadata/types.ts'
+import type { WorkByPartition } from '../../core/placement/range-work.ts'
+import type { WorkScale } from '../../core/placement/relief-planner.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
 import type { ClusterFaults } from '../../model/cluster/faults.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -58,6 +60,23 @@ export interface Replicas {
   isActive(shard: number): boolean
   /** Ends a sampling period and returns the write rates of the ranges led here, highest first. */
   sampleRates(elapsedMs: number): readonly RangeRate[]
+  /** Ends a sampling period. Undefined if the event loop is not measured. */
+  sampleWork(elapsedMs: number): WorkSample | undefined
+}
+
+/** Averages over the last few sampling periods. */
+export interface WorkSample {
+  /** The fraction of the time in which the event loop was busy. */
+  readonly load: number
+  /** The part of it that went to requests for other leaders. */
+  readonly misdirected: number
+  readonly scale: WorkScale
+  /** The ranges that this broker leads, except for idle ones. */
+  readonly ranges: readonly {
+    readonly key: SegmentKey
+    readonly topic: Topic
+    readonly partitions: WorkByPartition
+  }[]
 }
 
 /** Reports from replicas to the topic's coordinator. They may be lost, so callers repeat them. */

@@ -13,6 +13,7 @@ import { redirectIn, redirects } from '../../model/topic/redirect.ts'
 import type { OffsetQuery, RecordsApi } from '../api/records.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import { toEastGuardError } from '../common/errors.ts'
+import type { ProduceRequest } from '../common/sinks.ts'
 import { Forwarder } from '../forwarding/forwarder.ts'
 import { Connections } from '../forwarding/ordered/connections.ts'
 import { OrderedReads } from '../forwarding/ordered/ordered-reads.ts'
@@ -27,6 +28,7 @@ import type { Router } from '../forwarding/router.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import { disconnected } from '../memory/client-memory.ts'
 import type { ProduceQueueBudget } from '../range/produce-queue.ts'
+import type { RangeWorkMeter } from '../range/range-work-meter.ts'
 import { endOf, type OutcomeSource, withAborts } from '../read/committed.ts'
 import { FileReads, newReadAccount, type ReadAccount } from '../read/file-reads.ts'
 import type { FoundOffset } from '../read/time-search.ts'
@@ -37,6 +39,7 @@ import type { ProducerIds } from './producer-ids.ts'
 interface Dependencies extends Uses<'options' | 'metadata' | 'store' | 'runtimes'> {
   readonly partitions: LocalPartitions
   readonly produceBudget: ProduceQueueBudget
+  readonly work: RangeWorkMeter
   readonly router: Router
   readonly producerIds: ProducerIds
   readonly outcomes: OutcomeSource
@@ -46,13 +49,14 @@ interface Dependencies extends Uses<'options' | 'metadata' | 'store' | 'runtimes
 }
 
 export function recordsApi(deps: Dependencies): RecordsApi {
-  const { partitions, store, router, producerIds } = deps
+  const { partitions, store, router, producerIds, work } = deps
   const forwarder = new Forwarder(router, new ProducerPool(() => producerIds.allocate()))
   const connections = new Connections()
   const writes = new OrderedWrites(orderedDeps(deps), connections)
   const reads = new OrderedReads(orderedDeps(deps), connections)
   const records: RecordsApi = {
     produce(context, request) {
+      countBatch(deps, context, request)
       if (context.routing === undefined) return partitions.produce(request)
       // `reads` identifies the connection even if the context was copied.
       if (context.routing !== 'forward') return writes.produce(context.reads, request)
@@ -63,7 +67,10 @@ export function recordsApi(deps: Dependencies): RecordsApi {
       forwarder.produce(context.reads, ref, request)
     },
     produceDenial: () => undefined,
-    keepOrder: (context, input) => connections.open(context.reads, input),
+    keepOrder(context, input) {
+      work.onKafkaConnection(context.reads)
+      connections.open(context.reads, input)
+    },
     beginFetch: (context, positions) => reads.begin(context.reads, positions),
     endFetch: (context, spans) => reads.end(context.reads, spans),
     isCongested: () => deps.produceBudget.isCongested,
@@ -71,13 +78,22 @@ export function recordsApi(deps: Dependencies): RecordsApi {
     commit: () => store.commit(),
     allocateProducerId: () => producerIds.allocate(),
     producers: (_context, topicId, partition) => partitions.producers(topicId, partition),
-    // RequestMeter replaces this for clients; the broker's own reads are not measured.
-    observeFetch: () => {},
+    observeFetch: () => work.endRequest(),
     ...readCalls(deps, connections),
     ...transactionCalls(deps),
   }
   serveRecords(router.calls, records, router.clock)
   return records
+}
+
+function countBatch(
+  { work, runtimes }: Dependencies,
+  { routing }: RequestContext,
+  { topicIdBytes, topicIdAt, partition, batch, continuesRequest = false }: ProduceRequest,
+): void {
+  // A client whose batches are always forwarded keeps to its broker, whichever one leads.
+  const runtime = routing === 'forward' ? undefined : runtimes.find(topicIdBytes, topicIdAt)
+  work.onBatch(runtime, partition, batch.length, continuesRequest)
 }
 
 function orderedDeps(deps: Dependencies): OrderedDeps {

@@ -14,6 +14,11 @@ interface TurnInput extends Omit<Turn, 'node'> {
   readonly loads: LoadTotals
   /** Ranges that moved too recently to move again. */
   readonly cooling: ReadonlySet<string>
+  /** Keeps a move for the sake of counts or bytes from saturating an event loop. */
+  readonly work?: {
+    wouldOverload(node: NodeId, id: string): boolean
+    onPlanned(move: Move): void
+  }
 }
 
 interface Plan {
@@ -31,7 +36,7 @@ export class OwnMoves {
     this.node = node
   }
 
-  plan({ brokers, loads, cooling, movesMax, overloaded }: TurnInput): Plan {
+  plan({ brokers, loads, cooling, movesMax, overloaded, work }: TurnInput): Plan {
     const striping = new Striping(loads, brokers)
     const moves: Move[] = []
     const seen = new Set<string>()
@@ -42,7 +47,7 @@ export class OwnMoves {
       const range = this.table.get(id)
       if (range === undefined || range.coordinates !== undefined) continue
       if (cooling.has(id) || !this.holds(id)) continue
-      const replicas = striping.improve(range, id)
+      const replicas = striping.improve(range, id, (node) => work?.wouldOverload(node, id) !== true)
       if (replicas === undefined) continue
       const isRelieved = (node: NodeId, at: number): boolean =>
         overloaded?.includes(node) === true &&
@@ -50,6 +55,7 @@ export class OwnMoves {
       if (overloaded && !(range.replicas.some(isRelieved) && striping.matters(range, replicas)))
         continue
       loads.change(range, { ...range, replicas })
+      work?.onPlanned({ id, replicas })
       moves.push({ id, replicas })
     }
     return { moves, examined: seen.size }

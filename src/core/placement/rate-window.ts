@@ -24,6 +24,11 @@ export class RateWindow {
     }
   }
 
+  /** The range is too busy to merge for a reason other than its bytes. */
+  onBusy(nowMs: number): void {
+    this.coldSinceMs = nowMs
+  }
+
   /** Completes the current window if it is due. */
   advance(nowMs: number, policy: ScalingPolicy): Omit<RangeRates, 'range'> {
     const elapsedMs = nowMs - this.startMs

@@ -89,7 +89,11 @@ export class Striping {
   }
 
   /** Replicas that are enough of an improvement to justify an early roll, if there are any. */
-  improve(range: RangeLoad, salt: string): readonly NodeId[] | undefined {
+  improve(
+    range: RangeLoad,
+    salt: string,
+    mayLead: (node: NodeId) => boolean = () => true,
+  ): readonly NodeId[] | undefined {
     const { replicas, rotates } = range
     const costs = this.brokers.map((broker) => {
       const { node, host, rack } = broker
@@ -103,8 +107,11 @@ export class Striping {
     if (current.length < replicas.length) return undefined
     const leaders = new Set([replicas[0]])
     if (!rotates) {
-      leaders.add(current.reduce((a, b) => (b.led < a.led ? b : a)).node)
-      leaders.add(costs.reduce((a, b) => (b.led + b.held < a.led + a.held ? b : a)).node)
+      const able = ({ node }: PlacedBroker): boolean => node === replicas[0] || mayLead(node)
+      leaders.add(current.filter(able).reduce((a, b) => (b.led < a.led ? b : a)).node)
+      leaders.add(
+        costs.filter(able).reduce((a, b) => (b.led + b.held < a.led + a.held ? b : a)).node,
+      )
     }
     let best = current
     for (const first of leaders) {
@@ -220,9 +227,9 @@ function isBetter(a: readonly PlacedBroker[], b: readonly PlacedBroker[]): boole
   return spread === 0 ? costOf(a) < costOf(b) * (1 - 1e-9) : spread > 0
 }
 
-type Located = Pick<PlacedBroker, 'node' | 'host' | 'rack'>
+export type Located = Pick<PlacedBroker, 'node' | 'host' | 'rack'>
 
-function spreadGain(a: readonly Located[], b: readonly Located[]): number {
+export function spreadGain(a: readonly Located[], b: readonly Located[]): number {
   return domains(a, 'host') - domains(b, 'host') || domains(a, 'rack') - domains(b, 'rack')
 }
 

@@ -31,25 +31,44 @@ export type ResizePlan =
       readonly children: readonly [Child]
     }
 
+/** The child of a split that leaves the parent's leader, and its replicas. */
+export interface MovedChild {
+  readonly side: 'left' | 'right'
+  readonly replicas: readonly NodeId[]
+}
+
 interface PlanContext {
   readonly nextRange: number
   readonly policy: ReplicaPolicy
   readonly candidates: Pick<Candidates, 'pick' | 'substitutes'>
 }
 
-/** The left child keeps the parent's leader. The right child gets another one if possible. */
-export function planSplit(parent: Parent, at: number, context: PlanContext): ResizePlan {
+/** One child keeps the parent's leader. The other, by default the right, gets another one if possible. */
+export function planSplit(
+  parent: Parent,
+  at: number,
+  context: PlanContext,
+  moved?: MovedChild,
+): ResizePlan {
   const { firstPartition, endPartition } = parent
   const { nextRange: range } = context
   const segment = parent.segment + 1
   const left = { range, segment, firstPartition, endPartition: at }
   const right = { range: range + 1, segment, firstPartition: at, endPartition }
+  const same = withMinimum(sameReplicas(parent, context), context)
+  const other = withMinimum(
+    moved === undefined
+      ? otherReplicas(parent, context)
+      : context.candidates.pick(moved.replicas.length, moved.replicas, moved.replicas[0]),
+    context,
+  )
+  const movesLeft = moved?.side === 'left'
   return {
     kind: 'split',
     parents: [parent],
     children: [
-      { ...left, replicas: withMinimum(sameReplicas(parent, context), context) },
-      { ...right, replicas: withMinimum(otherReplicas(parent, context), context) },
+      { ...left, replicas: movesLeft ? other : same },
+      { ...right, replicas: movesLeft ? same : other },
     ],
   }
 }

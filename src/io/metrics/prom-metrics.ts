@@ -1,6 +1,7 @@
 // The Metrics port on prom-client. Each broker has its own registry, so several can share a
 // process.
 
+import { performance } from 'node:perf_hooks'
 import * as prom from 'prom-client'
 import { type MetricFamily, renderFamily } from '../../base/metric-family.ts'
 import type { Counter, Histogram, Metrics } from '../../ports/metrics.ts'
@@ -41,6 +42,7 @@ export function promMetrics(processMetrics: boolean): Metrics {
       const { user, system } = process.cpuUsage()
       return (user + system) / 1000
     },
+    eventLoopBusyMs: () => performance.eventLoopUtilization().active,
     render: async () => [await own.metrics(), ...families.map(renderFamily)].join('\n'),
   }
 }

@@ -160,9 +160,9 @@ const OPTIONAL_KEYS = {
     changes: 'no',
     level: 1,
   },
-  /** The write rate at which a range splits. -1 turns automatic splits and merges off. */
+  /** The write rate at which a range splits. -1 turns all automatic splits and merges off. */
   splitBytesPerSecond: { type: 'rate', min: 1024, unlimited: 'never', default: 16 * MIB, level: 1 },
-  /** The period over which write rates are averaged. */
+  /** The period over which write rates are averaged. A split by work also waits this long. */
   splitWindowMs: { type: 'duration', min: SECOND, max: DAY, default: 30 * SECOND, level: 1 },
   /** How long two neighbouring ranges must be cold before they merge. -1: never. */
   mergeWindowMs: { type: 'duration', min: SECOND, unlimited: 'never', default: 600_000, level: 1 },

@@ -133,6 +133,15 @@ const TOTALS = s.struct({
 })
 const BROKER_TOTALS = s.struct({ node: NODE_ID, totals: TOTALS })
 
+/** A range, or one child of its split, that gets another leader. Work is a share of an event loop. */
+const HANDOVER = s.struct({
+  key: KEY,
+  /** Leader first. */
+  replicas: NODE_IDS,
+  split: s.optional(s.struct({ at: VARINT, side: s.choice(['left', 'right'] as const) })),
+  workPermille: VARINT,
+})
+
 const DELAY = s.struct({ meanMs: VARINT, slowMs: VARINT, stalledMs: VARINT })
 const DELAY_REPORT: s.Schema<DelayReport> = s.struct({
   disk: s.optional(DELAY),
@@ -266,6 +275,22 @@ export const SEGMENT_MESSAGES = {
   'broker-faults': s.variant(36, { report: FAULT_REPORT }),
   /** The recipient answers with the same id. */
   'link-probe': s.variant(37, { id: VARINT, isAnswer: s.bool }),
+  /** Accompanies `broker-load`, and replaces the sender's previous report. */
+  'broker-work': s.variant(38, {
+    /** How busy its event loop is, including the work that it has just accepted. */
+    loadPermille: VARINT,
+    /** Only ranges that the sender leads, and that the recipient holds or coordinates. */
+    ranges: s.list(s.struct({ key: KEY, workPermille: VARINT })),
+  }),
+  /** A saturated broker asks the recipient to lead some of its ranges. */
+  'work-offer': s.variant(39, {
+    loadPermille: VARINT,
+    /** The recipient's load on which the plan rests. */
+    assumedPermille: VARINT,
+    handovers: s.list(HANDOVER),
+  }),
+  /** The broker that has accepted an offer asks a coordinator for the roll or split. */
+  'work-move': s.variant(40, { handover: HANDOVER, fromPermille: VARINT, toPermille: VARINT }),
 }
 
 export type SegmentMessage = s.Union<'kind', typeof SEGMENT_MESSAGES>
@@ -279,4 +304,7 @@ export type BalanceResult = Extract<SegmentMessage, { kind: 'balance-result' }>
 export type BrokerDelays = Extract<SegmentMessage, { kind: 'broker-delays' }>
 export type BrokerFaults = Extract<SegmentMessage, { kind: 'broker-faults' }>
 export type LinkProbe = Extract<SegmentMessage, { kind: 'link-probe' }>
+export type BrokerWork = Extract<SegmentMessage, { kind: 'broker-work' }>
+export type WorkOffer = Extract<SegmentMessage, { kind: 'work-offer' }>
+export type WorkMove = Extract<SegmentMessage, { kind: 'work-move' }>
 export type MoveRange = Extract<SegmentMessage, { kind: 'move-range' }>

@@ -211,8 +211,16 @@ const key: fc.Arbitrary<SegmentKey> = fc.record({
   segment: whole,
 })
 const why = fc.constantFrom(...END_REASONS)
-const delay = fc.record({ meanMs: whole, slowMs: whole, stalledMs: whole })
 const few = { maxLength: 4 }
+const handover = fc.record({
+  key,
+  replicas: fc.array(node, few),
+  split: fc.option(fc.record({ at: whole, side: fc.constantFrom('left', 'right') }), {
+    nil: undefined,
+  }),
+  workPermille: whole,
+})
+const delay = fc.record({ meanMs: whole, slowMs: whole, stalledMs: whole })
 const shardsAt = fc.array(fc.record({ shard, index: whole }), few)
 const failed = fc.array(fc.record({ node, why: text }), few)
 
@@ -335,6 +343,23 @@ const SEGMENT: {
     }),
   }),
   'link-probe': fc.record({ kind: fc.constant('link-probe'), id: whole, isAnswer: bool }),
+  'broker-work': fc.record({
+    kind: fc.constant('broker-work'),
+    loadPermille: whole,
+    ranges: fc.array(fc.record({ key, workPermille: whole }), few),
+  }),
+  'work-offer': fc.record({
+    kind: fc.constant('work-offer'),
+    loadPermille: whole,
+    assumedPermille: whole,
+    handovers: fc.array(handover, few),
+  }),
+  'work-move': fc.record({
+    kind: fc.constant('work-move'),
+    handover,
+    fromPermille: whole,
+    toPermille: whole,
+  }),
   'ask-load': fc.record({ kind: fc.constant('ask-load') }),
   'balance-turn': fc.record({
     kind: fc.constant('balance-turn'),

@@ -11,6 +11,7 @@ import { LoadTotals } from '../../../core/placement/load-table.ts'
 import { shardOfTopic } from '../../../model/cluster/shards.ts'
 import { FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
+import type { SegmentKey } from '../../../model/segment/key.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { LogStore } from '../../../storage/types.ts'
 import type {
@@ -20,8 +21,10 @@ import type {
   SegmentMessage,
 } from '../../../wire/peer/segments.ts'
 import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
+import type { WorkSample } from '../../range/types.ts'
 import type { ControlOptions } from '../types.ts'
 import { type ClusterLoad, RATES_MAX } from './cluster-load.ts'
+import { toPermille, type WorkReports } from './work-reports.ts'
 
 const SAMPLE_MS = 2000
 /** 25 reports a second. */
@@ -42,6 +45,7 @@ export class LoadReports {
   private readonly options: ControlOptions
   private readonly load: SegmentLoad
   private readonly cluster: ClusterLoad
+  private readonly work: WorkReports
   private readonly send: Send
   /** The last sample, highest first. */
   private rates = new Map<string, RangeRate>()
@@ -50,7 +54,14 @@ export class LoadReports {
   private nextSampleMs: number
   private reportedPeriod: number | undefined
 
-  constructor(options: ControlOptions, load: SegmentLoad, cluster: ClusterLoad, send: Send) {
+  constructor(
+    options: ControlOptions,
+    load: SegmentLoad,
+    cluster: ClusterLoad,
+    work: WorkReports,
+    send: Send,
+  ) {
+    this.work = work
     this.options = options
     this.load = load
     this.cluster = cluster
@@ -64,17 +75,25 @@ export class LoadReports {
     return featureLevel(this.options.metadata.state) >= FEATURE_LEVEL_2
   }
 
-  tick(nowMs: number): void {
-    const { metadata, replicas, ports } = this.options
+  /** Returns the new sample of this broker's work, if one was due. */
+  tick(nowMs: number): WorkSample | undefined {
+    const { metadata, replicas } = this.options
     const intervalMs = reportIntervalMs(metadata.state)
     this.cluster.tick(nowMs, EXPIRY_INTERVALS * intervalMs)
-    if (nowMs < this.nextSampleMs) return
-    const rates = replicas.sampleRates(nowMs - this.sampledMs)
+    this.work.expire(nowMs - EXPIRY_INTERVALS * intervalMs)
+    if (nowMs < this.nextSampleMs) return undefined
+    const sample = replicas.sampleWork(nowMs - this.sampledMs)
+    if (sample !== undefined) this.work.onSample(sample)
+    this.onRates(replicas.sampleRates(nowMs - this.sampledMs), nowMs, intervalMs)
+    return sample
+  }
+
+  private onRates(rates: readonly RangeRate[], nowMs: number, intervalMs: number): void {
     this.sampledMs = nowMs
     this.nextSampleMs = nowMs + SAMPLE_MS
     if (!this.sendsTotals) return this.broadcastAllRates(rates)
     this.rates = new Map(rates.map((rate) => [rangeId(rate.key), rate]))
-    const wallMs = ports.clock.wall()
+    const wallMs = this.options.ports.clock.wall()
     const dueMs = Math.round(wallMs / SAMPLE_MS) * SAMPLE_MS
     this.nextSampleMs += dueMs - wallMs
     const period = Math.floor(dueMs / intervalMs)
@@ -86,20 +105,33 @@ export class LoadReports {
 
   report(recipients: readonly NodeId[]): void {
     if (this.isStalled()) return
-    const { nodeId, shards } = this.options
-    const ratesFor = new Map(recipients.map((node): [NodeId, RangeRate[]] => [node, []]))
-    for (const [id, rate] of this.rates) {
-      const coordinator = shards.leaderOf(shardOfTopic(rate.key.topicId, shards.count))?.node
-      for (const node of new Set([coordinator, ...(this.load.openSegment(id)?.replicas ?? [])])) {
-        const rates = node && ratesFor.get(node)
-        if (rates !== undefined && rates.length < RATES_MAX) rates.push(rate)
+    const { silent, work } = this
+    const totals = { ...this.load.committed.of(this.options.nodeId) }
+    const usage = this.options.diskUsage()
+    for (const [node, rates] of this.byRecipient(this.rates.values(), recipients))
+      this.send(node, { kind: 'broker-load', ...usage, totals, rates, silent })
+    const { ownLoad } = work
+    if (ownLoad === undefined) return
+    for (const [node, ranges] of this.byRecipient(work.ranges, recipients))
+      this.send(node, { kind: 'broker-work', loadPermille: toPermille(ownLoad), ranges })
+  }
+
+  /** Gives each recipient the figures of the ranges that it holds or coordinates. */
+  private byRecipient<T extends { readonly key: SegmentKey }>(
+    figures: Iterable<T>,
+    recipients: readonly NodeId[],
+  ): ReadonlyMap<NodeId, readonly T[]> {
+    const { shards } = this.options
+    const lists = new Map(recipients.map((node): [NodeId, T[]] => [node, []]))
+    for (const figure of figures) {
+      const coordinator = shards.leaderOf(shardOfTopic(figure.key.topicId, shards.count))?.node
+      const replicas = this.load.openSegment(rangeId(figure.key))?.replicas ?? []
+      for (const node of new Set([coordinator, ...replicas])) {
+        const list = node && lists.get(node)
+        if (list !== undefined && list.length < RATES_MAX) list.push(figure)
       }
     }
-    const { silent } = this
-    const totals = { ...this.load.committed.of(nodeId) }
-    const usage = this.options.diskUsage()
-    for (const [node, rates] of ratesFor)
-      this.send(node, { kind: 'broker-load', ...usage, totals, rates, silent })
+    return lists
   }
 
   /** A new replica needs the rate at once, or its next report would make it look idle. */

@@ -10,6 +10,7 @@ import type { Candidates, ReconcilerView } from '../../../core/segment/reconcile
 import type { EndReason } from '../../../core/segment/types.ts'
 import { shardOfTopic } from '../../../model/cluster/shards.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
+import type { LogFields } from '../../../ports/log.ts'
 import type { BalanceTurn, MoveRange, SegmentMessage } from '../../../wire/peer/segments.ts'
 import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
 import type { BrokerStatusTracker } from '../broker-status-tracker.ts'
@@ -19,6 +20,8 @@ import { ClusterLoad } from './cluster-load.ts'
 import { eligibleBrokers, substituteBrokers } from './eligibility.ts'
 import { LoadReports, reportIntervalMs } from './load-reports.ts'
 import { RangeMover } from './range-mover.ts'
+import { WorkBalancer } from './work-balancer.ts'
+import { WorkReports } from './work-reports.ts'
 
 /** How long planned rolls add no replicas to a broker after it failed in any range. */
 const AVOID_MS = 30_000
@@ -38,11 +41,15 @@ type PlacerMessage = Extract<
       | 'balance-turn'
       | 'balance-result'
       | 'move-range'
+      | 'broker-work'
+      | 'work-offer'
   }
 >
 
 export class Placer {
   readonly cluster: ClusterLoad
+  readonly work: WorkReports
+  private readonly workBalancer: WorkBalancer
   private readonly reports: LoadReports
   private readonly options: ControlOptions
   private readonly brokers: BrokerStatusTracker
@@ -65,9 +72,11 @@ export class Placer {
     this.load = load
     this.send = send
     this.cluster = new ClusterLoad(options, load)
-    this.reports = new LoadReports(options, load, this.cluster, send)
+    this.work = new WorkReports(options, load)
+    this.workBalancer = new WorkBalancer(options, load, this.work, send, () => this.eligible([]))
+    this.reports = new LoadReports(options, load, this.cluster, this.work, send)
     this.balancer = new Balancer(options, load, this.cluster, send)
-    this.turnTaker = new TurnTaker(options, load, send)
+    this.turnTaker = new TurnTaker(options, load, this.work, send)
     load.onMove((id, before, after) => this.onMove(id, before, after))
   }
 
@@ -78,7 +87,8 @@ export class Placer {
   tick(): void {
     const { autoBalance, shards, metadata } = this.options
     this.load.expireReservations(this.now)
-    this.reports.tick(this.now)
+    const sample = this.reports.tick(this.now)
+    if (sample !== undefined) this.workBalancer.onSample(sample, this.now)
     this.recent.fade(this.now, reportIntervalMs(metadata.state))
     this.turnTaker.tick(this.now)
     // A recovering broker is about to change the loads.
@@ -107,6 +117,10 @@ export class Placer {
         return this.balancer.onResult(from, message, this.now)
       case 'move-range':
         return this.move(message)
+      case 'broker-work':
+        return this.work.onReport(from, message)
+      case 'work-offer':
+        return this.workBalancer.onOffer(message)
     }
   }
 
@@ -203,8 +217,8 @@ export class Placer {
     return balanced
   }
 
-  /** Starts the roll that moves a range, unless the request is outdated. */
-  move({ key, replicas }: Pick<MoveRange, 'key' | 'replicas'>): void {
+  /** Starts the roll that moves a range, unless the request is outdated. `relief` describes a saturated leader. */
+  move({ key, replicas }: Pick<MoveRange, 'key' | 'replicas'>, relief?: LogFields): void {
     const id = rangeId(key)
     const open = this.load.openSegment(id)
     const leader = open?.replicas[0]
@@ -212,8 +226,10 @@ export class Placer {
     if (!this.coordinates(key.topicId)) return
     if (!isSubset(replicas, this.eligible([]))) return
     this.load.reserve(id, replicas, this.now)
-    this.options.ports.log.info('rolling a segment early to balance load', {
+    const purpose = relief === undefined ? 'balance load' : 'relieve a saturated leader'
+    this.options.ports.log.info(`rolling a segment early to ${purpose}`, {
       ...key,
+      ...relief,
       from: open.replicas,
       to: replicas,
       bytesPerSecond: this.load.table.get(id)?.rate,
@@ -277,14 +293,16 @@ function isSubset(nodes: readonly NodeId[], brokers: readonly StripeBroker[]): b
 /** A busy broker's part in balancing: on its turn it moves some of its ranges and reports the result. */
 class TurnTaker {
   private readonly send: Send
+  private readonly work: WorkReports
   private readonly planner: OwnMoves
   private readonly mover: RangeMover
   private turn:
     | { readonly from: NodeId; readonly seq: number; readonly examined: number }
     | undefined
 
-  constructor(options: ControlOptions, load: SegmentLoad, send: Send) {
+  constructor(options: ControlOptions, load: SegmentLoad, work: WorkReports, send: Send) {
     this.send = send
+    this.work = work
     this.planner = new OwnMoves(load.table, options.nodeId)
     this.mover = new RangeMover(options, load, send)
   }
@@ -300,6 +318,7 @@ class TurnTaker {
       cooling: new Set(turn.cooling.map(rangeId)),
       movesMax: turn.movesMax,
       overloaded: turn.overloaded,
+      work: this.work,
     })
     this.turn = { from, seq: turn.seq, examined }
     this.mover.start(moves, nowMs)

@@ -1,23 +1,35 @@
 // Splits and merges the ranges of `range_mode: auto` topics by load. It tracks only topics that
 // have several ranges or were recently reported as busy. A new coordinator starts with empty
 // windows, which only delays its decisions.
+//
+// It decides splits by written bytes itself. A saturated leader asks for those by work.
 
 import { getOrAdd } from '../../../base/collections/maps.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
 import { decideScaling, type ScalingDecision } from '../../../core/placement/range-scaling.ts'
 import { RateWindow } from '../../../core/placement/rate-window.ts'
+import { BUSY } from '../../../core/placement/relief-planner.ts'
 import { backoffDelayMs } from '../../../core/segment/broker-backoff.ts'
+import type { MovedChild } from '../../../core/segment/resize-plan.ts'
 import type { TopicId } from '../../../model/ids.ts'
 import type { SegmentKey } from '../../../model/segment/key.ts'
 import { isSystemTopic } from '../../../model/topic/name.ts'
 import { scalesByLoad, scalingPolicy } from '../../../model/topic/policy.ts'
-import type { PartitionBytes } from '../../../model/topic/resize.ts'
+import type { PartitionBytes, ResizeRequest } from '../../../model/topic/resize.ts'
+import type { LogFields } from '../../../ports/log.ts'
+import { rangeId } from '../../metadata/segment-load.ts'
 import { ifPresent } from '../../metadata/topic-lookup.ts'
 import { REPORT_INTERVAL_MS } from '../../range/partition-meter.ts'
+import { SETTLE_MS } from '../placement/work-balancer.ts'
+import type { WorkReports } from '../placement/work-reports.ts'
 import type { ControlOptions } from '../types.ts'
 import { RETRY_MIN_MS, type Resizer } from './resizer.ts'
 
+/** A range with this share of an event loop does not merge, so no merged range is near saturation. */
+const MERGE_WORK_MAX = 0.125
+/** A range with less may merge onto a busy broker. */
+const MERGE_WORK_NEGLIGIBLE = 0.01
 const WARN_INTERVAL_MS = 10 * 60_000
 const MESSAGES: Readonly<Record<ScalingDecision['kind'], string>> = {
   split: 'splitting a busy range',
@@ -37,11 +49,14 @@ interface TrackedTopic {
   hotPartitions: number
   failures: number
   retryAtMs: number
+  /** Until then, the children of a split by work may not have reported theirs. */
+  settledAtMs: number
 }
 
 export class Autoscaler {
   private readonly options: ControlOptions
   private readonly resizer: Resizer
+  private readonly work: WorkReports
   private readonly coordinates: (topicId: TopicId) => boolean
   private readonly topics = new Map<TopicId, TrackedTopic>()
   private dueMs = 0
@@ -49,10 +64,12 @@ export class Autoscaler {
   constructor(
     options: ControlOptions,
     resizer: Resizer,
+    work: WorkReports,
     coordinates: (topicId: TopicId) => boolean,
   ) {
     this.options = options
     this.resizer = resizer
+    this.work = work
     this.coordinates = coordinates
     options.ports.metrics.gauge(
       'eastguard_hot_partitions',
@@ -72,6 +89,19 @@ export class Autoscaler {
     // A first report only starts the window, because its bytes were written before then.
     if (known === undefined) this.rangeOf(tracked, range)
     else known.window.add(written)
+  }
+
+  /** Starts the split that a saturated leader has planned, unless it is outdated. */
+  splitForRelief(key: SegmentKey, at: number, moved: MovedChild, figures: LogFields): void {
+    const topic = ifPresent(this.options.metadata.topic(key.topicId))
+    if (topic === undefined || !scalesByLoad(topic.policy)) return
+    const { range } = key
+    const tracked = this.track(topic.topicId)
+    if (!this.mayResize(topic, tracked) || !topic.active.some((one) => one.range === range)) return
+    const fields = { topic: topic.name, range, at, to: moved.replicas[0], ...figures }
+    this.options.ports.log.info('splitting a range to relieve a saturated leader', fields)
+    tracked.settledAtMs = this.now + SETTLE_MS
+    this.resize(topic, tracked, { kind: 'split', range, at }, moved)
   }
 
   tick(): void {
@@ -95,6 +125,7 @@ export class Autoscaler {
       hotPartitions: 0,
       failures: 0,
       retryAtMs: 0,
+      settledAtMs: 0,
     }
     this.topics.set(topicId, tracked)
     return tracked
@@ -111,6 +142,11 @@ export class Autoscaler {
     )
     const active = new Set(topic.active.map(({ range }) => range))
     for (const range of tracked.ranges.keys()) if (!active.has(range)) tracked.ranges.delete(range)
+    for (const [at, { range }] of topic.active.entries()) {
+      const isBusy = active.size > 1 && this.hasWork(topic, range, topic.active[at - 1]?.range)
+      if (isBusy || this.now < tracked.settledAtMs)
+        this.rangeOf(tracked, range).window.onBusy(this.now)
+    }
     const ranges = Array.from(active, (range) => {
       return { range, ...this.rangeOf(tracked, range).window.advance(this.now, policy) }
     })
@@ -120,6 +156,19 @@ export class Autoscaler {
     const decisions = decideScaling(ranges, policy)
     tracked.hotPartitions = decisions.filter(({ kind }) => kind === 'hot-partition').length
     for (const decision of decisions) this.act(topic, tracked, decision)
+  }
+
+  /** Whether the range causes too much work to merge. `left` is its neighbour. */
+  private hasWork({ topicId }: Topic, range: number, left: number | undefined): boolean {
+    const own = rangeId({ topicId, range })
+    const work = this.work.workOf(own)
+    if (work < MERGE_WORK_NEGLIGIBLE) return false
+    if (work >= MERGE_WORK_MAX) return true
+    // A merged range keeps the leader of its left parent.
+    const leader =
+      left === undefined ? undefined : this.work.leaderOf(rangeId({ topicId, range: left }))
+    if (leader === undefined || leader === this.work.leaderOf(own)) return false
+    return (this.work.loadOf(leader) ?? 0) + work > BUSY
   }
 
   private act(topic: Topic, tracked: TrackedTopic, decision: ScalingDecision): void {
@@ -132,9 +181,24 @@ export class Autoscaler {
       range.warnAtMs = this.now + WARN_INTERVAL_MS
       return log.warn(MESSAGES[kind], fields)
     }
-    if (this.now < tracked.retryAtMs || !this.resizer.canStart(topic.topicId)) return
+    if (!this.mayResize(topic, tracked)) return
     log.info(MESSAGES[kind], fields)
-    this.resizer.run(topic, decision).then(
+    this.resize(topic, tracked, decision)
+  }
+
+  private mayResize({ topicId }: Topic, { retryAtMs }: TrackedTopic): boolean {
+    return this.now >= retryAtMs && this.resizer.canStart(topicId)
+  }
+
+  private resize(
+    topic: Topic,
+    tracked: TrackedTopic,
+    request: ResizeRequest,
+    moved?: MovedChild,
+  ): void {
+    const { log } = this.options.ports
+    const { kind } = request
+    this.resizer.run(topic, request, moved).then(
       () => {
         tracked.failures = 0
       },

@@ -7,6 +7,7 @@ import type { Range, Topic } from '../../../core/metadata/types.ts'
 import type { Candidates } from '../../../core/segment/reconciler-types.ts'
 import type { ResizeCommit } from '../../../core/segment/resize.ts'
 import {
+  type MovedChild,
   type Parent,
   planMerge,
   planSplit,
@@ -15,10 +16,15 @@ import {
 import type { TopicId } from '../../../model/ids.ts'
 import type { ValidResize } from './resize-request.ts'
 
-export function planResize(topic: Topic, valid: ValidResize, candidates: Candidates): ResizePlan {
+export function planResize(
+  topic: Topic,
+  valid: ValidResize,
+  candidates: Candidates,
+  moved?: MovedChild,
+): ResizePlan {
   const context = { nextRange: topic.nextRange, policy: topic.policy, candidates }
   const first = parentOf(valid.parents[0])
-  if (valid.kind === 'split') return planSplit(first, valid.at, context)
+  if (valid.kind === 'split') return planSplit(first, valid.at, context, moved)
   return planMerge(first, parentOf(valid.parents[1]), context)
 }
 

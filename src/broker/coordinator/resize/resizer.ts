@@ -15,7 +15,7 @@ import type { Range, Segment, Topic } from '../../../core/metadata/types.ts'
 import { childToken } from '../../../core/segment/child-token.ts'
 import type { Candidates } from '../../../core/segment/reconciler-types.ts'
 import { Resize, type ResizeCommit, type ResizeEffect } from '../../../core/segment/resize.ts'
-import type { Parent } from '../../../core/segment/resize-plan.ts'
+import type { MovedChild, Parent } from '../../../core/segment/resize-plan.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
 import type { ResizeRequest } from '../../../model/topic/resize.ts'
 import type { Counter } from '../../../ports/metrics.ts'
@@ -57,6 +57,7 @@ interface Job {
   readonly topicName: string
   readonly term: number | undefined
   readonly request: ResizeRequest
+  readonly moved: MovedChild | undefined
   readonly sinceMs: number
   /** Undefined while other jobs have all turns. */
   turnSinceMs?: number
@@ -97,11 +98,15 @@ export class Resizer {
   }
 
   /** Resolves with the children. Rejects with RANGE_FIXED or a retriable error. */
-  run({ topicId, name: topicName }: Topic, request: ResizeRequest): Promise<readonly number[]> {
+  run(
+    { topicId, name: topicName }: Topic,
+    request: ResizeRequest,
+    moved?: MovedChild,
+  ): Promise<readonly number[]> {
     return new Promise((resolve, reject) => {
       if (!this.canStart(topicId)) throw retryLater('another split or merge is in progress')
       const term = this.host.termOf(topicId)
-      const job = { topicId, topicName, term, request, sinceMs: this.now, resolve, reject }
+      const job = { topicId, topicName, term, request, moved, sinceMs: this.now, resolve, reject }
       this.jobs.set(topicId, job)
       this.step(job)
     })
@@ -179,7 +184,7 @@ export class Resizer {
     if (hasNewLeader && this.now < (job.leaderWaitEndMs ??= this.now + LEADERSHIP_WAIT_MS_MAX))
       return
     const candidates = this.host.candidatesOf(`${topicId}/${topic.nextRange}`)
-    const plan = planResize(topic, valid, candidates)
+    const plan = planResize(topic, valid, candidates, job.moved)
     if (plan.children.some(({ replicas }) => replicas.length < policy.minInsyncReplicas)) {
       const message = `a new range of topic ${topic.name} needs ${policy.minInsyncReplicas} healthy brokers`
       throw new EastGuardError('NOT_ENOUGH_REPLICAS', message)

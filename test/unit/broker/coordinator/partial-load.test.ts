@@ -17,6 +17,7 @@ import { RecentPlacements } from '../../../../src/core/placement/recent-placemen
 import { newTopicId, shardOfTopic } from '../../../../src/model/cluster/shards.ts'
 import type { NodeId, TopicId } from '../../../../src/model/ids.ts'
 import { simLog } from '../../../../src/sim/ports/log.ts'
+import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import { writeMessage } from '../../../../src/wire/peer/codec.ts'
 import type { SegmentMessage } from '../../../../src/wire/peer/segments.ts'
 import { node, policy } from '../../../support/metadata.ts'
@@ -79,7 +80,11 @@ class Cluster {
     }
     const options = {
       nodeId,
-      ports: { clock: { monotonic: () => this.nowMs, wall: () => this.nowMs }, log: simLog() },
+      ports: {
+        clock: { monotonic: () => this.nowMs, wall: () => this.nowMs },
+        log: simLog(),
+        metrics: simMetrics(),
+      },
       metadata: {
         state: { nodes, cluster },
         localTopics: () => topics,
@@ -99,6 +104,7 @@ class Cluster {
       autoBalance: () => true,
       degraded: new DegradedBrokers(),
       replicas: {
+        sampleWork: () => undefined,
         sampleRates: () =>
           [...this.open].flatMap(([topicId, { segment, replicas }]) =>
             replicas[0] === nodeId ? { key: { topicId, range: 0, segment }, rate: RATE } : [],

@@ -115,6 +115,7 @@ export class Machine {
       unfitSegments: () => this.unfit(),
       isActive: () => this.isWriting,
       sampleRates: () => [],
+      sampleWork: () => undefined,
       ledShards: () => {
         const shards = new Set(this.led().map(({ topicId }) => shardOfTopic(topicId, SHARDS)))
         return [...shards].map((shard) => ({
