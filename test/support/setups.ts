@@ -70,6 +70,9 @@ export const KAFKA_CLUSTER: TestSetup = {
   }),
 }
 
+/** Required logins, and room for the connections of many clients. */
+export const SECURED_CROWD: TestSetup = { auth: REQUIRED, settings: { connectionsMax: 1000 } }
+
 const FULL_FREE_BYTES = 100 * MIB
 /** Settings under which `setDiskFull` has an effect. */
 export const WITH_RESERVE: Settings = { reserveBytes: 2 * FULL_FREE_BYTES }

@@ -14,7 +14,7 @@ import { connectKafka, RawClient } from '../../support/kafka/raw-client.ts'
 import { allVia, type Connections } from '../../support/kafka/raw-transaction.ts'
 import { kafkaListener, unsecured } from '../../support/setups.ts'
 import type { TestSetup } from '../../support/simulate.ts'
-import { errorIn } from '../listeners/kafka/support.ts'
+import { connectTo, errorIn } from '../listeners/kafka/support.ts'
 
 export const MECHANISM = 'SCRAM-SHA-512'
 export function securedKafka(
@@ -52,6 +52,13 @@ export async function scram(
 
 export async function loggedIn(cluster: Cluster, user: string): Promise<RawClient> {
   const client = await connectAnew(cluster)
+  assert.equal(await scram(client, user), 0)
+  return client
+}
+
+/** From the default client host, so that only the user tells such connections apart. */
+export async function connectAs(cluster: Cluster, user: string, host: string): Promise<RawClient> {
+  const client = await connectTo(cluster, host)
   assert.equal(await scram(client, user), 0)
   return client
 }

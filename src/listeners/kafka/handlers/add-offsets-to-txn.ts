@@ -10,7 +10,7 @@ export const addOffsetsToTxn: Handler = handler(
   async (request, session, { version }) => {
     const { broker, context } = session
     try {
-      await unlessStopping(session, () =>
+      await unlessStopping(session, request, () =>
         broker.transactions.addGroup(context, producerOf(request), request.groupId),
       )
       return {}

@@ -48,7 +48,7 @@ export const addPartitionsToTxn: Handler = handler(
         return KAFKA_ERROR.OPERATION_NOT_ATTEMPTED
       if (all.length > TRANSACTION_PARTITIONS_MAX) return KAFKA_ERROR.POLICY_VIOLATION
       const partitions = all.flatMap(({ target }) => target ?? [])
-      await unlessStopping(session, () =>
+      await unlessStopping(session, producer, () =>
         broker.transactions.addPartitions(context, producer, partitions),
       )
       return KAFKA_ERROR.NONE

@@ -38,7 +38,7 @@ export const consumerGroupHeartbeat: Handler = handler(
         return { memberId, memberEpoch, heartbeatIntervalMs: unknown.forMs, assignment: null }
     }
     try {
-      const result = await unlessStopping(session, () =>
+      const result = await unlessStopping(session, { group: request.groupId }, () =>
         broker.kafkaGroups.consumerHeartbeat(context, {
           group: request.groupId,
           memberId: request.memberId,

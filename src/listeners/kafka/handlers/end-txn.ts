@@ -10,7 +10,7 @@ const EPOCH_BUMP_VERSION = 5
 export const endTxn: Handler = handler(END_TXN, async (request, session, { version }) => {
   const { broker, context } = session
   try {
-    const { producerId, epoch } = await unlessStopping(session, () =>
+    const { producerId, epoch } = await unlessStopping(session, request, () =>
       broker.transactions.end(context, {
         ...producerOf(request),
         commit: request.committed,

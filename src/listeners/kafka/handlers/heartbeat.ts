@@ -7,7 +7,7 @@ import { type Handler, handler } from '../handler.ts'
 export const heartbeat: Handler = handler(HEARTBEAT, async (request, session) => {
   const { broker, context } = session
   try {
-    const status = await unlessStopping(session, () =>
+    const status = await unlessStopping(session, { group: request.groupId }, () =>
       broker.kafkaGroups.heartbeat(context, {
         ...request,
         group: request.groupId,

@@ -24,7 +24,7 @@ export const initProducerId: Handler = handler(
     // restart would keep the epoch, and its first batches would pass for duplicates.
     const isNew = producerId === -1 || (producerId === 0 && producerEpoch === 0)
     try {
-      const next = await unlessStopping(session, () =>
+      const next = await unlessStopping(session, { transactionalId }, () =>
         broker.transactions.init(context, {
           transactionalId,
           timeoutMs: Math.max(0, request.transactionTimeoutMs),

@@ -18,7 +18,7 @@ export const txnOffsetCommit: Handler = handler(
       try {
         const commit = { group, generationId, memberId, groupInstanceId, offsets }
         const { broker, context } = session
-        const status = await unlessStopping(session, () =>
+        const status = await unlessStopping(session, { group }, () =>
           broker.transactions.commitKafkaOffsets(context, producer, commit),
         )
         return KAFKA_ERROR[status]

@@ -5,17 +5,20 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { TransactionCoordinator } from '../../../../src/broker/transactions/coordinator.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { END_TXN } from '../../../../src/wire/kafka/messages/end-txn.ts'
 import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
 import { HEARTBEAT } from '../../../../src/wire/kafka/messages/heartbeat.ts'
 import { JOIN_GROUP } from '../../../../src/wire/kafka/messages/join-group.ts'
 import { SYNC_GROUP } from '../../../../src/wire/kafka/messages/sync-group.ts'
+import { addUser, groupGrant, REQUIRED, topicGrant } from '../../../support/access.ts'
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import { commitAs, groupId, RawConsumer } from '../../../support/kafka/raw-consumer.ts'
 import { allVia, RawTransaction } from '../../../support/kafka/raw-transaction.ts'
-import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { KAFKA_CLUSTER, SECURED_CROWD } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
+import { connectAs } from '../../auth/kafka-support.ts'
 import { assertError, connectTo, errorIn } from './support.ts'
 
 const DEFAULT_DRAIN = { settings: { drainTimeoutMs: 10_000 } }
@@ -31,9 +34,11 @@ type Caller = Pick<RawClient, 'call'>
 class CoordinatorClient {
   private readonly cluster: Cluster
   private readonly key: Key
+  private readonly user: string | undefined
   connection: RawClient
 
-  constructor(cluster: Cluster, key: Key, connection: RawClient) {
+  constructor(cluster: Cluster, key: Key, connection: RawClient, user?: string) {
+    this.user = user
     this.cluster = cluster
     this.key = key
     this.connection = connection
@@ -44,15 +49,20 @@ class CoordinatorClient {
       const response = await this.connection.call(api, body, version)
       if (errorIn(response) !== KAFKA_ERROR.NOT_COORDINATOR) return response
       await this.cluster.sleep(100)
-      this.connection = await findCoordinator(this.cluster, this.key, this.connection)
+      this.connection = await findCoordinator(this.cluster, this.key, this.connection, this.user)
     }
   }
 }
 
-async function findCoordinator(cluster: Cluster, key: Key, via: Caller): Promise<RawClient> {
+async function findCoordinator(
+  cluster: Cluster,
+  key: Key,
+  via: Caller,
+  user?: string,
+): Promise<RawClient> {
   const found = await via.call(FIND_COORDINATOR, key, 2)
   assertError(found, 'NONE')
-  return connectKafka(cluster, found)
+  return user === undefined ? connectKafka(cluster, found) : connectAs(cluster, user, found.host)
 }
 
 async function connect(cluster: Cluster, key: Key): Promise<RawClient> {
@@ -67,11 +77,11 @@ function stop({ brokers }: Cluster, { socket }: RawClient): Promise<unknown> {
   return (brokers.find(({ client }) => client.host === socket.remote.host) ?? assert.fail()).stop()
 }
 
-async function join(client: Caller) {
+async function join(client: Caller, group: string = groupId) {
   const protocols = [{ name: 'range' }]
-  const request = { groupId, sessionTimeoutMs: 30_000, protocolType: 'consumer', protocols }
+  const request = { groupId: group, sessionTimeoutMs: 30_000, protocolType: 'consumer', protocols }
   const { memberId, generationId } = await client.call(JOIN_GROUP, request, 3)
-  const member = { groupId, memberId, generationId }
+  const member = { groupId: group, memberId, generationId }
   assertError(await client.call(SYNC_GROUP, member, 3), 'NONE')
   return member
 }
@@ -194,3 +204,127 @@ test('a stopping coordinator does not wait for a client that handles leader chan
     await startProducer(cluster, client)
     assert.ok((await timed(cluster, () => stop(cluster, client))) < PERIOD_MS)
   }))
+
+test('a client whose next request comes just before the close is still sent on', () =>
+  simulate(KAFKA_CLUSTER, DEFAULT_DRAIN, async (cluster) => {
+    const first = await connect(cluster, TRANSACTION)
+    const client = new CoordinatorClient(cluster, TRANSACTION, first)
+    const producer = await startProducer(cluster, client)
+    const stopped = stop(cluster, first)
+    await cluster.sleep(5000)
+    assert.equal(await producer.addPartition(3), 'NONE')
+    await stopped
+    assert.equal(await producer.end('commit', 3), 'NONE')
+  }))
+
+test('a stopping broker that cannot hand over serves its members until it closes', () =>
+  simulate(
+    KAFKA_CLUSTER,
+    DEFAULT_DRAIN,
+    { settings: { defaultReplicationFactor: 3 } },
+    async (cluster) => {
+      const client = await connect(cluster, GROUP)
+      const member = await join(client)
+      cluster.kill(cluster.machines.findIndex(({ host }) => host !== client.socket.remote.host))
+      const stopped = stop(cluster, client)
+      const errors: number[] = []
+      while (!client.isEnded) {
+        errors.push((await client.call(HEARTBEAT, member)).errorCode)
+        await cluster.sleep(500)
+      }
+      await stopped
+      assert.deepEqual(new Set(errors), new Set([KAFKA_ERROR.NONE]))
+    },
+  ))
+
+/** The user may use the topic, and the group and transactional id of its own name. */
+async function addOwner(cluster: Cluster, name: string): Promise<void> {
+  const transactions = { ...topicGrant('produce', name), resource: 'transactional-id' } as const
+  await addUser(
+    cluster,
+    name,
+    topicGrant('produce', 't'),
+    groupGrant('consume', name),
+    transactions,
+  )
+}
+
+async function coordinatorAs(
+  cluster: Cluster,
+  user: string,
+  keyType: number,
+): Promise<CoordinatorClient> {
+  const key = { key: user, keyType }
+  const seed = await connectAs(cluster, user, brokerHost(0))
+  const connection = await findCoordinator(cluster, key, seed, user)
+  seed.socket.end()
+  return new CoordinatorClient(cluster, key, connection, user)
+}
+
+test('a stopping broker refuses each user in its own turn, and forwards only what it may do', () =>
+  simulate(KAFKA_CLUSTER, DEFAULT_DRAIN, { auth: REQUIRED }, async (cluster) => {
+    await cluster.admin.createTopic('t')
+    for (const user of ['ann', 'bob']) await addOwner(cluster, user)
+    const { connection: ann } = await coordinatorAs(cluster, 'ann', GROUP.keyType)
+    await cluster.sleep(1000)
+    const member = await join(ann, 'ann')
+    const producer = await RawTransaction.start(allVia(ann, 't', cluster.sleep), 'ann')
+    await producer.addPartition(3)
+    const bob = await connectAs(cluster, 'bob', ann.socket.remote.host)
+    const stopped = stop(cluster, ann)
+    await cluster.sleep(PERIOD_MS)
+    const abort = { ...producer.identity, committed: false }
+    for (const expected of ['NOT_COORDINATOR', 'NONE'] as const) {
+      assertError(await ann.call(HEARTBEAT, member), expected)
+      assertError(await bob.call(HEARTBEAT, member), 'GROUP_AUTHORIZATION_FAILED')
+    }
+    for (let i = 0; i < 2; i++)
+      assertError(await bob.call(END_TXN, abort, 3), 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
+    assert.equal(await producer.end('commit', 3), 'NONE')
+    await stopped
+  }))
+
+test('the producers and members of 80 users go on through a rolling restart [long]', () =>
+  simulate(
+    KAFKA_CLUSTER,
+    DEFAULT_DRAIN,
+    SECURED_CROWD,
+    { settings: { defaultReplicationFactor: 3 } },
+    async (cluster) => {
+      await cluster.admin.createTopic('t')
+      const users = Array.from({ length: 80 }, (_, i) => `user${i}`)
+      for (const user of users) await addOwner(cluster, user)
+      const senders = await Promise.all(
+        users.map(async (user, i): Promise<() => Promise<void>> => {
+          await cluster.sleep(i * 40)
+          const client = await coordinatorAs(cluster, user, i % 2)
+          await cluster.sleep(1000)
+          if (i % 2 === GROUP.keyType) {
+            const member = await join(client, user)
+            return async () => assertError(await client.call(HEARTBEAT, member), 'NONE')
+          }
+          const producer = await RawTransaction.start(allVia(client, 't', cluster.sleep), user)
+          return async () => {
+            assert.equal(await producer.addPartition(3), 'NONE')
+            assert.equal(await producer.end('commit', 3), 'NONE')
+          }
+        }),
+      )
+      let isRestarting = true
+      const restart = async (): Promise<void> => {
+        for (const broker of [0, 1, 2]) {
+          await cluster.sleep(PERIOD_MS)
+          await cluster.stop(broker)
+          await cluster.sleep(PERIOD_MS)
+          await cluster.start(broker)
+        }
+        isRestarting = false
+      }
+      const repeat = async (send: () => Promise<void>, i: number): Promise<void> => {
+        await cluster.sleep(i * 37)
+        while (isRestarting) await send().then(() => cluster.sleep(PERIOD_MS))
+        await send()
+      }
+      await Promise.all([restart(), ...senders.map(repeat)])
+    },
+  ))
