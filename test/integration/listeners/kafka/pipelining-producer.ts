@@ -15,6 +15,7 @@ import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { first } from '../../../support/kafka/partition.ts'
 import type { RawClient } from '../../../support/kafka/raw-client.ts'
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
+import { scram } from '../../auth/kafka-support.ts'
 
 const VERSION = 10
 
@@ -28,6 +29,7 @@ interface Options {
   readonly poolSize?: number
   /** Those of another host. */
   readonly ports?: ClientPorts
+  readonly user?: string
 }
 
 export class PipeliningProducer {
@@ -110,20 +112,26 @@ export class PipeliningProducer {
   }
 
   private async connect(address: Address): Promise<RawClient> {
-    const { software, ports } = this.options
+    const { software, ports, user } = this.options
     const client = await connectKafka(this.cluster, address, ports)
+    if (user !== undefined) assert.equal(await scram(client, user), 0)
     return software === undefined ? client : await client.identifyAs(software)
   }
 }
 
-export async function assertStored(cluster: Cluster, producer: PipeliningProducer): Promise<void> {
-  await producer.flush()
-  assert.deepEqual(producer.problems.slice(0, 3), [])
+/** Each partition must have one producer. */
+export async function assertStored(
+  cluster: Cluster,
+  ...producers: PipeliningProducer[]
+): Promise<void> {
+  for (const producer of producers) await producer.flush()
+  assert.deepEqual(producers.flatMap(({ problems }) => problems).slice(0, 3), [])
   await cluster.sleep(3000)
-  const stored = producer.sent.map((): number[] => [])
+  const sent: number[] = Object.assign([], ...producers.map((producer) => producer.sent))
+  const stored = sent.map((): number[] => [])
   for await (const { partition, value } of cluster.client.consumer({ topic: 't', stopAtEnd: true }))
     stored[partition]?.push(Number(Buffer.from(value ?? []).toString()))
-  const expected = producer.sent.map((length) => Array.from({ length }, (_, i) => i))
+  const expected = sent.map((length) => Array.from({ length }, (_, i) => i))
   assert.deepEqual(stored, expected)
 }
 

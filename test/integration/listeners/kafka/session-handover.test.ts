@@ -6,14 +6,18 @@ import { forEachConcurrently } from '../../../../src/base/concurrently.ts'
 import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
 import { groupPartition, OFFSETS_TOPIC } from '../../../../src/model/topic/system-topics.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
+import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
 import { HEARTBEAT } from '../../../../src/wire/kafka/messages/heartbeat.ts'
 import { JOIN_GROUP } from '../../../../src/wire/kafka/messages/join-group.ts'
 import { SYNC_GROUP } from '../../../../src/wire/kafka/messages/sync-group.ts'
+import { addUser, groupGrant, topicGrant } from '../../../support/access.ts'
 import type { RawClient } from '../../../support/kafka/raw-client.ts'
 import { coordinatorFor, groupId, RawConsumer } from '../../../support/kafka/raw-consumer.ts'
 import { errorName } from '../../../support/kafka/raw-transaction.ts'
-import { atLevel, KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { atLevel, KAFKA_CLUSTER, kafkaListener, SECURED_CROWD } from '../../../support/setups.ts'
 import { simulate, type TestSetup, timed } from '../../../support/simulate.ts'
+import { connectAs } from '../../auth/kafka-support.ts'
 import { startApp } from '../../groups/support.ts'
 import { repeating } from '../../tiering/backup-support.ts'
 import { connectTo } from './support.ts'
@@ -30,10 +34,11 @@ async function join(
   client: RawClient,
   kind: (typeof KINDS)[number],
   group: string = groupId,
+  consumerId: string = 'member',
 ): Promise<Heartbeat> {
   const instanceId = kind.startsWith('static') ? 'one' : null
   if (kind.endsWith('consumer')) {
-    const member = new RawConsumer(client, 'member', { instanceId })
+    const member = new RawConsumer(client, consumerId, { instanceId })
     assert.equal(await member.beat(), 'NONE')
     return (coordinator) => Object.assign(member, { client: coordinator }).beat()
   }
@@ -227,3 +232,52 @@ test("a native group's member evicts a dead peer on time, whatever moves in betw
     t.diagnostic(`evicted after ${Math.round(await eviction)} ms`)
     assertNear(await eviction, SESSION_MS - 1000, GRACE_MS)
   }))
+
+/** Classic members that join together get the same generation. */
+const ONE_REBALANCE: TestSetup = {
+  settings: (broker) => ({ kafka: kafkaListener(broker, { initialRebalanceDelayMs: 1000 }) }),
+}
+
+for (const kind of ['classic', 'consumer'] as const) {
+  test(`of 80 ${kind} members with their own users, only the dead half expires across moves [long]`, () =>
+    simulate(KAFKA_CLUSTER, REPLICATED, SECURED_CROWD, ONE_REBALANCE, async (cluster) => {
+      await cluster.admin.createTopic('t', { policy: { partitions: 80 } })
+      const users = namesOf(80)
+      for (const user of users)
+        await addUser(cluster, user, topicGrant('consume', 't'), groupGrant('consume', groupId))
+      await addUser(cluster, 'stranger', groupGrant('consume', 'other'))
+      await (await connectAs(cluster, 'admin', brokerHost(0))).call(
+        FIND_COORDINATOR,
+        { key: groupId },
+        0,
+      )
+      await cluster.sleep(1000)
+      const connectAll = async (names: readonly string[]): Promise<RawClient[]> => {
+        const { host } = cluster.broker(await coordinatorOf(cluster)).client
+        const clients: RawClient[] = []
+        for (const name of names) clients.push(await connectAs(cluster, name, host))
+        return clients
+      }
+      const heartbeats = await Promise.all(
+        (await connectAll(users)).map((client, i) => join(client, kind, groupId, users[i])),
+      )
+      const beat = async (from: number, names: readonly string[]) => {
+        const clients = await connectAll(names)
+        return new Set(
+          await Promise.all(clients.map(async (client, i) => heartbeats[from + i]?.(client))),
+        )
+      }
+      const expiries = Promise.all([untilExpired(cluster), untilExpired(cluster, 40)])
+      for (const step of [move, restartCoordinator, move, restartCoordinator]) {
+        await cluster.sleep(7000)
+        await step(cluster)
+        await cluster.sleep(500)
+        assert.deepEqual(await beat(0, users.slice(0, 40)), new Set(['NONE']))
+        // These must not renew the session of a dead member.
+        assert.deepEqual(await beat(40, ['stranger']), new Set(['GROUP_AUTHORIZATION_FAILED']))
+      }
+      for (const ms of await expiries) assertNear(ms, SESSION_MS + GRACE_MS)
+      await cluster.sleep(GRACE_MS)
+      assert.equal(expired(cluster), 40)
+    }))
+}
