@@ -26,7 +26,7 @@ export function faultTable(fault: Fault): string {
   const words = (harms: readonly Harm[] = []): string =>
     harms.map((harm) => HARMS[harm]).join(', ') || 'unharmed'
   return table(
-    ['client', 'mode', 'Kafka', 'EastGuard, at worst'],
+    ['client', 'mode', 'Kafka', 'EastGuard, as seen'],
     DEFAULT_ROWS.filter((row) => row.kafka?.[fault] !== undefined).map((row) => [
       row.client.title,
       row.mode,

@@ -80,6 +80,7 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { restart: ['missing', 'repeated'], kill: ['missing', 'repeated', 'errors'] },
+        eastguard: { kill: ['repeated'] },
       },
       idempotent: {
         kafka: { restart: ['missing', 'repeated'], kill: ['missing', 'errors'] },
@@ -92,7 +93,7 @@ const CLIENTS: readonly Client[] = [
       },
       group: {
         kafka: { restart: ['repeated', 'rejoins'], kill: ['repeated', 'rejoins'] },
-        eastguard: { restart: ['rejoins'] },
+        eastguard: { restart: ['rejoins'], kill: ['rejoins'] },
       },
       'safe-producer': {},
       'safe-transactions': {},
@@ -110,11 +111,11 @@ const CLIENTS: readonly Client[] = [
       idempotent: {},
       transactional: {
         kafka: { restart: ['errors', 'stalled'], kill: ['errors', 'died', 'stalled'] },
-        eastguard: { kill: ['errors', 'died'] },
+        eastguard: { restart: ['errors'], kill: ['errors', 'died'] },
       },
       group: {
         kafka: { restart: ['died'], kill: ['died'] },
-        eastguard: { kill: ['died'] },
+        eastguard: { restart: ['died'], kill: ['died'] },
       },
       'consumer-protocol': {
         kafka: { restart: ['died'], kill: ['died'] },
@@ -132,18 +133,22 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { restart: ['repeated', 'errors'], kill: ['repeated', 'errors'] },
+        eastguard: { kill: ['repeated', 'errors'] },
       },
       idempotent: {
         kafka: { restart: ['stalled'], kill: ['stalled'] },
       },
       transactional: {
         kafka: { restart: ['errors', 'died'], kill: ['errors', 'died'] },
+        eastguard: { kill: ['errors', 'died'] },
       },
       group: {
         kafka: { restart: ['repeated', 'died'], kill: ['died'] },
+        eastguard: { kill: ['died'] },
       },
       'consumer-protocol': {
         kafka: { restart: ['repeated', 'died'], kill: ['died'] },
+        eastguard: { kill: ['died'] },
       },
       'safe-producer': {},
       'safe-transactions': {},
@@ -157,6 +162,7 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { kill: ['repeated'] },
+        eastguard: { kill: ['repeated'] },
       },
       idempotent: {},
       transactional: {},
@@ -178,6 +184,7 @@ const CLIENTS: readonly Client[] = [
       idempotent: {},
       transactional: {
         kafka: { restart: ['errors'], kill: ['errors'] },
+        eastguard: { restart: ['errors'], kill: ['errors'] },
       },
       group: {},
     },
@@ -189,6 +196,7 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { kill: ['repeated'] },
+        eastguard: { kill: ['repeated'] },
       },
       idempotent: {},
       transactional: {},
@@ -209,6 +217,7 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { restart: ['repeated'], kill: ['repeated'] },
+        eastguard: { kill: ['repeated'] },
       },
       idempotent: {},
       transactional: {},
@@ -307,6 +316,7 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { kill: ['reordered', 'repeated'] },
+        eastguard: { kill: ['repeated'] },
       },
       idempotent: {},
       transactional: {},
