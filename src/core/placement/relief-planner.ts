@@ -78,10 +78,10 @@ export function planRelief(input: ReliefInput): readonly Handover[] {
     .map((range) => ({ range, transfer: wholeTransfer(range.partitions) }))
     .sort((a, b) => b.transfer.relief - a.transfer.relief)
   let moves = ifGains(evenOut(input, movable), MOVE_GAIN_MIN)
-  // One large range may leave its new leader the busier one, and still lower the peak.
-  for (const { range, transfer } of moves.peak < SATURATED ? [] : movable)
-    moves = lower(moves, ifGains(bestSingle(input, range, [transfer]), STEP_GAIN_MIN))
   if (moves.peak <= SATURATED - MOVE_GAIN_MIN) return moves.handovers
+  // One large range may leave its new leader the busier one, and still lower the peak.
+  for (const { range, transfer } of movable)
+    moves = lower(moves, ifGains(bestSingle(input, range, [transfer]), STEP_GAIN_MIN))
   let split = none
   for (const range of input.ranges.filter(({ maySplit }) => maySplit)) {
     const best = bestSingle(input, range, splitTransfers(range.partitions))

@@ -57,9 +57,7 @@ export function planSplit(
   const right = { range: range + 1, segment, firstPartition: at, endPartition }
   const same = withMinimum(sameReplicas(parent, context), context)
   const other = withMinimum(
-    moved === undefined
-      ? otherReplicas(parent, context)
-      : context.candidates.pick(moved.replicas.length, moved.replicas, moved.replicas[0]),
+    moved === undefined ? otherReplicas(parent, context) : sameReplicas(moved, context),
     context,
   )
   const movesLeft = moved?.side === 'left'
@@ -92,9 +90,12 @@ function withMinimum(
   return [...replicas, ...(candidates.substitutes?.() ?? [])].slice(0, policy.minInsyncReplicas)
 }
 
-function sameReplicas({ replicas, leader }: Parent, context: PlanContext): readonly NodeId[] {
+function sameReplicas(
+  { replicas }: Pick<Child, 'replicas'>,
+  context: PlanContext,
+): readonly NodeId[] {
   const count = Math.min(replicas.length, context.policy.replicationFactor)
-  return context.candidates.pick(count, replicas, leader)
+  return context.candidates.pick(count, replicas, replicas[0])
 }
 
 function otherReplicas({ replicas, leader }: Parent, context: PlanContext): readonly NodeId[] {

@@ -128,11 +128,12 @@ test('two saturated brokers do not both fill the room of a third', () =>
 
 test('a new coordinator keeps the ranges of a split by work apart', () =>
   withLoad({ brokers: 4 }, async (load, cluster) => {
-    await load.create('t', { mergeWindowMs: 8000 })
+    // Longer than the lull in which the clients wait for the crashed broker.
+    await load.create('t', { mergeWindowMs: 25_000 })
     load.produce({ topic: 't', rate: SATURATING })
     await untilRelieved(load)
     cluster.kill(cluster.logs.find(({ message }) => message === SPLIT)?.broker ?? assert.fail())
-    await cluster.sleep(40_000)
+    await cluster.sleep(45_000)
     assert.equal(load.count('merged two ranges'), 0)
   }))
 
@@ -146,3 +147,26 @@ test('below feature level 4, work splits nothing', () =>
 
 test('a broker that leads all the busy ones of 400 topics hands some over for good', () =>
   withLoad({}, (load) => assertHandedOver(load, 400)))
+
+for (const victim of ['leader', 'receiver'] as const) {
+  test(`a leader is relieved although the ${victim} crashes during the split`, () =>
+    withLoad({ brokers: 4 }, async (load, cluster) => {
+      await load.create('t')
+      const [leader = 0] = await load.leaders('t')
+      load.produce({ topic: 't', rate: SATURATING })
+      const planned = () => cluster.logs.findLast(({ message }) => message === SPLIT)
+      await cluster.sleep(35_000)
+      for (let ms = 0; ms < 30_000 && planned() === undefined; ms++) await cluster.sleep(1)
+      const receiver = cluster.indexOf(String(planned()?.fields?.['to']))
+      cluster.kill(victim === 'leader' ? leader : receiver)
+      await cluster.sleep(15_000)
+      const survivors = cluster.machines.filter(({ ready }) => ready)
+      const isRelieved = async (): Promise<boolean> =>
+        (await load.active('t')).length > 1 &&
+        survivors.every(
+          ({ metrics }) => (metrics.readGauge('eastguard_event_loop_utilization') ?? 1) < 0.75,
+        )
+      for (let s = 0; s < 105 && !(await isRelieved()); s++) await cluster.sleep(1000)
+      assert.ok(await isRelieved(), `the loads are ${load.loads}`)
+    }))
+}
