@@ -271,7 +271,7 @@ export async function untilRelieved(load: Loaded, withinMs: number = 120_000): P
     await cluster.sleep(1000)
   while (Math.max(...load.loads) >= 0.74 && cluster.now - startMs < withinMs)
     await cluster.sleep(1000)
-  assert.ok(cluster.now - startMs < withinMs, `the loads are ${load.loads}`)
+  assert.ok(cluster.now - startMs < withinMs, `the loads are ${load.loads.join()}`)
 }
 
 export async function assertNoChanges(load: Loaded, forMs: number): Promise<void> {
@@ -302,5 +302,5 @@ export async function assertHandedOver(load: Loaded, topics: number): Promise<vo
   // The balancer has time to even out the counts.
   await load.cluster.sleep(50_000)
   assert.deepEqual([load.count(MOVE), load.count(SPLIT)], [moves, 0])
-  assert.ok(Math.max(...load.loads) < 0.75, `the loads are ${load.loads}`)
+  assert.ok(Math.max(...load.loads) < 0.75, `the loads are ${load.loads.join()}`)
 }

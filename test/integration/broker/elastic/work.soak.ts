@@ -82,7 +82,7 @@ test('nothing changes while no other broker has room, and the split goes to the 
     await assertNoChanges(load, 50_000)
     load.background.delete(other)
     await sleep(45_000)
-    assert.deepEqual((await load.leaders('t')).toSorted(), [leader, other].toSorted())
+    assert.deepEqual(new Set(await load.leaders('t')), new Set([leader, other]))
   }))
 
 test('nothing changes for a leader with spare capacity, for a burst, or for a load that requests do not cause', () =>
@@ -123,7 +123,7 @@ test('two saturated brokers do not both fill the room of a third', () =>
       await sleep(1000)
       highest = Math.max(highest, load.loads[idle] ?? 0)
     }
-    assert.ok(highest < 0.75 && Math.max(...load.loads) < 0.75, `${highest}, ${load.loads}`)
+    assert.ok(highest < 0.75 && Math.max(...load.loads) < 0.75, `${highest}, ${load.loads.join()}`)
   }))
 
 test('a new coordinator keeps the ranges of a split by work apart', () =>
@@ -167,6 +167,6 @@ for (const victim of ['leader', 'receiver'] as const) {
           ({ metrics }) => (metrics.readGauge('eastguard_event_loop_utilization') ?? 1) < 0.75,
         )
       for (let s = 0; s < 105 && !(await isRelieved()); s++) await cluster.sleep(1000)
-      assert.ok(await isRelieved(), `the loads are ${load.loads}`)
+      assert.ok(await isRelieved(), `the loads are ${load.loads.join()}`)
     }))
 }

@@ -24,7 +24,7 @@ const ALL = numbers(12)
 /** Broker A. Each topic has one range of twelve partitions. */
 class Leader {
   load = 0.95
-  level = 4
+  readonly cluster = { featureLevel: 4 }
   autoBalance = true
   readonly others = new Map([
     [B, 0.2],
@@ -39,15 +39,10 @@ class Leader {
   readonly balancer: WorkBalancer
 
   constructor() {
-    const leader = this
     const options = {
       nodeId: A,
       ports: { clock: { monotonic: () => this.nowMs }, log: simLog(), metrics: simMetrics() },
-      metadata: {
-        get state() {
-          return { nodes: new Set([A, B, C, D]), cluster: { featureLevel: leader.level } }
-        },
-      },
+      metadata: { state: { nodes: new Set([A, B, C, D]), cluster: this.cluster } },
       shards: { count: 1, leaderOf: () => ({ node: C }) },
       autoBalance: () => this.autoBalance,
     } as unknown as ControlOptions
@@ -136,7 +131,7 @@ for (const [what, change] of Object.entries<(leader: Leader) => Partial<TopicPol
   'max_ranges is reached': () => ({ maxRanges: 1 }),
   'split_window_ms has not passed': () => ({ splitWindowMs: 600_000 }),
   'the leader has spare capacity': (leader) => void Object.assign(leader, { load: 0.7 }),
-  'the feature level is 3': (leader) => void Object.assign(leader, { level: 3 }),
+  'the feature level is 3': (leader) => void Object.assign(leader.cluster, { featureLevel: 3 }),
   'no other broker has room': (leader) => void leader.others.set(B, 0.8).set(C, 0.8),
   'no other broker reports its load': (leader) => leader.others.clear(),
 })) {
