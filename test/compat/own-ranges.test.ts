@@ -44,7 +44,9 @@ for (const release of releases(LEVEL_3)) {
       const found = PARTITIONS.map((): string[] => [])
       let ended = 0
       for await (const record of client.consumer({ topic, from: 'earliest', ...options })) {
-        found[record.partition]?.push(`${record.offset} ${Buffer.from(record.key ?? [])}`)
+        found[record.partition]?.push(
+          `${record.offset} ${Buffer.from(record.key ?? []).toString()}`,
+        )
         if (record.value?.length === 1 && ++ended === PARTITIONS.length && !options.stopAtEnd) break
       }
       return found
