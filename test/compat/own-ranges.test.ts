@@ -13,6 +13,7 @@ const topic = 'events'
 const PARTITIONS = [0, 1, 2, 3]
 const BUSY = 1
 const LARGE = 'x'.repeat(50_000)
+const KEPT_RECORDS = 44
 const TIMEOUT_MS = 60_000
 
 for (const release of releases(LEVEL_3)) {
@@ -54,7 +55,7 @@ for (const release of releases(LEVEL_3)) {
 
     const followed = Promise.all([read({}), read({ group: 'readers' })])
     for (let i = 0; i < 30; i++) await Promise.all([round(), send(BUSY, LARGE)])
-    const configEntries = [{ name: 'retention.bytes', value: '2200000' }]
+    const configEntries = [{ name: 'retention.bytes', value: `${KEPT_RECORDS * LARGE.length}` }]
     const resources = [{ type: kafkajs.ConfigResourceTypes.TOPIC, name: topic, configEntries }]
     await kafka.alterConfigs({ validateOnly: false, resources })
     await within(TIMEOUT_MS, 'a range per partition', async () => {
@@ -68,11 +69,17 @@ for (const release of releases(LEVEL_3)) {
     // The busy partition's log now starts in its own range, and the others' in the shared one.
     const ownFrom = sent[BUSY]?.length ?? 0
     for (let i = 0; i < 100; i++) await send(BUSY, LARGE)
-    const start = async (): Promise<number> =>
-      (await admin.describeTopic(topic)).logStartOffsets[BUSY] ?? 0
-    await within(TIMEOUT_MS, 'retention', async () => (await start()) > ownFrom + 30)
+    const lastStart = ownFrom + 100 - KEPT_RECORDS
+    let from = 0
+    await within(TIMEOUT_MS, 'retention has nothing left to drop', async () => {
+      const { ranges, logStartOffsets } = await admin.describeTopic(topic)
+      from = logStartOffsets[BUSY] ?? 0
+      const own = ranges.find((one) => one.state === 'active' && one.firstPartition === BUSY)
+      const starts = own?.segments.flatMap(({ firstOffsets }) => firstOffsets) ?? []
+      return from > ownFrom && !starts.some((offset) => offset > from && offset <= lastStart)
+    })
+    assert.ok(from <= lastStart, `the log starts at ${from}`)
     const kept = await read({ stopAtEnd: true })
-    const from = await start()
     assert.deepEqual(
       kept,
       sent.map((all, partition) => all.slice(partition === BUSY ? from : 0)),
