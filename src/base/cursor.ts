@@ -39,7 +39,7 @@ export class ByteReader {
     return this.end - this.at
   }
 
-  private take(length: number): number {
+  protected take(length: number): number {
     if (length > this.end - this.at) {
       throw new Truncated(`need ${length} bytes at position ${this.at}, ${this.end - this.at} left`)
     }
@@ -119,8 +119,9 @@ export class ByteWriter {
   private bytes: Uint8Array
   private length = 0
 
-  constructor(capacity: number = SMALL_BYTES) {
-    this.bytes = allocBytes(capacity)
+  /** Takes the initial capacity, or the memory to start in. */
+  constructor(initial: number | Uint8Array = SMALL_BYTES) {
+    this.bytes = typeof initial === 'number' ? allocBytes(initial) : initial
   }
 
   get size(): number {
@@ -179,12 +180,17 @@ export class ByteWriter {
     putHex(this.bytes, at, value)
     return this
   }
+  /** Writes nothing and returns false unless the string is ASCII. */
+  protected ascii(value: string): boolean {
+    const at = this.grow(value.length)
+    const isAscii = putAscii(this.bytes, at, value)
+    if (!isAscii) this.length = at
+    return isAscii
+  }
   text(value: string): this {
     if (value.length <= SHORT_TEXT) {
-      const at = this.grow(2 + value.length)
-      putU16(this.bytes, at, value.length)
-      if (putAscii(this.bytes, at + 2, value)) return this
-      this.length = at
+      if (this.u16(value.length).ascii(value)) return this
+      this.length -= 2
     }
     const bytes = utf8(value)
     if (bytes.length > 0xffff) throw new RangeError('a string is longer than 65,535 bytes')

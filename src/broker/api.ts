@@ -60,6 +60,7 @@ export {
   ORDERED_LEASE_WAIT_MS,
   type ProduceSink,
   type TransactionalWrite,
+  type Watcher,
 } from './common/sinks.ts'
 export type { MemoryBudget } from './memory/budget.ts'
 export {
@@ -74,7 +75,7 @@ export * from './memory/request-cost.ts'
 export type { TopicRef } from './metadata/topic-lookup.ts'
 export { STALE_METADATA_MS } from './range/leadership-terms.ts'
 export { endOf, hasTransactions } from './read/committed.ts'
-export type { FetchedPartition } from './read/fetch.ts'
+export type { FetchedPartition, FetchPart } from './read/fetch.ts'
 export type { PartitionReader } from './read/partition-reader.ts'
 export { memoryOf } from './read/response-memory.ts'
 export { ConsumeStream, type StreamSink } from './read/stream.ts'

@@ -14,15 +14,15 @@ const ORDERED = 'src/broker/forwarding/ordered'
 export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'a batch overtakes a failed first batch',
-    file: 'src/listeners/kafka/produce-pipeline.js',
-    find: 'this.mayBeFirst(at(slot))',
+    file: 'src/listeners/kafka/produce-submission.js',
+    find: 'this.owner.mayBeFirst(this.at(slot))',
     replace: 'true',
     judge: { file: RECORD_TESTS, test: 'cannot overtake' },
   },
   {
     name: 'an uncompressed batch overtakes a compressed one',
     file: 'src/listeners/kafka/produce-pipeline.js',
-    find: ' && this.submitted === undefined',
+    find: 'this.submitted !== undefined || ',
     replace: '',
     judge: { file: RECORD_TESTS, test: 'pipelined batches' },
   },

@@ -229,6 +229,11 @@ const REQUESTS: readonly Row[] = [
     '`REQUEST_TIMED_OUT` for the remaining batches, which clients retry',
   ],
   [
+    "partitions in a broker's fetch sessions",
+    `half of the [budget](../operate/sizing.md#memory) for consume streams, at ${size(constant('listeners/kafka/fetch-session', 'ITEM_BYTES'))} each`,
+    'the client gets no session, and its fetches cost time for every partition',
+  ],
+  [
     'topics that a Kafka Metadata request creates',
     constant('listeners/kafka/handlers/metadata', 'CREATIONS_MAX'),
     '`LEADER_NOT_AVAILABLE`, which clients retry',

@@ -2,7 +2,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
-import { Fetch, type FetchedPartition, type FetchLimits } from '../read/fetch.ts'
+import { Fetch, type FetchedPartition, type FetchLimits, type FetchPart } from '../read/fetch.ts'
 import type { ReadPosition, RecordsApi } from './records.ts'
 import type { RequestContext } from './request-context.ts'
 
@@ -30,33 +30,45 @@ export function startFetch(
   clock: Clock,
   query: FetchQuery,
 ): PendingFetch {
-  const maxBytes = Math.min(query.maxBytes, BYTES_MAX)
   let batchBytes = 0
   const parts = query.partitions.map((position) => {
     const cursor = records.openReader(context, position)
     if (!(cursor instanceof EastGuardError)) batchBytes = Math.max(batchBytes, cursor.batchBytesMax)
     return { cursor, maxBytes: position.maxBytes }
   })
-  const limits = {
-    maxWaitMs: Math.min(query.maxWaitMs, WAIT_MS_MAX),
-    minBytes: Math.min(query.minBytes, maxBytes),
-    maxBytes,
-    skipsGaps: query.skipsGaps ?? false,
-    isRotated: query.isRotated ?? false,
-    memory: query.memory,
-  }
   let fetch: Fetch
   return {
     result: new Promise((resolve) => {
-      fetch = new Fetch(clock, parts, limits, (partitions) => {
-        const hasError = partitions.some(({ error }) => error !== undefined)
-        records.observeFetch(clock.monotonic() - fetch.readStartMs, hasError)
-        resolve(partitions)
-      })
+      fetch = fetchParts(records, clock, parts, query, resolve)
       fetch.start()
     }),
-    resultBytesMax: maxBytes + batchBytes,
+    resultBytesMax: Math.min(query.maxBytes, BYTES_MAX) + batchBytes,
     finish: () => fetch.finish(),
     cancel: () => fetch.cancel(),
   }
+}
+
+/** For a caller that has opened the readers itself. It must start the result. */
+export function fetchParts(
+  records: RecordsApi,
+  clock: Clock,
+  parts: FetchPart[],
+  asked: FetchLimits,
+  done: (partitions: FetchedPartition[]) => void,
+): Fetch {
+  const maxBytes = Math.min(asked.maxBytes, BYTES_MAX)
+  const limits = {
+    maxWaitMs: Math.min(asked.maxWaitMs, WAIT_MS_MAX),
+    minBytes: Math.min(asked.minBytes, maxBytes),
+    maxBytes,
+    skipsGaps: asked.skipsGaps ?? false,
+    isRotated: asked.isRotated ?? false,
+    memory: asked.memory,
+  }
+  const fetch = new Fetch(clock, parts, limits, (partitions) => {
+    const hasError = partitions.some(({ error }) => error !== undefined)
+    records.observeFetch(clock.monotonic() - fetch.readStartMs, hasError)
+    done(partitions)
+  })
+  return fetch
 }

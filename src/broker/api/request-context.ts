@@ -11,6 +11,8 @@ export interface Principal {
   readonly method: string
   readonly tokenId: string | undefined
   readonly usedPassword: boolean
+  /** Returns another object after each change to the user, such as to its grants. */
+  currentUser?(): object | undefined
 }
 
 /** A listener that the configuration adds to the default ones. */

@@ -84,7 +84,9 @@ export class GuardedReader implements PartitionReader {
     this.reader.advance(entries)
   }
 
+  /** Throws if the grant was revoked since the last read, which no later sweep would notice. */
   watch(watcher: Watcher): void {
+    this.authorize()
     this.session.watchers.set(watcher, this.reader)
     if (this.throttledMs > 0) this.afterThrottle(() => watcher.wake())
     else this.reader.watch(watcher)
@@ -145,7 +147,9 @@ export class GuardedReader implements PartitionReader {
   committedEnd(): number {
     return this.reader.committedEnd()
   }
+  /** A fetch calls this instead of `next` when it has no room for records. */
   offsetError(): EastGuardError | undefined {
+    this.authorize()
     return this.reader.offsetError()
   }
 }

@@ -38,7 +38,8 @@ export class RoutedReader implements PartitionReader {
   private readonly remote: RemoteReads
   private readonly cursor: Cursor
   private readonly account: ReadAccount
-  private readonly openedMs: number
+  /** When it was opened or last stopped waiting. A fetch session keeps it for many fetches. */
+  private readingSinceMs: number
   /** The greatest high watermark reported by another broker. */
   private remoteEnd = 0
   private opening: Promise<void> | undefined
@@ -52,7 +53,7 @@ export class RoutedReader implements PartitionReader {
     this.cursor = cursor
     this.account = account
     const { router } = remote
-    this.openedMs = router.clock.monotonic()
+    this.readingSinceMs = router.clock.monotonic()
     const [leader] = openReplicas(cursor)
     if (leader === undefined || leader === router.calls.nodeId || router.isSkipped(leader)) return
     this.opening = this.loadEnd(leader)
@@ -146,6 +147,7 @@ export class RoutedReader implements PartitionReader {
   }
 
   unwatch(watcher: Watcher): void {
+    this.readingSinceMs = this.remote.router.clock.monotonic()
     this.cursor.unwatch(watcher)
     this.cancelWatch?.()
     this.cancelWatch = undefined
@@ -179,7 +181,10 @@ export class RoutedReader implements PartitionReader {
     const bytes = Math.max(1, Math.min(maxBytes, READ_BYTES_MAX))
     const what = `reading offset ${offset} in ${partitionName(cursor)}`
     const lastTimeoutMs = timedOutAt.get(this.account) ?? -Infinity
-    if (lastTimeoutMs > this.openedMs && router.clock.monotonic() - lastTimeoutMs < FAIL_FAST_MS)
+    if (
+      lastTimeoutMs > this.readingSinceMs &&
+      router.clock.monotonic() - lastTimeoutMs < FAIL_FAST_MS
+    )
       throw new EastGuardError('TIMEOUT', `${what} was skipped because another read timed out`)
     const read = router.run({
       what,

@@ -69,7 +69,15 @@ export class TopicRuntime {
     this.topic = topic
     // A leader's limits depend on the policy and the number of ranges.
     if (topic.policy !== before.policy || topic.nextRange !== before.nextRange)
-      return this.reconcileAll(false, before)
+      this.reconcileAll(false, before)
+    else this.reconcileChanged(before)
+    // A fetch session reports the log start offsets of its idle partitions too.
+    if (topic.logStartOffsets !== before.logStartOffsets)
+      for (const { watchers } of this.replicas.values()) watchers.wakeAll()
+  }
+
+  private reconcileChanged(before: Topic): void {
+    const { topic } = this
     for (const replica of this.replicas.values()) replica.topic = topic
     for (const { after } of rangeChanges(topic, before)) {
       if (after !== undefined && this.reconcile(after, false)) this.index(after, before)

@@ -26,6 +26,8 @@ export interface FetchedPartition {
   readonly highWatermark: number
   readonly logStart: number
   readonly entries: readonly Entry[]
+  /** Set if there was no room for its records, so that only its offsets were checked. */
+  readonly isUnread?: true
 }
 
 export interface FetchPart {
@@ -50,16 +52,16 @@ export interface FetchLimits {
 }
 
 interface Read {
-  readonly partitions: readonly FetchedPartition[]
+  readonly partitions: FetchedPartition[]
   /** The bytes that each part counts towards `minBytes`. */
-  readonly sizes: readonly number[]
+  readonly sizes: number[]
   readonly blocked: boolean
 }
 
 /** The records that a waiting fetch has counted: the size and the next offset of each part. */
 interface Counted {
-  readonly sizes: readonly number[]
-  readonly ends: readonly number[]
+  readonly sizes: number[]
+  readonly ends: number[]
 }
 
 interface PartRead {
@@ -83,9 +85,11 @@ export class Fetch implements Watcher {
   /** When the latest read began. Earlier time was spent waiting for records. */
   readStartMs = 0
   private readonly clock: Clock
-  private readonly parts: readonly FetchPart[]
+  private readonly parts: FetchPart[]
+  /** The parts that the next read adds to `parts`. */
+  private added: FetchPart[] = []
   private readonly limits: FetchLimits
-  private readonly done: (partitions: readonly FetchedPartition[]) => void
+  private readonly done: (partitions: FetchedPartition[]) => void
   private deadline: number
   private timer: Timer | undefined
   private running = false
@@ -99,9 +103,9 @@ export class Fetch implements Watcher {
 
   constructor(
     clock: Clock,
-    parts: readonly FetchPart[],
+    parts: FetchPart[],
     limits: FetchLimits,
-    done: (partitions: readonly FetchedPartition[]) => void,
+    done: (partitions: FetchedPartition[]) => void,
   ) {
     this.clock = clock
     this.parts = parts
@@ -111,7 +115,15 @@ export class Fetch implements Watcher {
   }
 
   start(): void {
-    void this.run()
+    const { minBytes, maxWaitMs } = this.limits
+    if (this.parts.length === 0 && minBytes > 0 && maxWaitMs > 0) this.wait([])
+    else void this.run()
+  }
+
+  /** The results follow the order of the parts, and lack those that were added after the last read. */
+  add(part: FetchPart): void {
+    this.added.push(part)
+    this.wake()
   }
 
   /** Stops waiting and completes with the records available now. */
@@ -139,8 +151,12 @@ export class Fetch implements Watcher {
   private async run(): Promise<void> {
     this.running = true
     do {
-      this.rerun = false
       this.release()
+      // The caller of `wake` may be in the middle of a commit, which may wake other parts too.
+      await Promise.resolve()
+      if (this.completed) return
+      this.rerun = false
+      this.takeAdded()
       this.readStartMs = this.clock.monotonic()
       if (this.counted !== undefined && this.readStartMs < this.deadline) {
         const isWaiting = await this.countNewRecords(this.counted)
@@ -173,6 +189,17 @@ export class Fetch implements Watcher {
     this.running = false
   }
 
+  private takeAdded(): void {
+    const { added, counted } = this
+    if (added.length === 0) return
+    this.added = []
+    for (const part of added) {
+      this.parts.push(part)
+      counted?.sizes.push(0)
+      counted?.ends.push(0)
+    }
+  }
+
   private isEnough(sizes: readonly number[]): boolean {
     if (sumOf(sizes) >= this.limits.minBytes) return true
     return this.parts.some(({ cursor, maxBytes }, i) => {
@@ -181,7 +208,7 @@ export class Fetch implements Watcher {
     })
   }
 
-  private complete(partitions: readonly FetchedPartition[]): void {
+  private complete(partitions: FetchedPartition[]): void {
     this.completed = true
     for (const [i, { cursor }] of this.parts.entries()) {
       if (!(cursor instanceof EastGuardError)) cursor.advance(partitions[i]?.entries ?? NO_ENTRIES)
@@ -348,11 +375,13 @@ export class Fetch implements Watcher {
     if (cursor instanceof EastGuardError) return failure(cursor, -1, -1)
     let highWatermark = -1
     try {
-      highWatermark = await cursor.highWatermark()
+      const end = cursor.highWatermark()
+      highWatermark = typeof end === 'number' ? end : await end
       if (maxBytes <= 0 || (hasEnough && cursor.isPaced === true)) {
         const outOfRange = cursor.offsetError()
         if (outOfRange !== undefined) throw outOfRange
-        return { error: undefined, highWatermark, logStart: cursor.logStart, entries: NO_ENTRIES }
+        const { logStart } = cursor
+        return { error: undefined, highWatermark, logStart, entries: NO_ENTRIES, isUnread: true }
       }
       // Cached entries are copies. Charge them before other woken fetches make theirs.
       const read = cursor.next(maxBytes)

@@ -13,7 +13,6 @@ import { Truncated } from '../../base/cursor.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import {
   ANY_CLIENT,
-  type Charge,
   disconnected,
   isHeavy,
   type RequestContext,
@@ -28,9 +27,11 @@ import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
 import { ClientConnection } from '../common/client-connection.ts'
 import { frameMemory, RequestReader } from '../common/request-reader.ts'
 import { CutOffRule } from './cut-off.ts'
+import { FetchSession } from './fetch-session.ts'
 import type { KafkaClientSession, Services } from './handler.ts'
+import { InFlight, type Outcomes } from './in-flight.ts'
 import { UNKNOWN_CLIENT } from './known-clients.ts'
-import { measure } from './requests.ts'
+import { measure } from './measured-request.ts'
 import { SaslState } from './sasl.ts'
 import { IDLE_MS_MAX } from './settings.ts'
 
@@ -39,18 +40,6 @@ const BACKLOG_BYTES_MAX = 64 * 1024
 const FRAME_BYTES_BEFORE_LOGIN = 8 * 1024
 /** A quota may be raised while a producer is throttled. */
 const THROTTLE_CHECK_MS = 1000
-
-interface InFlight {
-  readonly key: number
-  readonly startedMs: number
-  readonly isProduce: boolean
-  /** The size of the request, plus that of its response while it waits for earlier ones. */
-  bytes: number
-  readonly frameBytes: number
-  /** The memory of the decoded request. */
-  charge?: Charge
-  response?: readonly Uint8Array[]
-}
 
 interface ConnectionEvents {
   /** The broker is closing the connection because of the client's behaviour. */
@@ -93,6 +82,18 @@ export class KafkaConnection extends ClientConnection {
   private throttledUntil = Number.POSITIVE_INFINITY
   private readonly clientHash = new ClientHash()
   private readonly loginDeadline: number
+  private isAdvanceDue = false
+  private readonly outcomes: Outcomes = {
+    onResponse: (request, frame) => {
+      this.complete(request, frame)
+      this.release(request)
+      this.advanceSoon()
+    },
+    onFailure: (request, error) => {
+      this.release(request)
+      this.fail(error)
+    },
+  }
 
   constructor(services: Services, socket: Connection, events: ConnectionEvents) {
     super(socket, services.ports.clock, services.broker.memory)
@@ -126,6 +127,7 @@ export class KafkaConnection extends ClientConnection {
       sasl: new SaslState(login),
       cutOff: new CutOffRule(services, socket.remote.host),
       memory: this.memory,
+      fetches: new FetchSession({ context, memory: this.memory, ports: services.ports }),
       responseCharge: this.memory.charge('responses'),
       isPreparingBatches: false,
       client: UNKNOWN_CLIENT,
@@ -186,6 +188,7 @@ export class KafkaConnection extends ClientConnection {
     this.lingering = undefined
     this.hasDropped ||= this.inFlight.peek()?.isProduce === true
     this.delayed?.cancel()
+    this.session.fetches.clear()
     this.throttleTimer?.cancel()
     this.discardInput()
     this.memory.close()
@@ -271,13 +274,7 @@ export class KafkaConnection extends ClientConnection {
       this.backlog.shift()
       this.backlogBytes -= frameMemory(frame.length)
       if (isProduce) this.producesInBacklog--
-      this.start(frame, {
-        key,
-        startedMs: this.now(),
-        isProduce,
-        bytes: frame.length,
-        frameBytes: frame.length,
-      })
+      this.start(frame, new InFlight(this.outcomes, key, frame.length, this.now()))
       produced ||= isProduce
     }
     if (produced) this.session.broker.records.commit()
@@ -349,17 +346,11 @@ export class KafkaConnection extends ClientConnection {
   private start(frame: Uint8Array, request: InFlight): void {
     this.inFlight.push(request)
     this.inFlightBytes += request.bytes
-    let response: Promise<readonly Uint8Array[]>
     try {
-      response = this.run(frame, request)
+      this.run(frame, request)
     } catch (error) {
-      this.release(request)
-      return this.fail(error)
+      request.fail(error)
     }
-    response
-      .then((parts) => this.complete(request, parts))
-      .catch((error: unknown) => this.fail(error))
-      .finally(() => this.release(request))
   }
 
   private keepOrder(): void {
@@ -388,7 +379,7 @@ export class KafkaConnection extends ClientConnection {
     return this.session.client.resendsInOrder && !this.hasUsedNoAcks
   }
 
-  private run(frame: Uint8Array, request: InFlight): Promise<readonly Uint8Array[]> {
+  private run(frame: Uint8Array, request: InFlight): void {
     const measured = measure(this.session, frame)
     const user = this.session.context.principal?.name ?? ''
     if (measured.clientId !== undefined && this.clientHash.update(user, measured.clientId))
@@ -396,17 +387,21 @@ export class KafkaConnection extends ClientConnection {
     const charge = this.memory.charge(this.memory.poolFor(measured.bytes, measured.cost?.isPoll))
     request.charge = charge
     const mayStart = request.isProduce || this.startedSinceRead++ === 0 || this.memory.hasTimeLeft
-    if (mayStart && !isHeavy(measured.bytes) && charge.tryAdd(measured.bytes)) return measured.run()
+    if (mayStart && !isHeavy(measured.bytes) && charge.tryAdd(measured.bytes))
+      return measured.run(request)
+    measured.dropDecoded?.()
     this.awaitsMemory = true
-    const startLater = (): Promise<readonly Uint8Array[]> => {
+    const startLater = (): void => {
       if (this.phase === 'closed') throw disconnected()
-      const response = measured.run()
+      measured.run(request)
       this.awaitsMemory = false
       this.session.broker.records.commit()
-      this.advance()
-      return response
+      this.advanceSoon()
     }
-    return charge.add(measured.bytes).then(() => this.memory.inTurn(measured.bytes, startLater))
+    charge
+      .add(measured.bytes)
+      .then(() => this.memory.inTurn(measured.bytes, startLater))
+      .catch((error: unknown) => request.fail(error))
   }
 
   private release({ charge, frameBytes }: InFlight): void {
@@ -446,7 +441,24 @@ export class KafkaConnection extends ClientConnection {
     this.activeAt = this.now()
     const { cutOff } = this.session
     if (cutOff.closesAfter(request.key)) this.reject(cutOff.dismiss())
-    this.advance()
+  }
+
+  /** A response can come from within a commit, which must not be entered again by the next request. */
+  private advanceSoon(): void {
+    const isWaitingForInput =
+      this.phase === 'open' &&
+      this.backlog.size === 0 &&
+      !this.reader.isHolding &&
+      !this.hasHalfClosed &&
+      this.lingering === undefined
+    if (isWaitingForInput || this.phase === 'closed' || this.isAdvanceDue) return
+    this.isAdvanceDue = true
+    Promise.resolve()
+      .then(() => {
+        this.isAdvanceDue = false
+        if (this.phase !== 'closed') this.advance()
+      })
+      .catch((error: unknown) => this.fail(error))
   }
 
   private fail(error: unknown): void {
@@ -470,10 +482,14 @@ export class KafkaConnection extends ClientConnection {
 
   checkTimeouts(now: number): void {
     const { frameTimeoutMs, answerTimeoutMs } = this.session.settings
-    const { cutOff } = this.session
+    const { cutOff, fetches } = this.session
     const oldest = this.inFlight.peek()
     if (oldest?.isProduce && cutOff.abandonsProduce(oldest.startedMs, this.hasOnlySequences))
       return this.evict(cutOff.dismiss())
+    if (fetches.mustBeEvicted(now)) {
+      fetches.evict()
+      this.finishFetch()
+    }
     // Other clients may have released the memory whose lack stopped this one.
     if (this.backlog.size > 0) this.advance()
     const inactiveMs = this.inactiveMs(now)

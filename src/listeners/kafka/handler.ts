@@ -13,6 +13,7 @@ import { decodeRequest, encodeResponse, type RequestHeader } from '../../wire/ka
 import type { ApiSchema, RequestOf, ResponseOf } from '../../wire/kafka/schema.ts'
 import { costOf } from './costs.ts'
 import type { CutOffRule, Dismissals } from './cut-off.ts'
+import type { FetchSession } from './fetch-session.ts'
 import type { ClientTraits } from './known-clients.ts'
 import type { SaslState } from './sasl.ts'
 import type { DescribedSettings, KafkaSettings, RequestLimits } from './settings.ts'
@@ -45,6 +46,7 @@ export interface KafkaClientSession extends Services {
   readonly sasl: SaslState
   readonly cutOff: CutOffRule
   readonly memory: ClientMemory
+  readonly fetches: FetchSession
   /** Covers the response of the current request. The connection releases it. */
   readonly responseCharge: Charge
   /** Whether the batches of a Produce request that has started have not all reached the broker. */
@@ -63,11 +65,27 @@ export interface KafkaClientSession extends Services {
   close(reason: string): void
 }
 
-export interface Handler {
+/** Takes the outcome of one request, exactly once and possibly before its handler returns. */
+export interface Reply {
+  /** Takes the response frame, which is empty if no response is due. */
+  send(frame: readonly Uint8Array[]): void
+  /** Closes the connection. */
+  fail(error: unknown): void
+}
+
+export interface Handler<Request = unknown> {
   readonly api: ApiSchema
   readonly cost: RequestCost
-  /** Resolves with the response frame. Throws Truncated synchronously for a malformed request. */
-  run(session: KafkaClientSession, header: RequestHeader): Promise<readonly Uint8Array[]>
+  /** Throws Truncated. */
+  decode(header: RequestHeader): Request
+  run(request: Request, session: KafkaClientSession, header: RequestHeader, reply: Reply): void
+}
+
+export function replyWith(reply: Reply, frame: Promise<readonly Uint8Array[]>): void {
+  frame.then(
+    (parts) => reply.send(parts),
+    (error: unknown) => reply.fail(error),
+  )
 }
 
 /** Builds a large response from what the handler has looked up. It may be called again. */
@@ -85,40 +103,45 @@ export function handler<A extends ApiSchema>(
     header: RequestHeader,
   ) => NoInfer<ResponseOf<A> | Promise<ResponseOf<A> | Deferred<ResponseOf<A>> | undefined>>,
   buildOf?: (request: RequestOf<A>, header: RequestHeader) => BuildKind | undefined,
-): Handler {
+): Handler<RequestOf<A>> {
   const cost = costOf(api)
   return {
     api,
     cost,
-    run(session, header) {
+    decode: (header) => decodeRequest(api, header),
+    run(request, session, header, reply) {
       const { memory, responseCharge } = session
-      const request = decodeRequest(api, header)
       const build = buildOf?.(request, header) ?? cost.build
       const encode = async (result: Awaited<ReturnType<typeof respond>>): Promise<Uint8Array[]> => {
         if (result === undefined) return []
         return encodeResponse(api, header, typeof result === 'function' ? await result() : result)
       }
       if (build === 'query' || build === 'status') {
-        return memory.buildResponse(build, responseCharge, async () =>
-          encode(await respond(request, session, header)),
-        )
+        const query = async (): Promise<Uint8Array[]> =>
+          encode(await respond(request, session, header))
+        return replyWith(reply, memory.buildResponse(build, responseCharge, query))
       }
-      return Promise.resolve(respond(request, session, header)).then((result) =>
+      const frame = Promise.resolve(respond(request, session, header)).then((result) =>
         build === undefined
           ? encode(result)
           : memory.buildResponse(build, responseCharge, () => encode(result)),
       )
+      replyWith(reply, frame)
     },
   }
 }
 
 /** Returns an accessor for state that a handler keeps per connection. */
-export function perSession<T>(
+export function perSession<T extends object>(
   create: (session: KafkaClientSession) => T,
 ): (session: KafkaClientSession) => T {
   const states = new WeakMap<KafkaClientSession, T>()
   return (session) => {
-    if (!states.has(session)) states.set(session, create(session))
-    return states.get(session) as T
+    let state = states.get(session)
+    if (state === undefined) {
+      state = create(session)
+      states.set(session, state)
+    }
+    return state
   }
 }

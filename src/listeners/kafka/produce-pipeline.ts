@@ -2,27 +2,25 @@
 // topics are submitted synchronously. Others are prepared first, and later requests wait for them.
 
 import { fromHex } from '../../base/bytes.ts'
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { nextTurn } from '../../base/timing.ts'
-import {
-  type Charge,
-  KEY_HASH_MAX,
-  type ProduceSink,
-  type TransactionalWrite,
-} from '../../broker/api.ts'
+import { type Charge, KEY_HASH_MAX } from '../../broker/api.ts'
 import { mayHaveMoved, type TopicView } from '../../model/topic/metadata.ts'
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
-import {
-  batchFailure,
-  isCompressed,
-  type ValidatedRequest,
-  validateCompressed,
-} from './batch-validation.ts'
+import { isCompressed, type ValidatedRequest, validateCompressed } from './batch-validation.ts'
 import { type Failure, failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 import { mapInChunks } from './items.ts'
-import { type SequencedBatch, SequenceGaps } from './sequence-gaps.ts'
+import {
+  Deadlines,
+  type PartitionWrite,
+  type ProduceCall,
+  Submission,
+  type SubmissionOwner,
+} from './produce-submission.ts'
+import { SequenceGaps } from './sequence-gaps.ts'
 import { findTopic, openSegment } from './topics.ts'
 
 /** A connection with more failed producers than this is closed. */
@@ -42,38 +40,16 @@ const RETRIABLE: ReadonlySet<number> = new Set([
   KAFKA_ERROR.KAFKA_STORAGE_ERROR,
 ])
 
-const TIMED_OUT = failure(
-  'REQUEST_TIMED_OUT',
-  'the batch was not acknowledged in time, and may still be stored',
-)
-
-/** One partition's batch, with its outcome once `run` has resolved. */
-export interface PartitionWrite extends SequencedBatch {
-  /** Undefined while the topic has not been found. */
-  view: TopicView | undefined
-  failed: Failure | undefined
-  baseOffset: number
-  /** Set if it was refused because its predecessor may be on its way to a former leader. */
-  mayHaveOvertaken?: true
-}
-
-interface WriteOptions {
-  readonly acks: number
-  /** When the request times out, on the monotonic clock. */
-  readonly deadline: number
-  readonly version: number
-  readonly transaction: TransactionalWrite | undefined
-}
-
 /** The state that the batches of one request share. */
 interface Preparation extends ValidatedRequest {
   readonly topics: Map<string, Promise<TopicView | Failure>>
 }
 
-export class ProducePipeline {
+export class ProducePipeline implements SubmissionOwner {
   private readonly session: KafkaClientSession
   private readonly gaps = new SequenceGaps()
   private readonly gapsCharge: Charge
+  private readonly deadlines: Deadlines
   private readonly decompressions = new PrioritySemaphore(DECOMPRESSIONS_MAX)
   /** Resolves when all earlier requests have been submitted. Undefined if they already are. */
   private submitted: Promise<unknown> | undefined
@@ -81,41 +57,46 @@ export class ProducePipeline {
   constructor(session: KafkaClientSession) {
     this.session = session
     this.gapsCharge = session.memory.lastingCharge('streams')
+    this.deadlines = new Deadlines(session.ports.clock)
   }
 
-  async run(writes: readonly PartitionWrite[], options: WriteOptions): Promise<void> {
-    const unprepared = writes.filter(
-      ({ view, failed, batch }) =>
-        failed === undefined && (view === undefined || isCompressed(batch)),
-    )
-    // The connection commits after all requests of a received chunk.
-    if (unprepared.length === 0 && this.submitted === undefined && writes.length <= SUBMIT_MAX)
-      return await this.submit(writes, options)
+  /** The connection commits after all requests of a received chunk. */
+  run(call: ProduceCall): void {
+    const { writes } = call
+    if (this.submitted !== undefined || writes.length > SUBMIT_MAX || writes.some(needsPreparing))
+      return this.runPrepared(call)
+    const submission = new Submission(this, call)
+    this.submit(submission, 0, writes.length)
+    this.deadlines.add(submission)
+  }
+
+  private runPrepared(call: ProduceCall): void {
+    const { writes } = call
     const shared: Preparation = {
-      version: options.version,
+      version: call.version,
       topics: new Map(),
       decompressedBytes: 0,
     }
     const prepared = mapInChunks(
       this.session,
-      unprepared,
+      writes.filter(needsPreparing),
       (write) => this.prepare(write, shared),
       true,
     )
     const submitted = Promise.all([prepared, this.submitted]).then(async () => {
-      const stored: Promise<void>[] = []
+      const submission = new Submission(this, call)
       for (let at = 0; at < writes.length; at += SUBMIT_MAX) {
         if (at > 0) await nextTurn(this.session.ports.clock)
-        stored.push(this.submit(writes.slice(at, at + SUBMIT_MAX), options))
+        this.submit(submission, at, Math.min(at + SUBMIT_MAX, writes.length))
         this.session.broker.records.commit()
       }
       if (this.submitted === submitted) this.submitted = undefined
       this.session.isPreparingBatches = this.submitted !== undefined
-      return stored
+      this.deadlines.add(submission)
     })
     this.submitted = submitted
     this.session.isPreparingBatches = true
-    await Promise.all(await submitted)
+    submitted.catch((error: unknown) => call.onFailure(error))
   }
 
   private async prepare(write: PartitionWrite, shared: Preparation): Promise<void> {
@@ -139,63 +120,43 @@ export class ProducePipeline {
         : failureOf(denial, 'NOT_LEADER_OR_FOLLOWER')
   }
 
-  private submit(
-    writes: readonly PartitionWrite[],
-    { acks, deadline, transaction }: WriteOptions,
-  ): Promise<void> {
-    const { broker, context, ports } = this.session
-    return new Promise((resolve) => {
-      let pending = writes.length
-      if (pending === 0) return resolve()
-      const timeoutMs = Math.max(0, Math.ceil(deadline - this.now()))
-      const isSettled = writes.map(() => false)
-      const at = (slot: number): PartitionWrite => writes[slot] as PartitionWrite
-      const settle = (slot: number, failed?: Failure): void => {
-        if (isSettled[slot] === true) return
-        isSettled[slot] = true
-        if (failed === undefined) this.gaps.onStored(at(slot))
-        else this.onFailed(at(slot), failed)
-        if (--pending > 0) return
-        timer?.cancel()
-        this.gapsCharge.set(Math.min(this.gapsCharge.bytes, this.gaps.size * GAP_BYTES))
-        resolve()
+  private submit(submission: Submission, from: number, to: number): void {
+    const { broker, context } = this.session
+    const { writes, acks, deadline, transaction } = submission.call
+    const timeoutMs = Math.max(0, Math.ceil(deadline - this.now()))
+    for (let slot = from; slot < to; slot++) {
+      const { view, failed, partition, batch } = writes[slot] as PartitionWrite
+      if (view === undefined || failed !== undefined) {
+        submission.settle(slot, failed)
+        continue
       }
-      const expire = (): void => {
-        for (const slot of writes.keys()) settle(slot, TIMED_OUT)
-      }
-      // An appended batch has no time-out of its own: it waits for its replicas or for a roll.
-      const timer = acks === 0 ? undefined : ports.clock.after(timeoutMs, expire)
-      const sink: ProduceSink = {
-        produced(slot, offset) {
-          at(slot).baseOffset = offset
-          settle(slot)
-        },
-        refused: (slot, code, message) =>
-          settle(slot, batchFailure(at(slot).batch, { code, message })),
-        allowsAnyFirstSequence: (slot) => this.mayBeFirst(at(slot)),
-      }
-      for (const [slot, { view, failed, partition, batch }] of writes.entries()) {
-        if (view === undefined || failed !== undefined) {
-          settle(slot, failed)
-          continue
-        }
-        const request = {
-          topicIdBytes: fromHex(view.topicId),
-          topicIdAt: 0,
-          partition,
-          batch,
-          leastKeyHash: 0,
-          greatestKeyHash: KEY_HASH_MAX,
-          acks,
-          timeoutMs,
-          deadline: 0,
-          sink,
-          slot,
-          continuesRequest: slot > 0,
-        }
-        broker.records.produce(context, transaction ? { transaction, ...request } : request)
-      }
-    })
+      broker.records.produce(context, {
+        topicIdBytes: idBytesOf(view),
+        topicIdAt: 0,
+        partition,
+        batch,
+        leastKeyHash: 0,
+        greatestKeyHash: KEY_HASH_MAX,
+        acks,
+        timeoutMs,
+        deadline: 0,
+        sink: submission,
+        slot,
+        transaction,
+        continuesRequest: slot > 0,
+      })
+    }
+  }
+
+  onSettled(write: PartitionWrite, failed: Failure | undefined): void {
+    if (failed === undefined) this.gaps.onStored(write)
+    else this.onFailed(write, failed)
+    if (this.gapsCharge.bytes > 0)
+      this.gapsCharge.set(Math.min(this.gapsCharge.bytes, this.gaps.size * GAP_BYTES))
+  }
+
+  onComplete(submission: Submission): void {
+    this.deadlines.delete(submission)
   }
 
   /**
@@ -203,7 +164,7 @@ export class ProducePipeline {
    * is refused once, after which the client sends its oldest unacknowledged batch. For other clients,
    * the broker waits until former leaders have forwarded their batches.
    */
-  private mayBeFirst(write: PartitionWrite): boolean {
+  mayBeFirst(write: PartitionWrite): boolean {
     const { view, partition } = write
     if (this.gaps.has(write)) return !this.gaps.isAfterGap(write, this.now())
     const hasMoved = view !== undefined && mayHaveMoved(view, openSegment(view, partition))
@@ -228,4 +189,14 @@ export class ProducePipeline {
   private now(): number {
     return this.session.ports.clock.monotonic()
   }
+}
+
+function needsPreparing({ view, failed, batch }: PartitionWrite): boolean {
+  return failed === undefined && (view === undefined || isCompressed(batch))
+}
+
+const idBytes = new WeakMap<TopicView, Uint8Array>()
+
+function idBytesOf(view: TopicView): Uint8Array {
+  return getOrAdd(idBytes, view, () => fromHex(view.topicId))
 }

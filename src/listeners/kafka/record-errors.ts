@@ -9,7 +9,7 @@ import { hasRecordRules, type RecordRule, recordRule } from '../../model/topic/r
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import { failure } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
-import type { PartitionWrite } from './produce-pipeline.ts'
+import type { PartitionWrite } from './produce-submission.ts'
 
 /** Per request. A client fails the unlisted records of a batch too, with a general error. */
 const RECORD_ERRORS_MAX = 1000

@@ -1,17 +1,13 @@
 // The handler table. ApiVersions advertises exactly these APIs, at their schemas' versions.
 
-import { EastGuardError } from '../../base/errors.ts'
-import { checkDecodedBytes, decodedBytes, type RequestCost } from '../../broker/api.ts'
-import { decodeHeader, measureRequest } from '../../wire/kafka/frame.ts'
-import { API_VERSIONS } from '../../wire/kafka/messages/api-versions.ts'
-import type { Handler, KafkaClientSession } from './handler.ts'
+import type { Handler } from './handler.ts'
 import { addOffsetsToTxn } from './handlers/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from './handlers/add-partitions-to-txn.ts'
 import { alterClientQuotas } from './handlers/alter-client-quotas.ts'
 import { alterConfigs } from './handlers/alter-configs.ts'
 import { alterPartitionReassignments } from './handlers/alter-partition-reassignments.ts'
 import { alterUserScramCredentials } from './handlers/alter-user-scram-credentials.ts'
-import { apiVersions, unsupportedApiVersions } from './handlers/api-versions.ts'
+import { apiVersions } from './handlers/api-versions.ts'
 import { consumerGroupDescribe } from './handlers/consumer-group-describe.ts'
 import { consumerGroupHeartbeat } from './handlers/consumer-group-heartbeat.ts'
 import { createAcls } from './handlers/create-acls.ts'
@@ -113,40 +109,3 @@ const SERVED: readonly Handler[] = [
 export const HANDLERS: ReadonlyMap<number, Handler> = new Map(
   [apiVersions(SERVED), ...SERVED].map((served) => [served.api.key, served]),
 )
-
-/** Decoded text, and the copies in error messages and in the response. */
-const BYTES_PER_TEXT_BYTE = 4
-
-export interface MeasuredRequest {
-  readonly cost: RequestCost | undefined
-  /** The memory that the request needs besides its frame. */
-  readonly bytes: number
-  readonly clientId?: string
-  /** Throws Truncated. */
-  run(): Promise<readonly Uint8Array[]>
-}
-
-/** Throws if the request is malformed, unsupported or lacks a login: these have no response. */
-export function measure(session: KafkaClientSession, frame: Uint8Array): MeasuredRequest {
-  if (session.sasl.phase === 'bare-tokens')
-    return { cost: undefined, bytes: 0, run: () => session.sasl.bareStep(frame) }
-  const header = decodeHeader(frame)
-  const { key, version } = header
-  session.sasl.admit(key)
-  const served = HANDLERS.get(key)
-  if (served === undefined) {
-    throw new EastGuardError('UNKNOWN_OPERATION', `API key ${key} is not supported`)
-  }
-  const { api, cost } = served
-  const [min, max] = api.versions
-  if (version >= min && version <= max) {
-    const { elements, textBytes } = measureRequest(api, header)
-    const bytes = decodedBytes(cost, elements, BYTES_PER_TEXT_BYTE * textBytes)
-    checkDecodedBytes(session.broker.memory.limits, api.name, bytes)
-    return { cost, bytes, clientId: header.clientId ?? '', run: () => served.run(session, header) }
-  }
-  if (key === API_VERSIONS.key)
-    return { cost, bytes: 0, run: () => Promise.resolve(unsupportedApiVersions(header)) }
-  const message = `${api.name} version ${version} is not supported, only ${min} to ${max}`
-  throw new EastGuardError('UNSUPPORTED_VERSION', message)
-}

@@ -33,7 +33,7 @@ export class SequenceGaps {
 
   /** Whether a batch of the same producer and partition has failed, and none was stored since. */
   has(sent: SequencedBatch): boolean {
-    return this.gaps.has(keyOf(sent))
+    return this.gaps.size > 0 && this.gaps.has(keyOf(sent))
   }
 
   /** Whether an earlier batch of the same producer and partition awaits its retry. */

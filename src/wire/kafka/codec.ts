@@ -1,7 +1,7 @@
 // Compiles a schema into a reader and a writer for one version, on first use.
 
 import { assert } from '../../base/assert.ts'
-import { EMPTY, toHex } from '../../base/bytes.ts'
+import { EMPTY } from '../../base/bytes.ts'
 import { readItems, Truncated } from '../../base/cursor.ts'
 import { type KafkaReader, KafkaWriter } from './primitives.ts'
 import {
@@ -63,7 +63,7 @@ const PRIMITIVES: Readonly<Record<string, Codec>> = {
   int8: fixed(
     1,
     0,
-    (r) => (r.u8() << 24) >> 24,
+    (r) => r.i8(),
     (w, n) => w.u8(n),
   ),
   int16: fixed(
@@ -99,7 +99,7 @@ const PRIMITIVES: Readonly<Record<string, Codec>> = {
   uuid: fixed(
     16,
     ZERO_UUID,
-    (r) => toHex(r.raw(16)),
+    (r) => r.uuid(),
     (w, id) => w.hex(id),
   ),
   string: {

@@ -4,6 +4,7 @@
 //   response  i32 size │ i32 correlation id │ tags │ body
 
 import { totalLength } from '../../base/bytes.ts'
+import { allocTransient } from '../../base/slab.ts'
 import { decode, encode, skip } from './codec.ts'
 import { API_VERSIONS } from './messages/api-versions.ts'
 import { KafkaReader, KafkaWriter } from './primitives.ts'
@@ -34,14 +35,16 @@ export function decodeHeader(frame: Uint8Array): RequestHeader {
   }
 }
 
-/** Throws Truncated. */
-export function decodeRequest<A extends ApiSchema>(
-  api: A,
-  { version, rest }: RequestHeader,
-): RequestOf<A> {
+/** Returns the header's reader, positioned at the body. Throws Truncated. */
+export function startRequest(api: ApiSchema, { version, rest }: RequestHeader): KafkaReader {
   rest.flexible = isFlexible(api, version)
-  if (rest.flexible) rest.taggedFields()
-  return decode<A['request']>(rest, api.request, version)
+  rest.endStruct()
+  return rest
+}
+
+/** Throws Truncated. */
+export function decodeRequest<A extends ApiSchema>(api: A, header: RequestHeader): RequestOf<A> {
+  return decode<A['request']>(startRequest(api, header), api.request, header.version)
 }
 
 /** Counts what `decodeRequest` would allocate. Throws Truncated. */
@@ -51,22 +54,36 @@ export function measureRequest(
 ): Pick<KafkaReader, 'elements' | 'textBytes'> {
   const r = new KafkaReader(rest.bytes, rest.at, rest.end)
   r.flexible = isFlexible(api, version)
-  if (r.flexible) r.taggedFields()
+  r.endStruct()
   skip(r, api.request, version)
   return r
 }
 
-export function encodeResponse<A extends ApiSchema>(
-  api: A,
+/** Writes the header of a response whose body will probably fit in `bytes`. */
+export function startResponse(
+  api: ApiSchema,
   { version, correlationId }: Pick<RequestHeader, 'version' | 'correlationId'>,
-  response: ResponseOf<A>,
-): Uint8Array[] {
-  const w = new KafkaWriter().u32(0).i32(correlationId)
+  bytes?: number,
+): KafkaWriter {
+  const w = new KafkaWriter(bytes === undefined ? undefined : allocTransient(bytes))
+  w.u32(0).i32(correlationId)
   w.flexible = isFlexible(api, version)
   // A client reads the ApiVersions response before it knows which versions the broker supports.
-  if (w.flexible && api.key !== API_VERSIONS.key) w.uvarint(0)
-  encode<A['response']>(w, api.response, version, response)
+  return api.key === API_VERSIONS.key ? w : w.endStruct()
+}
+
+export function finishResponse(w: KafkaWriter): Uint8Array[] {
   const parts = w.parts()
   w.setU32(0, totalLength(parts) - 4)
   return parts
+}
+
+export function encodeResponse<A extends ApiSchema>(
+  api: A,
+  header: Pick<RequestHeader, 'version' | 'correlationId'>,
+  response: ResponseOf<A>,
+): Uint8Array[] {
+  const w = startResponse(api, header)
+  encode<A['response']>(w, api.response, header.version, response)
+  return finishResponse(w)
 }

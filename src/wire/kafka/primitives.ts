@@ -1,7 +1,15 @@
 // Kafka's primitive encodings. Classic versions prefix a value with a signed length, -1 for null.
 // Flexible versions use an unsigned varint of the length plus one.
 
-import { fromUtf8, getI64, toSafeInteger, totalLength, utf8 } from '../../base/bytes.ts'
+import {
+  fromUtf8,
+  getAscii,
+  getI64,
+  toHex,
+  toSafeInteger,
+  totalLength,
+  utf8,
+} from '../../base/bytes.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 
 /** Array elements and tagged fields per message. A one-byte element decodes to a whole object. */
@@ -9,6 +17,16 @@ export const ELEMENTS_MAX = 250_000
 const STRING_BYTES_MAX = 0x7fff
 /** Smaller batches are cheaper to copy than to pass to the socket separately. */
 const BY_REFERENCE_BYTES_MIN = 1024
+
+/** Up to this length, which covers topic names, ASCII is converted faster by hand. */
+const SHORT_TEXT_MAX = 256
+
+/** The bytes of the batches that `KafkaWriter.records` copies. */
+export function copiedBytes(batches: readonly Uint8Array[]): number {
+  let bytes = 0
+  for (const { length } of batches) if (length < BY_REFERENCE_BYTES_MIN) bytes += length
+  return bytes
+}
 
 /** Throws only Truncated. */
 export class KafkaReader extends ByteReader {
@@ -18,18 +36,26 @@ export class KafkaReader extends ByteReader {
   /** The bytes of the strings read so far. */
   textBytes = 0
 
+  i8(): number {
+    return (this.u8() << 24) >> 24
+  }
+
   i16(): number {
     return (this.u16() << 16) >> 16
   }
 
   /** Clamps instead of failing, because clients send Long.MAX_VALUE to mean "no limit". */
   override i64(): number {
-    return toSafeInteger(getI64(this.raw(8), 0))
+    return toSafeInteger(getI64(this.bytes, this.take(8)))
   }
 
   f64(): number {
     const { buffer, byteOffset } = this.raw(8)
     return new DataView(buffer, byteOffset).getFloat64(0)
+  }
+
+  uuid(): string {
+    return toHex(this.raw(16))
   }
 
   uvarint(): number {
@@ -45,6 +71,14 @@ export class KafkaReader extends ByteReader {
   /** The length of an array or a byte string; negative for null. */
   lengthPrefix(): number {
     return this.flexible ? this.uvarint() - 1 : this.i32()
+  }
+
+  /** The length of an array that cannot be null. Its elements may then be allocated. */
+  arrayLength(field: string): number {
+    const count = this.lengthPrefix()
+    if (count < 0) throw new Truncated(`${field} is null`)
+    this.reserve(count)
+    return count
   }
 
   /** Negative for null. */
@@ -64,9 +98,10 @@ export class KafkaReader extends ByteReader {
   string(): string | null {
     const length = this.stringLength()
     if (length < 0) return null
-    const bytes = this.raw(length)
+    const from = this.take(length)
+    const ascii = length <= SHORT_TEXT_MAX ? getAscii(this.bytes, from, this.at) : undefined
     try {
-      return fromUtf8(bytes)
+      return ascii ?? fromUtf8(this.bytes.subarray(from, this.at))
     } catch (cause) {
       throw new Truncated('a string is not UTF-8', { cause })
     }
@@ -80,6 +115,11 @@ export class KafkaReader extends ByteReader {
     if (this.elements > ELEMENTS_MAX) {
       throw new Truncated(`the message has more than ${ELEMENTS_MAX} elements`)
     }
+  }
+
+  /** Skips a struct's tagged fields, if this version has any. */
+  endStruct(): void {
+    if (this.flexible) this.taggedFields()
   }
 
   /** Skips the tagged fields that `read` leaves unread. */
@@ -119,9 +159,21 @@ export class KafkaWriter extends ByteWriter {
 
   string(value: string | null): this {
     if (value === null) return this.flexible ? this.u8(0) : this.u16(0xffff)
+    const { size } = this
+    if (value.length <= SHORT_TEXT_MAX && this.stringLength(value.length).ascii(value)) return this
+    this.truncate(size)
     const bytes = utf8(value)
     if (bytes.length > STRING_BYTES_MAX) throw new RangeError('a string exceeds 32,767 bytes')
-    return (this.flexible ? this.uvarint(bytes.length + 1) : this.u16(bytes.length)).raw(bytes)
+    return this.stringLength(bytes.length).raw(bytes)
+  }
+
+  private stringLength(length: number): this {
+    return this.flexible ? this.uvarint(length + 1) : this.u16(length)
+  }
+
+  /** Ends a struct without tagged fields. */
+  endStruct(): this {
+    return this.flexible ? this.u8(0) : this
   }
 
   records(batches: readonly Uint8Array[]): void {
@@ -135,6 +187,7 @@ export class KafkaWriter extends ByteWriter {
   /** The encoded bytes, interleaved with the batches that were not copied. */
   parts(): Uint8Array[] {
     const bytes = this.finish()
+    if (this.references.length === 0) return [bytes]
     const parts: Uint8Array[] = []
     let from = 0
     for (const { at, batch } of this.references) {

@@ -1,156 +1,256 @@
-// Fetch without sessions: the session id is always 0, so clients send every partition each time.
+// Reads the partitions that the connection's fetch session has as active. An idle partition that
+// becomes active while the request waits joins it.
 
 import { totalLength } from '../../../base/bytes.ts'
+import { EastGuardError } from '../../../base/errors.ts'
 import {
   disconnected,
   endOf,
   type FetchedPartition,
+  type FetchPart,
+  fetchParts,
   hasTransactions,
   type ReadSpan,
-  startFetch,
 } from '../../../broker/api.ts'
-import { batchCodec } from '../../../model/batch/header.ts'
+import type { TopicView } from '../../../model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
+import {
+  decodeFetch,
+  encodeFetched,
+  type FetchRequest,
+  type PartitionResponse,
+} from '../../../wire/kafka/fetch-codec.ts'
+import { encodeResponse, type RequestHeader } from '../../../wire/kafka/frame.ts'
 import { FETCH } from '../../../wire/kafka/messages/fetch.ts'
-import type { RequestOf } from '../../../wire/kafka/schema.ts'
 import { Brokers } from '../brokers.ts'
+import { costOf } from '../costs.ts'
 import { currentEpoch } from '../epochs.ts'
-import { type PartitionRead, type PartitionResponse, planFetch } from '../fetch-plan.ts'
-import { withLeaderEpochs, withoutEmptyBatches } from '../fetched-batches.ts'
-import { type Handler, handler, type KafkaClientSession, perSession } from '../handler.ts'
-import { isolationOf } from '../isolation.ts'
-import { traitsByFetch } from '../known-clients.ts'
-import { checkRole } from '../leader-check.ts'
+import type { Failure } from '../errors.ts'
+import type { PartitionRead } from '../fetch-partition.ts'
+import { type Planning, planFetch } from '../fetch-plan.ts'
+import { listResponses, readResponse, withoutRecords } from '../fetch-response.ts'
+import { type Handler, type KafkaClientSession, replyWith } from '../handler.ts'
 import { staleFetchesOf } from '../stale-fetches.ts'
-import { localTopic, topicFailure } from '../topics.ts'
+import { localTopic } from '../topics.ts'
 
-type Request = RequestOf<typeof FETCH>
+type Aborts = PartitionResponse['abortedTransactions']
 
-const ZSTD_VERSION = 10
+export const fetchRecords: Handler<FetchRequest> = {
+  api: FETCH,
+  cost: costOf(FETCH),
+  decode: decodeFetch,
+  run(request, session, header, reply) {
+    const errorCode = session.fetches.begin(request, header.version)
+    if (errorCode !== KAFKA_ERROR.NONE) reply.send(encodeResponse(FETCH, header, { errorCode }))
+    else replyWith(reply, new FetchCall(request, session, header).run())
+  },
+}
 
-const rotationOf = perSession(() => ({ fetches: 0 }))
+class FetchCall implements Planning {
+  readonly session: KafkaClientSession
+  readonly brokers: Brokers
+  readonly version: number
+  readonly rack: string
+  private readonly request: FetchRequest
+  private readonly header: RequestHeader
+  /** In the order of the results. */
+  private reads: PartitionRead[] = []
 
-export const fetchRecords: Handler = handler(FETCH, async (request, session, { version }) => {
-  if (request.sessionId !== 0 && request.sessionEpoch > 0)
-    return { errorCode: KAFKA_ERROR.FETCH_SESSION_ID_NOT_FOUND }
-  const brokers = new Brokers(session)
-  const isolation = isolationOf(request)
-  const topics = await planFetch(session, brokers, request, version)
-  const all = topics.flatMap(({ reads }) => reads)
-  await readAll(session, request, version, all)
-  const isListed = ({ isHeld, currentLeaderEpoch }: PartitionRead): boolean =>
-    !isHeld ||
-    all.length === 1 ||
-    !traitsByFetch(session.client, version, currentLeaderEpoch).reservesListedPartitions
-  const responses = topics.map(({ asked, reads }) => ({
-    topic: asked.topic,
-    topicId: asked.topicId,
-    partitions: reads.filter(isListed).map(({ ref, partition, response }) => ({
-      partitionIndex: partition,
-      highWatermark: -1,
-      lastStableOffset: response?.highWatermark,
-      abortedTransactions: isolation === 'stable' && !response?.errorCode ? [] : null,
-      records: [],
-      currentLeader: brokers.currentLeader(ref, partition, response?.errorCode ?? KAFKA_ERROR.NONE),
-      ...response,
-    })),
-  }))
-  const hasMoved = responses.some(({ partitions }) => partitions.some((each) => each.currentLeader))
-  return { responses, nodeEndpoints: hasMoved ? brokers.nodes() : undefined }
-})
-
-async function readAll(
-  session: KafkaClientSession,
-  request: Request,
-  version: number,
-  all: readonly PartitionRead[],
-): Promise<void> {
-  const readable = all.filter(({ response }) => response === undefined)
-  if (readable.length === 0) return
-  // Each fetch starts at another partition, so that a busy one cannot starve the rest. The extra
-  // step after each round keeps a client's own rotation from cancelling this one.
-  const fetches = rotationOf(session).fetches++
-  const start = (fetches + Math.floor(fetches / readable.length)) % readable.length
-  const partitions = [...readable.slice(start), ...readable.slice(0, start)]
-  const mayWait = all.every((read) => read.response === undefined && read.maxBytes > 0)
-  const result = await poll(
-    session,
-    partitions,
-    request,
-    mayWait ? Math.max(0, request.maxWaitMs) : 0,
-  )
-  const servesSome = result.some(({ error }) => error === undefined)
-  const stale: ReadSpan[] = []
-  const spans: ReadSpan[] = []
-  let bytes = 0
-  for (const [index, outcome] of result.entries()) {
-    const read = partitions[index] as PartitionRead
-    const fetched = servesSome ? withoutStoreError(outcome) : outcome
-    const response =
-      read.isolation === 'stable' && hasTransactions(fetched.entries)
-        ? await responseWithAborts(session, read, fetched, version)
-        : responseTo(session, read, fetched, version)
-    const size = totalLength(response.records ?? [])
-    // Only the first batch of a response may exceed the client's limit.
-    const fits = bytes === 0 || bytes + size <= request.maxBytes
-    if (fits) bytes += size
-    read.response = withBounds(session, read, fits ? response : { ...response, records: [] })
-    if (!fits || size === 0) continue
-    const { partition, offset } = read
-    const span = { topicId: read.topicId, partition, offset, endOffset: endOf(fetched.entries) }
-    spans.push(span)
-    if (hasOldEpoch(session, read)) stale.push(span)
+  constructor(request: FetchRequest, session: KafkaClientSession, header: RequestHeader) {
+    this.request = request
+    this.session = session
+    this.header = header
+    this.brokers = new Brokers(session)
+    this.version = header.version
+    this.rack = request.rackId
   }
-  if (spans.length > 0) session.cutOff.onRecords()
-  staleFetchesOf(session).onFetch(stale)
-  if (session.client.overlapsFetches) session.broker.records.endFetch(session.context, spans)
-}
 
-async function poll(
-  session: KafkaClientSession,
-  reads: readonly PartitionRead[],
-  { minBytes, maxBytes }: Request,
-  maxWaitMs: number,
-): Promise<readonly FetchedPartition[]> {
-  const { broker, context, ports } = session
-  const limits = session.client.overlapsFetches
-    ? await broker.records.beginFetch(context, reads)
-    : undefined
-  const held = limits?.held
-  if (held !== undefined) for (const read of reads) read.isHeld = held.has(read)
-  const holdsSome = held !== undefined && held.size > 0
-  const pending = startFetch(broker.records, context, ports.clock, {
-    partitions: holdsSome
-      ? reads.map((read) => (read.isHeld ? { ...read, maxBytes: 0 } : read))
-      : reads,
-    minBytes: Math.min(minBytes, maxBytes),
-    maxBytes: Math.max(1, maxBytes),
-    maxWaitMs: Math.min(maxWaitMs, limits?.waitMsMax ?? Infinity),
-    // Kafka has no error for lost records.
-    skipsGaps: true,
-    isRotated: true,
-    memory: session.responseCharge,
-  })
-  return await new Promise((resolve, reject) => {
-    void pending.result.then(resolve)
-    session.delay({
-      isFetch: true,
-      finish: () => pending.finish(),
-      cancel() {
-        pending.cancel()
-        reject(disconnected())
-      },
+  async run(): Promise<readonly Uint8Array[]> {
+    const { session } = this
+    const { fetches } = session
+    const planned = planFetch(this)
+    if (planned !== undefined) await planned
+    if (session.memory.isClosed) throw disconnected()
+    const mayWait = fetches.active.every((read) => read.response === undefined && read.getsRecords)
+    const refused = mayWait ? 0 : fetches.active.filter(({ response }) => response).length
+    if (refused < fetches.partitionCount) {
+      const waitMsMax = session.client.overlapsFetches ? await this.holdBack() : Infinity
+      const results = await this.poll(mayWait ? Math.min(this.request.maxWaitMs, waitMsMax) : 0)
+      const aborts = this.needsAborts(results) ? await this.findAborts(results) : undefined
+      this.answerAll(results, aborts)
+    }
+    const parts = this.encode()
+    fetches.end()
+    return parts
+  }
+
+  /** Marks the partitions that another broker may be delivering. Returns the limit of the wait. */
+  private async holdBack(): Promise<number> {
+    const { broker, context, fetches } = this.session
+    const reads: PartitionRead[] = []
+    for (const topic of fetches.topics.values())
+      for (const read of topic.reads.values()) if (read.response === undefined) reads.push(read)
+    const { held, waitMsMax } = await broker.records.beginFetch(context, reads)
+    if (held.size === 0) return waitMsMax
+    for (const read of reads) {
+      read.isHeld = held.has(read)
+      if (read.isHeld) read.wake()
+    }
+    return waitMsMax
+  }
+
+  private poll(maxWaitMs: number): Promise<FetchedPartition[]> {
+    const { session } = this
+    const { broker, ports, fetches } = session
+    const { minBytes, maxBytes } = this.request
+    if (session.memory.isClosed) throw disconnected()
+    this.reads = rotated(
+      fetches.active.filter(({ response }) => response === undefined),
+      fetches.serial - 1,
+    )
+    const parts = this.reads.map((read) => this.partOf(read))
+    const limits = {
+      minBytes: Math.min(minBytes, maxBytes),
+      maxBytes: Math.max(1, maxBytes),
+      maxWaitMs: Math.max(0, maxWaitMs),
+      // Kafka has no error for lost records.
+      skipsGaps: true,
+      isRotated: true,
+      memory: session.responseCharge,
+    }
+    return new Promise((resolve, reject) => {
+      const fetch = fetchParts(broker.records, ports.clock, parts, limits, (results) => {
+        fetches.onActive = undefined
+        resolve(results)
+      })
+      fetches.onActive = (read) => {
+        this.reads.push(read)
+        fetch.add(this.partOf(read))
+      }
+      fetch.start()
+      session.delay({
+        isFetch: true,
+        finish: () => fetch.finish(),
+        cancel() {
+          fetch.cancel()
+          reject(disconnected())
+        },
+      })
     })
-  })
+  }
+
+  private partOf(read: PartitionRead): FetchPart {
+    const { broker, context } = this.session
+    const cursor = read.reader ?? broker.records.openReader(context, read)
+    if (!(cursor instanceof EastGuardError)) read.reader = cursor
+    return { cursor, maxBytes: read.maxBytes }
+  }
+
+  private needsAborts(results: readonly FetchedPartition[]): boolean {
+    const isStable = this.session.fetches.isolation === 'stable'
+    return isStable && results.some(({ entries }) => hasTransactions(entries))
+  }
+
+  /** Shortens the results whose aborts are not all known, and fails those for which none are. */
+  private async findAborts(results: FetchedPartition[]): Promise<Aborts[]> {
+    const { records } = this.session.broker
+    const found: Aborts[] = []
+    for (const [i, fetched] of results.entries()) {
+      if (!hasTransactions(fetched.entries)) continue
+      try {
+        const { topicId } = this.reads[i] as PartitionRead
+        const { entries, aborts } = await records.findAborts(topicId, fetched.entries)
+        results[i] = { ...fetched, entries }
+        found[i] = aborts
+      } catch (error) {
+        if (!(error instanceof EastGuardError)) throw error
+        results[i] = { ...fetched, error }
+      }
+    }
+    return found
+  }
+
+  private answerAll(results: readonly FetchedPartition[], aborts: Aborts[] | undefined): void {
+    const { session, reads } = this
+    const { fetches } = session
+    const hasIdle = fetches.active.length < fetches.partitionCount
+    const servesSome = hasIdle || results.some(({ error }) => error === undefined)
+    const stale: ReadSpan[] = []
+    const spans: ReadSpan[] = []
+    let bytes = 0
+    let topic: TopicView | Failure | undefined
+    for (let i = 0; i < results.length; i++) {
+      const read = reads[i] as PartitionRead
+      const result = results[i] as FetchedPartition
+      if (read.topic !== reads[i - 1]?.topic) topic = localTopic(session, read.topic.ref)
+      const fetched = servesSome ? withoutStoreError(result) : result
+      const response = readResponse(session, this.version, read, topic, fetched, aborts?.[i])
+      const size = totalLength(response.records)
+      // Only the first batch of a response may exceed the client's limit.
+      const fits = bytes === 0 || bytes + size <= this.request.maxBytes
+      read.response = fits ? response : withoutRecords(response)
+      if (topic !== read.view || !mayBecomeIdle(read, result)) read.reader = undefined
+      if (!fits || size === 0) continue
+      bytes += size
+      const { topicId, partition, offset } = read
+      const span = { topicId, partition, offset, endOffset: endOf(fetched.entries) }
+      spans.push(span)
+      if (hasOldEpoch(read, topic as TopicView)) stale.push(span)
+    }
+    if (spans.length > 0) session.cutOff.onRecords()
+    staleFetchesOf(session).onFetch(stale)
+    if (session.client.overlapsFetches) session.broker.records.endFetch(session.context, spans)
+  }
+
+  private encode(): Uint8Array[] {
+    const { session, header, brokers } = this
+    const { id: sessionId, active } = session.fetches
+    let hasMoved = false
+    for (const read of active) {
+      const { response, topic, partition } = read
+      const currentLeader =
+        response && brokers.currentLeader(topic.ref, partition, response.errorCode)
+      if (response === undefined || currentLeader === undefined) continue
+      read.response = { ...response, currentLeader }
+      hasMoved = true
+    }
+    const responses = listResponses(session, this.version)
+    return hasMoved
+      ? encodeResponse(FETCH, header, { sessionId, responses, nodeEndpoints: brokers.nodes() })
+      : encodeFetched(header, sessionId, responses)
+  }
 }
 
-function hasOldEpoch(
-  session: KafkaClientSession,
-  { ref, partition, currentLeaderEpoch }: PartitionRead,
+/**
+ * Each fetch starts at another partition, so that a busy one cannot starve the rest. The extra step
+ * after each round keeps a client's own rotation from cancelling this one.
+ */
+function rotated(reads: PartitionRead[], fetches: number): PartitionRead[] {
+  if (reads.length <= 1) return reads
+  const start = (fetches + Math.floor(fetches / reads.length)) % reads.length
+  return [...reads.slice(start), ...reads.slice(0, start)]
+}
+
+/** Whether the next fetch would have nothing to report unless the partition's reader wakes it. */
+function mayBecomeIdle(
+  read: PartitionRead,
+  { error, highWatermark, isUnread }: FetchedPartition,
 ): boolean {
-  const topic = currentLeaderEpoch < 0 ? undefined : localTopic(session, ref)
-  if (topic === undefined || 'errorCode' in topic) return false
-  return currentLeaderEpoch < (currentEpoch(topic, partition) ?? 0)
+  const { reader } = read
+  if (reader === undefined || error !== undefined || read.response?.errorCode !== KAFKA_ERROR.NONE)
+    return false
+  if (isUnread === true || read.isMisdirected || reader.offset !== highWatermark) return false
+  try {
+    // A commit since the read has woken nobody.
+    return reader.committedEnd() === highWatermark
+  } catch (failure) {
+    if (!(failure instanceof EastGuardError)) throw failure
+    return false
+  }
+}
+
+function hasOldEpoch({ partition, currentLeaderEpoch }: PartitionRead, topic: TopicView): boolean {
+  return currentLeaderEpoch >= 0 && currentLeaderEpoch < (currentEpoch(topic, partition) ?? 0)
 }
 
 /**
@@ -159,63 +259,4 @@ function hasOldEpoch(
  */
 function withoutStoreError(fetched: FetchedPartition): FetchedPartition {
   return fetched.error?.detail['isOffloaded'] === true ? { ...fetched, error: undefined } : fetched
-}
-
-async function responseWithAborts(
-  session: KafkaClientSession,
-  read: PartitionRead,
-  fetched: FetchedPartition,
-  version: number,
-): Promise<PartitionResponse> {
-  try {
-    const { entries, aborts } = await session.broker.records.findAborts(
-      read.topicId,
-      fetched.entries,
-    )
-    const response = responseTo(session, read, { ...fetched, entries }, version)
-    return response.errorCode ? response : { abortedTransactions: aborts, ...response }
-  } catch (error) {
-    return topicFailure(read.ref, error, 'NOT_LEADER_OR_FOLLOWER')
-  }
-}
-
-/** A read reports only the end at which it stopped: the high watermark or the last stable offset. */
-function withBounds(
-  { broker }: KafkaClientSession,
-  { topicId: id, partition, isolation }: PartitionRead,
-  response: PartitionResponse,
-): PartitionResponse {
-  const { highWatermark: end, logStartOffset = 0 } = response
-  const bounds = end === undefined ? undefined : broker.records.transactionBounds(id, partition)
-  if (end === undefined || bounds === undefined) return response
-  if (isolation === 'stable')
-    return {
-      ...response,
-      lastStableOffset: end,
-      highWatermark: Math.max(end, bounds.highWatermark),
-    }
-  const lastStableOffset = Math.min(end, Math.max(logStartOffset, bounds.stableOffset))
-  return { ...response, lastStableOffset }
-}
-
-function responseTo(
-  session: KafkaClientSession,
-  { ref, partition, currentLeaderEpoch, preferredReadReplica, divergingEpoch }: PartitionRead,
-  { error, entries, highWatermark, logStart: logStartOffset }: FetchedPartition,
-  version: number,
-): PartitionResponse {
-  if (error !== undefined) return topicFailure(ref, error, 'NOT_LEADER_OR_FOLLOWER')
-  if (entries.length === 0)
-    return { highWatermark, logStartOffset, preferredReadReplica, divergingEpoch }
-  const batches = withoutEmptyBatches(entries.map(({ batch }) => batch))
-  if (version < ZSTD_VERSION && batches.some((batch) => batchCodec(batch) === 'zstd')) {
-    return { errorCode: KAFKA_ERROR.UNSUPPORTED_COMPRESSION_TYPE }
-  }
-  // Segments may have been rolled or compacted while the fetch waited.
-  const topic = localTopic(session, ref) ?? { errorCode: KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER }
-  if ('errorCode' in topic) return topic
-  // The client may already be checking its position with a new leader, see stale-fetches.ts.
-  const errorCode = checkRole(session, topic, { partition, currentLeaderEpoch }, 'replica')
-  if (errorCode === KAFKA_ERROR.FENCED_LEADER_EPOCH) return { errorCode }
-  return { highWatermark, logStartOffset, records: withLeaderEpochs(topic, partition, batches) }
 }

@@ -1,5 +1,5 @@
 import { EMPTY } from '../../../base/bytes.ts'
-import { ACKS_ALL } from '../../../broker/api.ts'
+import { ACKS_ALL, type TransactionalWrite } from '../../../broker/api.ts'
 import {
   BATCH_HEADER_BYTES,
   baseOffset as baseOffsetOf,
@@ -12,12 +12,22 @@ import {
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { topicNameFault } from '../../../model/topic/name.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
+import { encodeResponse, type RequestHeader } from '../../../wire/kafka/frame.ts'
 import { PRODUCE } from '../../../wire/kafka/messages/produce.ts'
+import { decodeProduce, encodeStored, type StoredBatch } from '../../../wire/kafka/produce-codec.ts'
 import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { Brokers } from '../brokers.ts'
+import { costOf } from '../costs.ts'
 import { type Failure, failure } from '../errors.ts'
-import { type Handler, handler, type KafkaClientSession, perSession } from '../handler.ts'
-import { type PartitionWrite, ProducePipeline } from '../produce-pipeline.ts'
+import {
+  type Handler,
+  type KafkaClientSession,
+  perSession,
+  type Reply,
+  replyWith,
+} from '../handler.ts'
+import { ProducePipeline } from '../produce-pipeline.ts'
+import { type PartitionWrite, type ProduceCall, TIMEOUT_MS_MIN } from '../produce-submission.ts'
 import { addRecordErrors } from '../record-errors.ts'
 import { localTopic } from '../topics.ts'
 
@@ -26,8 +36,6 @@ type PartitionResponse = Item<Item<ResponseOf<typeof PRODUCE>['responses']>['par
 
 /** Older versions are advertised only because librdkafka otherwise disables compression. */
 const VERSION_MIN = 3
-/** Kafka applies the time-out only to replication, so clients may send 0. */
-const TIMEOUT_MS_MIN = 1000
 /** Kafka ignores the time-out with acks=0, since no response is due. This is its usual value. */
 const NO_ACKS_TIMEOUT_MS_MIN = 30_000
 const NO_BATCH = failure('INVALID_RECORD', 'a partition needs exactly one record batch v2')
@@ -42,64 +50,126 @@ const NO_TRANSACTIONAL_ID = failure(
 
 const pipelineOf = perSession((session) => new ProducePipeline(session))
 
-export const produce: Handler = handler(PRODUCE, async (request, session, { version }) => {
-  const transactionalId = request.transactionalId || null
-  const rejected = checkRequest(request, version)
-  const topics = request.topicData.map(({ name, partitionData }) => {
-    const found = localTopic(session, { name }) ?? checkName(name)
-    const [view, failed] =
-      found !== undefined && 'errorCode' in found ? [undefined, found] : [found, undefined]
-    const writes = partitionData.map(({ index: partition, records }): PartitionWrite => {
-      const batch = records ?? EMPTY
-      return {
-        topic: name,
-        partition,
-        batch,
-        view,
-        baseOffset: -1,
-        failed: failed ?? checkWrite(rejected, view, partition, batch),
+export const produce: Handler<Request> = {
+  api: PRODUCE,
+  cost: costOf(PRODUCE),
+  decode: decodeProduce,
+  run(request, session, header, reply) {
+    const call = new Call(request, session, header, reply)
+    session.onProduce(request.acks, call.writes.every(isIdempotent))
+    pipelineOf(session).run(call)
+  },
+}
+
+class Call implements ProduceCall {
+  /** In the order of the request. */
+  readonly writes: PartitionWrite[] = []
+  readonly acks: number
+  readonly deadline: number
+  readonly version: number
+  readonly transaction: TransactionalWrite | undefined
+  private readonly request: Request
+  private readonly session: KafkaClientSession
+  private readonly header: RequestHeader
+  private readonly reply: Reply
+  private readonly throttleTimeMs: number
+
+  constructor(request: Request, session: KafkaClientSession, header: RequestHeader, reply: Reply) {
+    const { transactionalId, acks } = request
+    const { version } = header
+    this.request = request
+    this.session = session
+    this.header = header
+    this.reply = reply
+    this.version = version
+    this.acks = acks === -1 ? ACKS_ALL : acks
+    this.transaction = transactionalId
+      ? { transactionalId, addsPartition: version >= IMPLICIT_ADD_VERSION }
+      : undefined
+    const leastMs = acks === 0 ? NO_ACKS_TIMEOUT_MS_MIN : TIMEOUT_MS_MIN
+    this.deadline = session.ports.clock.monotonic() + Math.max(leastMs, request.timeoutMs)
+    this.throttleTimeMs = session.broker.records.chargeQuota(session.context, this.addWrites())
+  }
+
+  /** Returns the bytes of their batches. */
+  private addWrites(): number {
+    const rejected = checkRequest(this.request, this.version)
+    let bytes = 0
+    for (const { name, partitionData } of this.request.topicData) {
+      const found = localTopic(this.session, { name }) ?? checkName(name)
+      const failed = found !== undefined && 'errorCode' in found ? found : undefined
+      const view = failed === undefined ? (found as TopicView | undefined) : undefined
+      for (const { index: partition, records } of partitionData) {
+        const batch = records ?? EMPTY
+        bytes += batch.length
+        this.writes.push({
+          topic: name,
+          partition,
+          batch,
+          view,
+          failed: failed ?? checkWrite(rejected, view, partition, batch),
+          baseOffset: -1,
+          isSettled: false,
+          mayHaveOvertaken: false,
+        })
       }
-    })
-    return { name, writes }
-  })
-  const all = topics.flatMap(({ writes }) => writes)
-  const acks = request.acks === -1 ? ACKS_ALL : request.acks
-  const bytes = all.reduce((sum, { batch }) => sum + batch.length, 0)
-  const throttleTimeMs = session.broker.records.chargeQuota(session.context, bytes)
-  session.onProduce(request.acks, all.every(isIdempotent))
-  const transaction =
-    transactionalId === null
-      ? undefined
-      : { transactionalId, addsPartition: version >= IMPLICIT_ADD_VERSION }
-  const leastMs = acks === 0 ? NO_ACKS_TIMEOUT_MS_MIN : TIMEOUT_MS_MIN
-  const deadline = session.ports.clock.monotonic() + Math.max(leastMs, request.timeoutMs)
-  await pipelineOf(session).run(all, { acks, deadline, version, transaction })
-  if (transactionalId !== null) {
-    for (const write of all)
-      write.failed &&= transactionalFailure(session, transactionalId, write.failed, version)
+    }
+    return bytes
   }
-  const firstFailure = all.find(({ failed }) => failed !== undefined)?.failed
-  if (firstFailure === undefined) session.cutOff.onRecords()
-  if (request.acks === 0) {
-    // Closing the connection is the only way to make this client refresh its metadata.
-    if (firstFailure !== undefined)
-      session.close(`a write with acks=0 failed: ${firstFailure.errorMessage}`)
-    return undefined
+
+  onComplete(): void {
+    if (this.writes.some(hasFailed)) return replyWith(this.reply, this.failedResponse())
+    this.session.cutOff.onRecords()
+    this.reply.send(
+      this.acks === 0 ? [] : encodeStored(this.header, this.byTopic(stored), this.throttleTimeMs),
+    )
   }
-  if (firstFailure !== undefined) {
-    const wellFormed = all.filter(({ batch }) => checkHeader(batch) === undefined)
+
+  onFailure(error: unknown): void {
+    this.reply.fail(error)
+  }
+
+  private async failedResponse(): Promise<readonly Uint8Array[]> {
+    const { session, writes, transaction, version, throttleTimeMs } = this
+    // Leaves the commit that may have called, because closing the connection enters the broker again.
+    await Promise.resolve()
+    if (transaction !== undefined) {
+      const { transactionalId } = transaction
+      for (const write of writes)
+        write.failed &&= transactionalFailure(session, transactionalId, write.failed, version)
+    }
+    if (this.acks === 0) {
+      // Closing the connection is the only way to make this client refresh its metadata.
+      session.close(`a write with acks=0 failed: ${writes.find(hasFailed)?.failed?.errorMessage}`)
+      return []
+    }
+    const wellFormed = writes.filter(({ batch }) => checkHeader(batch) === undefined)
     await addRecordErrors(session, wellFormed)
+    const brokers = new Brokers(session)
+    const responses = this.byTopic((write) => respond(write, brokers))
+    const hasMoved = responses.some((topic) =>
+      topic.partitionResponses.some((each) => each.currentLeader),
+    )
+    const nodeEndpoints = hasMoved ? brokers.nodes() : undefined
+    return encodeResponse(PRODUCE, this.header, { responses, throttleTimeMs, nodeEndpoints })
   }
-  const brokers = new Brokers(session)
-  const responses = topics.map(({ name, writes }) => ({
-    name,
-    partitionResponses: writes.map((write) => respond(write, brokers)),
-  }))
-  const hasMoved = responses.some((topic) =>
-    topic.partitionResponses.some((each) => each.currentLeader),
-  )
-  return { responses, throttleTimeMs, nodeEndpoints: hasMoved ? brokers.nodes() : undefined }
-})
+
+  private byTopic<T>(
+    responseOf: (write: PartitionWrite) => T,
+  ): { name: string; partitionResponses: T[] }[] {
+    let next = 0
+    return this.request.topicData.map(({ name, partitionData }) => ({
+      name,
+      partitionResponses: partitionData.map(() =>
+        responseOf(this.writes[next++] as PartitionWrite),
+      ),
+    }))
+  }
+}
+
+function hasFailed({ failed }: PartitionWrite): boolean {
+  return failed !== undefined
+}
 
 function transactionalFailure(
   { broker, context }: KafkaClientSession,
@@ -161,16 +231,23 @@ function checkHeader(batch: Uint8Array): Failure | undefined {
   return undefined
 }
 
-function respond(write: PartitionWrite, brokers: Brokers): PartitionResponse {
-  const { partition: index, baseOffset, view, failed, batch } = write
-  const logStartOffset = view?.logStartOffsets[index]
-  if (failed !== undefined) {
-    // Without sequence numbers, a client that switches at once overtakes its batches in flight.
-    const currentLeader = isIdempotent(write)
-      ? brokers.currentLeader({ name: write.topic }, index, failed.errorCode)
-      : undefined
-    return { index, baseOffset, logStartOffset, currentLeader, ...failed }
-  }
+function stored({ partition: index, baseOffset, view, batch }: PartitionWrite): StoredBatch {
   const logAppendTimeMs = view?.policy.timestampType === 'log_append' ? maxTimestamp(batch) : -1
-  return { index, baseOffset, logStartOffset, logAppendTimeMs }
+  return { index, baseOffset, logAppendTimeMs, logStartOffset: view?.logStartOffsets[index] ?? -1 }
+}
+
+function respond(write: PartitionWrite, brokers: Brokers): PartitionResponse {
+  const { partition: index, baseOffset, view, failed } = write
+  if (failed === undefined) return stored(write)
+  // Without sequence numbers, a client that switches at once overtakes its batches in flight.
+  const currentLeader = isIdempotent(write)
+    ? brokers.currentLeader({ name: write.topic }, index, failed.errorCode)
+    : undefined
+  return {
+    index,
+    baseOffset,
+    logStartOffset: view?.logStartOffsets[index],
+    currentLeader,
+    ...failed,
+  }
 }

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { concatBytes, EMPTY } from '../../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../../src/base/errors.ts'
+import { FetchSession } from '../../../../src/listeners/kafka/fetch-session.ts'
 import type { KafkaClientSession } from '../../../../src/listeners/kafka/handler.ts'
-import { HANDLERS } from '../../../../src/listeners/kafka/requests.ts'
+import { fetchRecords } from '../../../../src/listeners/kafka/handlers/fetch.ts'
 import { batchEndOffset, batchesIn } from '../../../../src/model/batch/decode.ts'
 import { baseOffset, placeBatch, recordCount } from '../../../../src/model/batch/header.ts'
 import { emptyBatch } from '../../../../src/model/batch/sparse.ts'
@@ -15,6 +16,7 @@ import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { decodeHeader } from '../../../../src/wire/kafka/frame.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { KafkaReader } from '../../../../src/wire/kafka/primitives.ts'
+import { clientMemory } from '../../../support/broker/memory.ts'
 import { batchAt, first } from '../../../support/kafka/partition.ts'
 
 /** Fetches offset 10 of a log in which `after` follows the lost offsets below 15. */
@@ -26,6 +28,8 @@ async function fetchLost(...after: Uint8Array[]): Promise<number[][]> {
     offset: 10,
     logStart: 0,
     highWatermark: () => end,
+    committedEnd: () => end,
+    watch() {},
     unwatch() {},
     seek: (offset: number) => void (reader.offset = offset),
     advance: (entries: Entry[]) => reader.seek(batchEndOffset(entries.at(-1)?.batch ?? EMPTY)),
@@ -53,19 +57,26 @@ async function fetchLost(...after: Uint8Array[]): Promise<number[][]> {
       observeFetch() {},
     },
   }
+  const ports = { clock: new SimClock() }
+  const memory = clientMemory()
   const session = {
     broker,
     client: {},
     context: {},
-    ports: { clock: new SimClock() },
+    ports,
+    memory,
+    fetches: new FetchSession({ context: {}, memory, ports } as never),
     cutOff: { onRecords() {} },
     delay() {},
   } as unknown as KafkaClientSession
   const request = requestFrame(FETCH, 4, {
     topics: [{ topic: 't', partitions: [{ fetchOffset: 10 }] }],
   })
-  const frame = await HANDLERS.get(FETCH.key)?.run(session, decodeHeader(request.subarray(4)))
-  const { responses } = decode(new KafkaReader(concatBytes(frame ?? []), 8), FETCH.response, 4)
+  const header = decodeHeader(request.subarray(4))
+  const frame = await new Promise<readonly Uint8Array[]>((send, fail) =>
+    fetchRecords.run(fetchRecords.decode(header), session, header, { send, fail }),
+  )
+  const { responses } = decode(new KafkaReader(concatBytes(frame), 8), FETCH.response, 4)
   const { errorCode, highWatermark, records } = first(first(responses).partitions)
   if (errorCode !== 0) return [[errorCode]]
   assert.equal(highWatermark, end)

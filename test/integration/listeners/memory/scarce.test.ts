@@ -125,9 +125,12 @@ test('a client that does not read its fetches is disconnected when another needs
     const request = { maxWaitMs: 0, minBytes: 1, maxBytes: MIB, partitions }
     socket.write(Array.from({ length: 8 }, (_, i) => requestFrame(fetch, 1, i + 2, request)))
     await cluster.sleep(100)
-    const { records } = await poll(await connectAnew(cluster), 0)
+    const consumer = await connectAnew(cluster)
+    const { records } = await poll(consumer, 0)
     assert.ok((records?.length ?? 0) > 500_000)
     assert.equal(cluster.broker().memory.evictions, 1)
+    // An open connection keeps the partitions of its last fetch.
+    consumer.socket.destroy()
     await assertReleased(cluster)
   }))
 

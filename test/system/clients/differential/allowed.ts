@@ -99,9 +99,10 @@ export const ALLOWED: readonly Allowed[] = [
   },
   {
     subject: 'fetch sessions',
-    kafka: 'opens one on request',
-    eastguard: 'opens none, so clients send full requests',
-    matches: (d) => at(d, /^Fetch sessionId$/) && d.eastguard === 0,
+    kafka: 'outlast their connection',
+    eastguard: 'end with their connection, after which a client sends one full request',
+    // The ids are random, and a fetch of no partition opens no session here.
+    matches: (d) => at(d, /^Fetch sessionId$/) && d.kafka !== 0,
   },
   {
     subject: 'a Fetch that reaches a size limit',
