@@ -241,7 +241,8 @@ const CLIENTS: readonly Client[] = [
         eastguard: { kill: ['errors'] },
       },
       transactional: {
-        kafka: { restart: ['errors'] },
+        kafka: { restart: ['errors'], kill: ['errors', 'died'] },
+        eastguard: { kill: ['errors'] },
       },
       group: {
         kafka: { kill: ['repeated', 'errors', 'rejoins'] },
