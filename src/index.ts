@@ -72,7 +72,7 @@ export type {
 export type { BrokerUsage } from './model/cluster/broker-usage.ts'
 export type { ClusterConfig, ConfigEntry } from './model/cluster/config.ts'
 export type { Margin, Risk, Tolerance } from './model/cluster/margin.ts'
-export type { Alert } from './model/cluster/monitoring.ts'
+export type { Alert, EventLoopTime } from './model/cluster/monitoring.ts'
 export type { RecoveryReport } from './model/cluster/recovery.ts'
 export type { UpgradeStatus } from './model/cluster/upgrade.ts'
 export type { GroupKind, GroupMember, GroupSummary } from './model/group/summary.ts'

@@ -9,6 +9,8 @@ export interface CommandContext {
   readonly client: Client
   /** A client whose seed is the broker at this `host:port`. The session closes it. */
   readonly clientAt: (address: string) => Client
+  /** A further client with the same seeds and its own connections. The command closes it. */
+  readonly newClient: () => Client
   /** Options for admin calls: the interrupt signal and a short timeout. */
   readonly call: CallOptions
   /** Fires when the user interrupts the command. */

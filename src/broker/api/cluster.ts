@@ -9,7 +9,12 @@ import type {
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
 import type { ClusterConfig, ConfigChange } from '../../model/cluster/config.ts'
 import type { Margin } from '../../model/cluster/margin.ts'
-import type { Alert, BrokerResources, BrokerSample } from '../../model/cluster/monitoring.ts'
+import type {
+  Alert,
+  BrokerResources,
+  BrokerSample,
+  EventLoopTime,
+} from '../../model/cluster/monitoring.ts'
 import type { QuorumProgress, QuorumStatus } from '../../model/cluster/raft-status.ts'
 import type { OrphanPage, OrphanPosition, RecoveryReport } from '../../model/cluster/recovery.ts'
 import type { UpgradeStatus } from '../../model/cluster/upgrade.ts'
@@ -71,6 +76,8 @@ export interface ClusterApi {
   alerts(context: RequestContext): Promise<readonly Alert[]>
   /** Traffic and latency totals of each broker that responds. */
   sample(context: RequestContext): Promise<readonly BrokerSample[]>
+  /** Asks all live brokers. */
+  eventLoops(context: RequestContext): Promise<readonly EventLoopTime[]>
   /** The version, disk and memory of each broker that responds and is newer than release 0.1.0. */
   resources(context: RequestContext): Promise<readonly BrokerResources[]>
   /** Drains, reinstates or removes a broker. Rejects with UNKNOWN_BROKER or METADATA_CONFLICT. */

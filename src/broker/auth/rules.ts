@@ -173,6 +173,7 @@ export const CLUSTER_RULES: Rules<ClusterApi> = {
     )
   },
   sample: requires(() => []),
+  eventLoops: requires(() => []),
   resources: requires(() => []),
   margin: requires(() => []),
   usage: requires(() => []),

@@ -1,6 +1,11 @@
 // Takes this broker's periodic measurements and evaluates the alert rules on them.
 
-import type { Alert, BrokerResources, BrokerSample } from '../../model/cluster/monitoring.ts'
+import type {
+  Alert,
+  BrokerResources,
+  BrokerSample,
+  EventLoopTime,
+} from '../../model/cluster/monitoring.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
 import type { LogStore } from '../../storage/types.ts'
@@ -160,6 +165,17 @@ export class Monitor {
     const timeMs = this.deps.ports.clock.monotonic()
     const produceLatency = [...this.requests.produce.buckets]
     return { nodeId, boot, timeMs, ...this.traffic.total, produceLatency }
+  }
+
+  eventLoopTime(): EventLoopTime {
+    const { options, ports } = this.deps
+    const busyMs = ports.metrics.eventLoopBusyMs?.()
+    return {
+      nodeId: options.nodeId,
+      boot: options.boot,
+      uptimeMs: Math.round(ports.clock.monotonic() - this.startedMs),
+      busyMs: busyMs === undefined ? undefined : Math.round(busyMs),
+    }
   }
 
   resources(): BrokerResources {

@@ -1,4 +1,4 @@
-// Gathers the alerts, traffic samples and resources of all live brokers.
+// Gathers the alerts, traffic samples, event loop times and resources of all live brokers.
 
 import * as z from 'zod'
 import { EastGuardError } from '../../base/errors.ts'
@@ -61,6 +61,14 @@ const RESOURCES = {
     }),
   ),
 }
+const EVENT_LOOP = {
+  name: 'monitor.event-loop',
+  request: NO_REQUEST,
+  response: json(
+    z.object({ boot: z.number(), uptimeMs: z.number(), busyMs: z.number().optional() }),
+  ),
+}
+const UNREPORTED = { boot: 0, uptimeMs: 0, busyMs: undefined }
 const TIMEOUT_MS = 2000
 
 export function clusterReports(
@@ -68,10 +76,11 @@ export function clusterReports(
   monitor: Monitor,
   brokers: ClusterApi['brokers'],
   hasLevel2: (node: NodeId) => boolean,
-): Pick<ClusterApi, 'alerts' | 'sample' | 'resources'> {
+): Pick<ClusterApi, 'alerts' | 'sample' | 'eventLoops' | 'resources'> {
   calls.register(RESOURCES, () => monitor.resources())
   calls.register(ALERTS, () => monitor.alerts())
   calls.register(SAMPLE, () => monitor.sample())
+  calls.register(EVENT_LOOP, () => monitor.eventLoopTime())
   const askPeers = <R>(all: readonly BrokerEndpoint[], method: PeerMethod<null, R>) =>
     Promise.all(
       all
@@ -99,6 +108,14 @@ export function clusterReports(
       const replies = await askPeers(brokers(context), SAMPLE)
       const remote = replies.flatMap(({ reply }) => (reply instanceof EastGuardError ? [] : reply))
       return [monitor.sample(), ...remote]
+    },
+    async eventLoops(context) {
+      const own = monitor.eventLoopTime()
+      const remote = (await askPeers(brokers(context), EVENT_LOOP)).map(({ nodeId, reply }) => {
+        const { boot, uptimeMs, busyMs } = reply instanceof EastGuardError ? UNREPORTED : reply
+        return { nodeId, boot, uptimeMs, busyMs }
+      })
+      return [own, ...remote]
     },
     async resources(context) {
       const upgraded = brokers(context).filter(({ nodeId }) => hasLevel2(nodeId))

@@ -6,11 +6,13 @@ import { type Command, Option } from 'commander'
 import type { Histogram } from 'hdr-histogram-js'
 import { CODECS, type Codec } from '../../base/compression/codecs.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import type { Producer } from '../../client/api.ts'
+import type { ProducerOptions } from '../../client/api.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ACKS, type Acks, MIB } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { size, wholeNumber } from './arguments.ts'
+import { type LoopUse, measureLoops } from './perf-loops.ts'
+import { oneProducer, type Sender, separateClients } from './perf-senders.ts'
 
 const REPORT_EVERY_MS = 200
 
@@ -21,6 +23,14 @@ interface ProduceOptions {
   readonly codec: Codec
   readonly acks?: Acks
   readonly inFlight: number
+  readonly clients?: number
+}
+
+interface Produced {
+  readonly latency: Histogram
+  /** If set, each record was one request. */
+  readonly clients: number | undefined
+  readonly loops: LoopUse | undefined
 }
 
 export function addPerfCommand(program: Command, context: () => CommandContext): void {
@@ -37,6 +47,11 @@ export function addPerfCommand(program: Command, context: () => CommandContext):
       wholeNumber(1),
     )
     .option('--in-flight <N>', 'maximum unacknowledged records', wholeNumber(1), 10_000)
+    .addOption(
+      new Option('--clients <N>', 'separate clients, each sending one record per request')
+        .argParser(wholeNumber(1))
+        .conflicts('inFlight'),
+    )
     .addOption(new Option('--codec <codec>', 'compression').choices(CODECS).default('none'))
     .addOption(new Option('--acks <acks>', "default: the topic's").choices(ACKS))
     .action(async (topic: string, options: ProduceOptions) => {
@@ -59,48 +74,47 @@ async function perfProduce(
 ): Promise<void> {
   const { out, client, signal, call } = context
   await client.admin().describeTopic(topic, call)
-  const producer = client.producer({
+  const settings: ProducerOptions = {
     codec: options.codec,
     // Let the topic's limit decide whether a record is too large.
     ...(options.size > MIB / 2 && { maxBatchBytes: BATCH_BYTES_MAX }),
     ...(options.acks === undefined ? {} : { acks: options.acks }),
-  })
+  }
   // Imported lazily: loading it would add about 10% to the run time of other commands.
   // In a chunk of its own, a CommonJS package has only a default export.
   const { build } = (await import('hdr-histogram-js')).default
   // Microseconds, three significant digits, up to ten minutes.
   const latency = build({ highestTrackableValue: 600_000_000, numberOfSignificantValueDigits: 3 })
-  const progress = out.progress(options.records, 'records')
-  const started = performance.now()
+  const { records, clients } = options
+  const record = { topic, value: Buffer.alloc(options.size, 'eastguard ') }
+  const sender =
+    clients === undefined
+      ? oneProducer(client, settings, record, options.inFlight)
+      : await separateClients(context, settings, record, clients)
+  const progress = out.progress(records, 'records')
   try {
-    await runLoad(producer, topic, options, signal, latency, (done) => {
+    const loopUse = await measureLoops(context)
+    const started = performance.now()
+    await runLoad(sender, options, signal, latency, (done) => {
       progress.update(done, rateText(done, performance.now() - started))
     })
+    const seconds = (performance.now() - started) / 1000
+    const produced = { latency, clients, loops: await loopUse() }
+    progress.stop()
+    await report(context, records, records * options.size, seconds, produced)
   } finally {
     progress.stop()
-    await producer.close()
+    await sender.close()
   }
-  const seconds = (performance.now() - started) / 1000
-  await report(
-    context,
-    'produce',
-    options.records,
-    options.records * options.size,
-    seconds,
-    latency,
-  )
 }
 
 function runLoad(
-  producer: Producer,
-  topic: string,
-  options: ProduceOptions,
+  { send, inFlight }: Sender,
+  { records, rate }: ProduceOptions,
   signal: AbortSignal,
   latency: Histogram,
   onProgress: (done: number) => void,
 ): Promise<void> {
-  const { records, rate, inFlight } = options
-  const value = Buffer.alloc(options.size, 'eastguard ')
   const start = performance.now()
   let sent = 0
   let done = 0
@@ -118,25 +132,24 @@ function runLoad(
     const sendOne = (): void => {
       const intended = rate === undefined ? performance.now() : start + (sent * 1000) / rate
       sent++
-      producer.send({ topic, value }).then(() => {
+      send().then(() => {
         latency.recordValue(Math.max(1, Math.round((performance.now() - intended) * 1000)))
         done++
         if (failed) return
         if (done === records) {
           clearInterval(timer)
           resolve()
-        } else if (rate === undefined && sent < records) sendOne()
+        } else sendDue()
       }, fail)
     }
-    if (rate === undefined) {
-      while (sent < Math.min(inFlight, records)) sendOne()
-      return
+    const sendDue = (): void => {
+      const due = rate === undefined ? records : ((performance.now() - start) * rate) / 1000
+      while (sent + 1 <= Math.min(records, due) && sent - done < inFlight) sendOne()
     }
     const tick = (): void => {
       if (failed) return
-      const due = Math.min(records, Math.floor(((performance.now() - start) * rate) / 1000))
-      while (sent < due && sent - done < inFlight) sendOne()
-      if (sent < records) setTimeout(tick, 1)
+      sendDue()
+      if (rate !== undefined && sent < records) setTimeout(tick, 1)
     }
     tick()
   })
@@ -164,7 +177,7 @@ async function perfConsume(context: CommandContext, topic: string, max: number):
     await consumer.close()
   }
   const seconds = (performance.now() - started) / 1000
-  await report(context, 'consume', records, bytes, seconds, undefined)
+  await report(context, records, bytes, seconds, undefined)
 }
 
 function rateText(records: number, ms: number): string {
@@ -173,28 +186,23 @@ function rateText(records: number, ms: number): string {
 
 async function report(
   { out }: CommandContext,
-  what: string,
   records: number,
   bytes: number,
   seconds: number,
-  latency: Histogram | undefined,
+  produced: Produced | undefined,
 ): Promise<void> {
   const perSecond = Math.round(records / seconds)
   const mibPerSecond = bytes / seconds / 1024 / 1024
-  const at = (percentile: number): number => (latency?.getValueAtPercentile(percentile) ?? 0) / 1000
+  const figures = produced && figuresOf(produced, records, perSecond)
   if (out.json) {
-    const percentiles =
-      latency === undefined
-        ? {}
-        : { p50_ms: at(50), p99_ms: at(99), p999_ms: at(99.9), max_ms: latency.maxValue / 1000 }
     await out.document({
-      perf: what,
+      perf: produced === undefined ? 'consume' : 'produce',
       records,
       bytes,
       seconds,
       records_per_second: perSecond,
       mib_per_second: mibPerSecond,
-      ...percentiles,
+      ...figures,
     })
     return
   }
@@ -202,9 +210,31 @@ async function report(
     ['records', 'seconds', 'records/s', 'MiB/s'],
     [[records, seconds.toFixed(2), perSecond, mibPerSecond.toFixed(1)]],
   )
-  if (latency === undefined) return
+  if (figures === undefined) return
   await out.table(
     ['latency', 'p50', 'p99', 'p99.9', 'max'],
-    [['ms', at(50), at(99), at(99.9), latency.maxValue / 1000]],
+    [['ms', figures.p50_ms, figures.p99_ms, figures.p999_ms, figures.max_ms]],
   )
+  const { clients, busiest_loop_utilization: busiest, loop_us_per_request: cost } = figures
+  const loop = busiest === null ? '-' : `${Math.round(100 * busiest)}%`
+  if (clients === null) return await out.table(['busiest event loop'], [[loop]])
+  await out.table(
+    ['clients', 'requests/s', 'busiest event loop', 'loop time per request'],
+    [[clients, perSecond, loop, cost === null ? '-' : `${Math.round(cost)} µs`]],
+  )
+}
+
+function figuresOf({ latency, clients, loops }: Produced, records: number, perSecond: number) {
+  const at = (percentile: number): number => latency.getValueAtPercentile(percentile) / 1000
+  const hasCost = clients !== undefined && loops !== undefined
+  return {
+    p50_ms: at(50),
+    p99_ms: at(99),
+    p999_ms: at(99.9),
+    max_ms: latency.maxValue / 1000,
+    clients: clients ?? null,
+    requests_per_second: clients === undefined ? null : perSecond,
+    busiest_loop_utilization: loops?.busiest ?? null,
+    loop_us_per_request: hasCost ? (1000 * loops.busyMs) / records : null,
+  }
 }

@@ -48,19 +48,24 @@ export class Clients {
     if (out !== undefined) this.notes.out = out
     let client = this.open.get(seeds)
     if (client === undefined) {
-      if (seeds.includes('@')) {
-        throw new UsageError('a seed is host:port, without a user or password; log in with --user')
-      }
-      client = this.connect(
-        seeds
-          .split(',')
-          .map((seed) => seed.trim())
-          .filter((seed) => seed !== ''),
-        this.notes,
-      )
+      client = this.create(seeds)
       this.open.set(seeds, client)
     }
     return client
+  }
+
+  /** A client that the caller must close. */
+  create(seeds: string): Client {
+    if (seeds.includes('@')) {
+      throw new UsageError('a seed is host:port, without a user or password; log in with --user')
+    }
+    return this.connect(
+      seeds
+        .split(',')
+        .map((seed) => seed.trim())
+        .filter((seed) => seed !== ''),
+      this.notes,
+    )
   }
 
   /** The time-out of a command is too short for the SDK to wait for this by itself. */
@@ -102,6 +107,7 @@ export async function runCommand(
         out,
         client: clients.get(seeds, out),
         clientAt: (address) => clients.get(address),
+        newClient: () => clients.create(seeds),
         signal: options.signal,
         call: { signal: options.signal, timeoutMs: CALL_TIMEOUT_MS },
         stdin: options.stdin,

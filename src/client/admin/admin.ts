@@ -7,7 +7,7 @@ import { FORCE_END_DRY_RUN } from '../../model/cluster/admin.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
 import { type ClusterConfig, checkConfigChanges } from '../../model/cluster/config.ts'
 import type { Margin } from '../../model/cluster/margin.ts'
-import type { Alert } from '../../model/cluster/monitoring.ts'
+import type { Alert, EventLoopTime } from '../../model/cluster/monitoring.ts'
 import type { UpgradeStatus } from '../../model/cluster/upgrade.ts'
 import type { GroupSummary } from '../../model/group/summary.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -23,6 +23,7 @@ import {
 } from '../../model/topic/system-topics.ts'
 import { checkTransactionalId } from '../../model/transaction/types.ts'
 import {
+  describeEventLoops,
   describeMargin,
   describeUsage,
   forceEnd,
@@ -360,6 +361,12 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     const deadline = this.deadline('describeUsage', options)
     return (await this.cluster.callForView('describing broker usage', describeUsage, {}, deadline))
       .brokers
+  }
+
+  async describeEventLoops(options: CallOptions = {}): Promise<readonly EventLoopTime[]> {
+    const deadline = this.deadline('describeEventLoops', options)
+    const what = 'describing the event loops'
+    return (await this.cluster.callForView(what, describeEventLoops, {}, deadline)).brokers
   }
 
   async describeMargin(nodes: readonly NodeId[] = [], options: CallOptions = {}): Promise<Margin> {

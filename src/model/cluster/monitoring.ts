@@ -43,6 +43,16 @@ export interface BrokerSample {
   readonly produceLatency: readonly number[]
 }
 
+/** Subtract two readings to get the utilization of a broker's event loop between them. */
+export interface EventLoopTime {
+  readonly nodeId: NodeId
+  /** Readings of different boots cannot be compared. */
+  readonly boot: number
+  readonly uptimeMs: number
+  /** For how long the loop has been busy. Undefined if the broker did not report it. */
+  readonly busyMs: number | undefined
+}
+
 /** A broker's own report on its process and disk. */
 export interface BrokerResources {
   readonly nodeId: NodeId

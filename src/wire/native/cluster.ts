@@ -13,6 +13,7 @@ import {
   ALERT_SEVERITIES,
   ALERT_STATES,
   type Alert,
+  type EventLoopTime,
 } from '../../model/cluster/monitoring.ts'
 import { MEMBER_STATES } from '../../model/cluster/swim.ts'
 import { NODE_ID } from '../../model/id-bytes.ts'
@@ -74,6 +75,19 @@ export const describeUsage = {
   operation: OPERATION.DESCRIBE_USAGE,
   request: s.empty,
   response: s.struct({ brokers: s.list(BROKER_USAGE) }),
+}
+
+const EVENT_LOOP_TIME: s.Schema<EventLoopTime> = s.struct({
+  nodeId: NODE_ID,
+  boot: s.i64,
+  uptimeMs: s.i64,
+  busyMs: s.undefinedAs(-1, s.i64),
+})
+
+export const describeEventLoops = {
+  operation: OPERATION.DESCRIBE_EVENT_LOOPS,
+  request: s.empty,
+  response: s.struct({ brokers: s.list(EVENT_LOOP_TIME) }),
 }
 
 const ALERT: s.Schema<Alert> = s.struct({

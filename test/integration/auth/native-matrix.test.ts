@@ -17,6 +17,7 @@ import {
 import * as backups from '../../../src/wire/native/backups.ts'
 import {
   describeCluster,
+  describeEventLoops,
   describeMargin,
   describeUsage,
   forceEnd,
@@ -257,6 +258,7 @@ const CASES: Partial<Record<OperationName, Case>> = {
   })),
   FINALIZE_UPGRADE: needing(['admin cluster'], config.finalizeUpgrade, () => ({ dryRun: false })),
   DESCRIBE_MARGIN: needing([], describeMargin, () => ({ stopping: [] })),
+  DESCRIBE_EVENT_LOOPS: needing([], describeEventLoops, () => ({})),
   DESCRIBE_USAGE: needing([], describeUsage, () => ({})),
   SET_BROKER_ROLE: needing(['admin cluster'], setBrokerRole, ({ nodeId }) => ({
     nodeId,

@@ -103,6 +103,7 @@ export function contextOf(
   const clientAt = () => assert.fail('the command needs no other client')
   return {
     clientAt,
+    newClient: clientAt,
     call: {},
     signal,
     stdin: undefined,

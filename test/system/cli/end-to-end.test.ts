@@ -54,6 +54,21 @@ test('produce and consume round-trip binary lines byte for byte and in order', a
   assert.ok(consumed.outBytes.equals(input))
 })
 
+test('perf produce --clients writes its records at a rate, and reports the time of a real event loop', async () => {
+  await eg(['create-topic', 'small', '--partitions', '1'])
+  const words = 'perf produce small --clients 5 --records 200 --rate 1000 --json'.split(' ')
+  const { code, out, err } = await eg(words)
+  assert.equal(code, 0, err)
+  const report = JSON.parse(out) as Record<string, number>
+  assert.deepEqual(
+    [report['clients'], report['requests_per_second']],
+    [5, report['records_per_second']],
+  )
+  const { busiest_loop_utilization: busiest = 0, loop_us_per_request: cost = 0 } = report
+  assert.ok(busiest > 0 && busiest <= 1 && cost > 0, out)
+  assert.equal((await eg(['consume', 'small', '--raw'])).out.split('\n').length - 1, 200)
+})
+
 test('consuming past the end fails with an error that gives the earliest and latest offsets', async () => {
   await eg(['create-topic', 'short', '--partitions', '1'])
   await eg(['produce', 'short'], 'a\nb\n')

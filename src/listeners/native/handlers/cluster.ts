@@ -2,6 +2,7 @@
 
 import {
   describeCluster,
+  describeEventLoops,
   describeMargin,
   describeUsage,
   forceEnd,
@@ -23,6 +24,9 @@ export const CLUSTER_HANDLERS: readonly HandlerEntry[] = [
   handler(describeCluster, (api, context) => api.cluster.describe(context)),
   handler(listAlerts, async (api, context) => ({ alerts: await api.cluster.alerts(context) })),
   handler(describeUsage, async (api, context) => ({ brokers: await api.cluster.usage(context) })),
+  handler(describeEventLoops, async (api, context) => ({
+    brokers: await api.cluster.eventLoops(context),
+  })),
   handler(describeMargin, (api, context, { stopping }) => api.cluster.margin(context, stopping)),
   handler(setBrokerRole, async (api, context, { nodeId, role }) => ({
     role: await api.cluster.setRole(context, nodeId, role),

@@ -18,6 +18,7 @@ import { ACKS, TIERS, type TopicPolicy } from '../../../../src/model/topic/polic
 import { redirects } from '../../../../src/model/topic/redirect.ts'
 import {
   describeCluster,
+  describeEventLoops,
   describeMargin,
   describeUsage,
   forceEnd,
@@ -246,6 +247,16 @@ export const MESSAGES = [
           hint: text,
           activeMs: u32,
         }),
+      ),
+    }),
+  ),
+  messageCase(
+    'DESCRIBE_EVENT_LOOPS',
+    describeEventLoops,
+    empty,
+    fc.record({
+      brokers: fc.array(
+        fc.record({ nodeId, boot: u32, uptimeMs: u32, busyMs: fc.option(u32, { nil: undefined }) }),
       ),
     }),
   ),
