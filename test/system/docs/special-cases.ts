@@ -267,7 +267,7 @@ ${startBroker(4)}
     page: 'docs/operate/sizing.md',
     containing: 'perf produce',
     edits: [['210000', '3500']],
-    prints: /│ +3500 │[^]*p99/,
+    prints: /│ +3500 │[^]*p99[^]*│ +80 │ +\d+ │ \d+% +│ \d+ µs/,
   },
   {
     page: 'docs/operate/wal.md',
