@@ -40,7 +40,7 @@ const shared = {
 // These need little of the shared code, and would split it into more chunks.
 const selfContained = {
   ...bundleOptions,
-  entryPoints: ['cli/walrus-cli', 'app/broker/compaction-worker', 'io/object-store/file-process', 'io/schemas/decoder-process'].map((path) => `build/src/${path}.js`),
+  entryPoints: ['cli/walrus-cli', 'app/broker/compaction-worker', 'app/broker/digest-worker', 'io/object-store/file-process', 'io/schemas/decoder-process'].map((path) => `build/src/${path}.js`),
   entryNames: '[name]',
   outdir: 'build/bin',
 }

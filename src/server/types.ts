@@ -26,9 +26,12 @@ import type { Http } from '../ports/http.ts'
 import type { SchemaDecoder } from '../ports/schemas.ts'
 import type { Secrets } from '../ports/secrets.ts'
 import type { Address, Streams } from '../ports/streams.ts'
+import type { StartDigestWorker } from '../storage/segment/digest-thread.ts'
 import type { LogStoreOptions } from '../storage/types.ts'
 
 export interface ServerPorts extends BrokerPorts {
+  /** Runs `digestHandler` of workers.ts. */
+  readonly digestWorker: StartDigestWorker
   /** Reports the failed assertions of the whole process. A simulation observes them itself. */
   readonly observeAssertions?: (onFailure: (failure: Error) => void) => () => void
   /** Absent without a schema registry. The server closes it. */

@@ -17,6 +17,7 @@ import type { Metrics } from '../ports/metrics.ts'
 import type { Random } from '../ports/random.ts'
 import type { Secrets } from '../ports/secrets.ts'
 import type { Streams } from '../ports/streams.ts'
+import type { ServerPorts } from '../server/types.ts'
 import type { SimClock } from './ports/clock.ts'
 import { simCompute } from './ports/compute.ts'
 import type { Crash, SimDisk } from './ports/disk.ts'
@@ -27,7 +28,7 @@ import { simMetrics } from './ports/metrics.ts'
 import type { SimNetwork } from './ports/network.ts'
 import { simRandom } from './ports/random.ts'
 import { simSecrets } from './ports/secrets.ts'
-import { simCompactionWorker } from './ports/worker.ts'
+import { simCompactionWorker, simDigestWorker } from './ports/worker.ts'
 
 export interface ProcessPorts {
   readonly clock: Clock
@@ -37,6 +38,7 @@ export interface ProcessPorts {
   readonly http: Http
   readonly compute: Compute
   readonly compactionWorker: BrokerPorts['compactionWorker']
+  readonly digestWorker: ServerPorts['digestWorker']
   readonly secrets: Secrets
   readonly log: SimLog
   readonly metrics: Metrics
@@ -76,6 +78,7 @@ export class SimProcess {
       http: network.http(host, gate),
       compute: simCompute,
       compactionWorker: simCompactionWorker(processClock),
+      digestWorker: simDigestWorker(processClock),
       secrets: simSecrets,
       log: simLog(place.onLog),
       metrics: simMetrics(),

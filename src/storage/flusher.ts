@@ -27,6 +27,7 @@ import { flushThrottle } from './flush-pace.ts'
 import { IndexCache } from './index/index-file.ts'
 import { Packer } from './pack/packer.ts'
 import type { FlushRequests, SegmentContext } from './segment/context.ts'
+import { DigestThreads } from './segment/digest-thread.ts'
 import { OpenFiles } from './segment/file.ts'
 import { LaggingReads } from './segment/lagging-reads.ts'
 import { type OpenedFile, openSegmentFile } from './segment/open.ts'
@@ -117,6 +118,7 @@ class Flusher implements SegmentEngine, FlushRequests<Segment> {
       ahead: new ReadAhead(),
       laggingReads: new LaggingReads(env.clock),
       slabs: new SlabPool(),
+      digestThreads: new DigestThreads(env),
       flusher: this,
       turn: () => nextTurn(env.clock),
     }
@@ -298,7 +300,7 @@ class Flusher implements SegmentEngine, FlushRequests<Segment> {
     this.timer = undefined
     this.ready.clear()
     this.packable.clear()
-    await Promise.all(this.running.values())
+    await Promise.all([this.context.digestThreads.close(), ...this.running.values()])
     for (const segment of this.segments) await segment.closeFiles()
   }
 

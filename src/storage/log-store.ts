@@ -33,6 +33,7 @@ import { forgetSegmentDamage, rememberDamage } from './recovery/damage-file.ts'
 import { DATA_EXTENSIONS, listIfExists, listTopics } from './recovery/on-disk.ts'
 import { ProvisionalCatalog } from './recovery/provisional-catalog.ts'
 import { recoverSegments } from './recovery/recover-segments.ts'
+import type { StartDigestWorker } from './segment/digest-thread.ts'
 import {
   parseSegmentFile,
   parseTopicDir,
@@ -82,6 +83,7 @@ export interface LogStoreEnv {
   readonly metrics?: Metrics
   readonly walSyncs?: LogSyncs
   readonly budget?: StoreBudget
+  readonly digestWorker?: StartDigestWorker
   readonly identity: LogIdentity
   readonly catalog: Catalog
   readonly options: LogStoreOptions

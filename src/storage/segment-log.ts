@@ -410,6 +410,7 @@ export class Segment implements StoredSegment {
   async retire(): Promise<void> {
     if (this.retired) return
     this.retired = true
+    this.flushDigest.abandon()
     this.reads.forgetAhead()
     // Wait for a running truncation, which could recreate files after the caller removes them.
     await this.sealing?.catch(() => undefined)

@@ -1,8 +1,9 @@
 // The program of the compaction worker thread, bundled as build/bin/compaction-worker.js.
 
 import { loadBrokerAddons, nodeCompute } from '../../io/compute/node-compute.ts'
-import { serveParent } from '../../io/worker/thread-worker.ts'
+import { lowerPriority, serveParent } from '../../io/worker/thread-worker.ts'
 import { filterHandler } from '../../server/workers.ts'
 
 loadBrokerAddons()
+lowerPriority()
 serveParent(filterHandler(nodeCompute))

@@ -88,6 +88,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
       compute: options.processMetrics ? collectingCompute(nodeCompute) : nodeCompute,
       compactionWorker: () =>
         new ThreadWorker(join(packageRoot(), 'build/bin/compaction-worker.js')),
+      digestWorker: () => new ThreadWorker(join(packageRoot(), 'build/bin/digest-worker.js')),
       openObjectStore: (url) => openObjectStore(url, objectStoreOptions(config)),
       schemaDecoder: schemaDecoderOf(config),
       secrets: nodeSecrets,

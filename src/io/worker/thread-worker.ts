@@ -73,7 +73,6 @@ export class ThreadWorker<Request, Response> implements Worker<Request, Response
 export function serveParent<Request, Response>(handler: WorkerHandler<Request, Response>): void {
   const port = parentPort
   assert(port !== null, 'this program runs in a worker thread')
-  lowerPriority()
   // Crash whatever --unhandled-rejections says, or the caller would wait forever.
   process.on('unhandledRejection', (error) => {
     throw error
@@ -84,7 +83,7 @@ export function serveParent<Request, Response>(handler: WorkerHandler<Request, R
 }
 
 /** Lets the event loop preempt this thread. Only Linux has a priority for each thread. */
-function lowerPriority(): void {
+export function lowerPriority(): void {
   if (process.platform !== 'linux') return
   try {
     setPriority(constants.priority.PRIORITY_BELOW_NORMAL)

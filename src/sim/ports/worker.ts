@@ -3,7 +3,8 @@
 import type { BrokerPorts } from '../../broker/common/options.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Worker, WorkerHandler } from '../../ports/worker.ts'
-import { filterHandler } from '../../server/workers.ts'
+import type { ServerPorts } from '../../server/types.ts'
+import { digestHandler, filterHandler } from '../../server/workers.ts'
 import { simCompute } from './compute.ts'
 
 export function simWorker<Request, Response>(
@@ -32,4 +33,8 @@ export function simWorker<Request, Response>(
 
 export function simCompactionWorker(clock: Clock): BrokerPorts['compactionWorker'] {
   return () => simWorker(clock, filterHandler(simCompute))
+}
+
+export function simDigestWorker(clock: Clock): ServerPorts['digestWorker'] {
+  return () => simWorker(clock, digestHandler())
 }

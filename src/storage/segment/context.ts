@@ -6,6 +6,7 @@ import type { TailCache } from '../cache/tail.ts'
 import type { IndexCache, IndexSlot } from '../index/index-file.ts'
 import type { SegmentLog } from '../types.ts'
 import type { Wal } from '../wal/types.ts'
+import type { DigestThreads } from './digest-thread.ts'
 import type { LogFile, OpenFiles } from './file.ts'
 import type { LaggingReads } from './lagging-reads.ts'
 import type { ReadAhead } from './reader.ts'
@@ -39,6 +40,7 @@ export interface SegmentContext<S> {
   readonly ahead: ReadAhead
   readonly laggingReads: LaggingReads
   readonly slabs: SlabPool
+  readonly digestThreads: DigestThreads
   readonly flusher: FlushRequests<S>
   /** Lets other work of the event loop run. */
   readonly turn: () => Promise<void>

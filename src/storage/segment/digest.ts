@@ -16,6 +16,8 @@ import {
 import type { Throttle } from '../types.ts'
 
 const GATHER_BYTES = 64 * 1024
+/** A larger batch is hashed where it is. */
+const GATHERED_BATCH_BYTES_MAX = 4096
 /** A request needs several turns, and would wait for a whole block's hash in each. */
 export const STEP_BYTES: number = 128 * 1024
 
@@ -40,7 +42,8 @@ export class EntryDigest {
     if (this.length + ENVELOPE_BYTES + batch.length > this.gathered.length) this.flush()
     putEnvelope(this.gathered, this.length, this.ref, { ...entry, highWatermark: 0 })
     this.length += ENVELOPE_BYTES
-    if (this.length + batch.length > this.gathered.length) this.flush().update(batch)
+    const room = Math.min(GATHERED_BATCH_BYTES_MAX, this.gathered.length - this.length)
+    if (batch.length > room) this.flush().update(batch)
     else {
       this.gathered.set(batch, this.length)
       this.length += batch.length

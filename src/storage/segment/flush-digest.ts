@@ -1,19 +1,28 @@
 // The digest of a segment, computed from its blocks before they are written, so that settling needs
 // no read. It is kept only in memory. A copy that was recovered, truncated below the hashed entries
 // or filled from another replica has none until its file has been read once.
+//
+// A hash cannot move between threads, so a segment's first block decides where all of it is hashed:
+// in the digest thread if that block is large, and otherwise on the event loop.
 
-import type { Entry } from '../../model/segment/entry.ts'
+import { allocBytes } from '../../base/slab.ts'
+import { ENVELOPE_BYTES, type Entry, putEnvelope } from '../../model/segment/entry.ts'
 import type { Throttle } from '../types.ts'
 import type { BuiltBlock } from './block.ts'
 import type { SegmentState } from './context.ts'
 import { EntryDigest, STEP_BYTES } from './digest.ts'
+import type { ThreadDigest } from './digest-thread.ts'
+
+/** A first block of this share of the block size shows that the segment is busy. */
+const BUSY_BLOCK_SHARE = 1 / 4
 
 export class FlushDigest {
   private readonly segment: SegmentState
   /** Entries below it are hashed. */
   private end = 0
-  /** A string once it is final. Undefined if the digest cannot be known without a read. */
-  private state: EntryDigest | string | undefined
+  /** The running hash. Neither it nor `final` is set if the digest is unknown without a read. */
+  private hash: EntryDigest | ThreadDigest | undefined
+  private final: string | Promise<string | undefined> | undefined
 
   constructor(segment: SegmentState) {
     this.segment = segment
@@ -21,34 +30,52 @@ export class FlushDigest {
 
   /** The segment has got its first entry from a leader. */
   begin(): void {
+    this.abandon()
     this.end = 0
-    this.state = new EntryDigest(this.segment.ref)
+    this.hash = new EntryDigest(this.segment.ref)
   }
 
   /** Entries at or above `end` are being dropped. */
   onTruncated(end: number): void {
-    if (end < this.end) this.state = undefined
+    if (end < this.end) this.abandon()
   }
 
-  /** The broker is stopping, so nothing will ask for the digest. */
+  /** Makes the digest unknown, and frees its hash. */
   abandon(): void {
-    this.state = undefined
+    if (!(this.hash instanceof EntryDigest)) void this.hash?.finish()
+    this.hash = undefined
+    this.final = undefined
   }
 
   /** The whole sealed segment was read. */
   onRead(hex: string): void {
+    this.abandon()
     this.end = this.segment.end
-    this.state = hex
+    this.final = hex
   }
 
   /** Skips the entries that are hashed already, as after a failed write. */
-  async addBlock({ header, entry }: BuiltBlock, throttle: Throttle): Promise<void> {
-    const { firstEntry, entryCount } = header
-    await this.add(
-      firstEntry + entryCount,
-      (n) => (n < firstEntry ? undefined : entry(n)),
-      throttle,
-    )
+  async addBlock({ header, buffers, entry }: BuiltBlock, throttle: Throttle): Promise<void> {
+    const { firstEntry, entryCount, bodyBytes } = header
+    if (this.end < firstEntry) this.abandon()
+    if (this.end === 0) this.chooseThread(bodyBytes)
+    const { hash, end: from } = this
+    const end = Math.min(firstEntry + entryCount, this.segment.end)
+    if (hash === undefined || hash instanceof EntryDigest || from >= end)
+      return await this.add(end, entry, throttle)
+    this.end = end
+    await hash.add(buffers.slice(1), from, end)
+    this.finishIfComplete()
+    // These steps also spread out the writes.
+    for (let left = bodyBytes; left > 0; left -= STEP_BYTES)
+      await throttle(Math.min(left, STEP_BYTES))
+  }
+
+  private chooseThread(blockBytes: number): void {
+    const { context, ref, sealed } = this.segment
+    const isBusy = !sealed && blockBytes >= BUSY_BLOCK_SHARE * context.env.options.blockBytes
+    if (isBusy && this.hash instanceof EntryDigest)
+      this.hash = context.digestThreads.open(ref) ?? this.hash
   }
 
   /** For a complete, sealed segment. Takes the entries that no flush has hashed from the cache. */
@@ -57,14 +84,17 @@ export class FlushDigest {
     const cached = (n: number): Entry | undefined =>
       n < segment.tail.start ? undefined : segment.tail.entries.get(n)
     await this.add(segment.end, cached, throttle)
-    const { state } = this
-    return typeof state === 'string' && this.end === segment.endEntry ? state : undefined
+    const { final } = this
+    const hex = await final
+    return this.final === final && this.end === segment.endEntry ? hex : undefined
   }
 
   /** Frees the hash once it covers the sealed segment. */
   finishIfComplete(): void {
-    const { state } = this
-    if (state instanceof EntryDigest && this.end === this.segment.endEntry) this.state = state.hex()
+    const { hash } = this
+    if (hash === undefined || this.end !== this.segment.endEntry) return
+    this.final = hash instanceof EntryDigest ? hash.hex() : hash.finish()
+    this.hash = undefined
   }
 
   /** Both callers may be in here at once. Each step continues where the other's has ended. */
@@ -73,26 +103,40 @@ export class FlushDigest {
     entryAt: (n: number) => Entry | undefined,
     throttle: Throttle,
   ): Promise<void> {
-    for (let bytes = this.step(end, entryAt); bytes > 0; bytes = this.step(end, entryAt))
+    while (this.hash !== undefined && this.end < Math.min(end, this.segment.end)) {
+      const { hash, end: from } = this
+      const { entries, bytes } = this.nextStep(end, entryAt)
+      if (entries.length === 0) return this.abandon()
+      this.end += entries.length
+      if (hash instanceof EntryDigest) for (const entry of entries) hash.add(entry)
+      else await hash.add(this.encode(entries), from, this.end)
       await throttle(bytes)
+    }
     this.finishIfComplete()
-    if (this.state instanceof EntryDigest) this.state.releaseBuffer()
+    if (this.hash instanceof EntryDigest) this.hash.releaseBuffer()
   }
 
-  /** Returns the bytes that it has hashed. */
-  private step(end: number, entryAt: (n: number) => Entry | undefined): number {
-    const { segment, state } = this
-    if (!(state instanceof EntryDigest)) return 0
+  /** Has no entries if the next one is missing. */
+  private nextStep(
+    end: number,
+    entryAt: (n: number) => Entry | undefined,
+  ): { entries: Entry[]; bytes: number } {
+    const entries: Entry[] = []
     let bytes = 0
-    while (this.end < Math.min(end, segment.end) && bytes < STEP_BYTES) {
-      const entry = entryAt(this.end)
-      if (entry === undefined) {
-        this.state = undefined
-        break
-      }
-      bytes += state.add(entry)
-      this.end++
+    for (let n = this.end; n < Math.min(end, this.segment.end) && bytes < STEP_BYTES; n++) {
+      const entry = entryAt(n)
+      if (entry === undefined) break
+      entries.push(entry)
+      bytes += ENVELOPE_BYTES + entry.batch.length
     }
-    return bytes
+    return { entries, bytes }
+  }
+
+  private encode(entries: readonly Entry[]): Uint8Array[] {
+    return entries.flatMap((entry) => {
+      const envelope = allocBytes(ENVELOPE_BYTES)
+      putEnvelope(envelope, 0, this.segment.ref, entry)
+      return [envelope, entry.batch]
+    })
   }
 }

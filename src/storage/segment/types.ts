@@ -19,6 +19,7 @@ import type {
   StoreBudget,
 } from '../types.ts'
 import type { Wal, WalTarget } from '../wal/types.ts'
+import type { StartDigestWorker } from './digest-thread.ts'
 
 export interface SegmentEnv {
   readonly disk: PackedDisk
@@ -29,6 +30,8 @@ export interface SegmentEnv {
   readonly durableDirs: DurableDirs
   /** Absent: flushes do not wait. */
   readonly budget?: StoreBudget | undefined
+  /** Absent: every segment is hashed on the event loop. */
+  readonly digestWorker?: StartDigestWorker | undefined
   /**
    * Treats a read error while opening a segment as damage. Otherwise the open rejects, because the
    * error may be transient and a damage mark persists.

@@ -89,6 +89,7 @@ export function rig(
   options: Partial<LogStoreOptions> = {},
   recordEnd: SegmentEnv['recordEnd'] = async () => {},
   budget?: SegmentEnv['budget'],
+  digestWorker?: SegmentEnv['digestWorker'],
 ): Rig {
   const clock = manualClock()
   const wal = fakeWal()
@@ -97,6 +98,7 @@ export function rig(
     disk: new PackedDisk(disk),
     mayPack: () => false,
     budget,
+    digestWorker,
     clock,
     log: simLog(),
     catalog: { topicName: () => 't', segments: () => [] },
