@@ -183,7 +183,15 @@ export class Autoscaler {
     }
     if (!this.mayResize(topic, tracked)) return
     log.info(MESSAGES[kind], fields)
+    if (decision.kind === 'merge') this.expectMerged(topic, decision.left, decision.right)
     this.resize(topic, tracked, decision)
+  }
+
+  /** Counts the work at its new leader at once, so that other topics cannot fill the same room. */
+  private expectMerged({ topicId }: Topic, left: number, right: number): void {
+    const leader = this.work.leaderOf(rangeId({ topicId, range: left }))
+    if (leader !== undefined)
+      this.work.onPlanned({ id: rangeId({ topicId, range: right }), replicas: [leader] })
   }
 
   private mayResize({ topicId }: Topic, { retryAtMs }: TrackedTopic): boolean {

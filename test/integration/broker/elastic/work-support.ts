@@ -281,7 +281,7 @@ export async function assertNoChanges(load: Loaded, forMs: number): Promise<void
 }
 
 /** Creates the topics, and returns those of the broker that leads most. */
-async function topicsOfOneLeader(load: Loaded, count: number): Promise<readonly string[]> {
+export async function topicsOfOneLeader(load: Loaded, count: number): Promise<readonly string[]> {
   const topics = numbers(count).map((n) => `t${n}`)
   for (const topic of topics) await load.create(topic)
   await load.cluster.sleep(15_000)
