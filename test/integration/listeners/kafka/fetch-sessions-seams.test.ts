@@ -87,8 +87,8 @@ for (const cause of ['DeleteRecords', 'retention'] as const) {
       const { listed } = await consumer.call(LONG_POLL)
       assert.deepEqual(
         listed
-          .map((each) => [each.partitionIndex, errorName(each.errorCode), each.logStartOffset])
-          .sort(),
+          .toSorted((a, b) => a.partitionIndex - b.partitionIndex)
+          .map((each) => [each.partitionIndex, errorName(each.errorCode), each.logStartOffset]),
         [
           [0, 'NONE', 1],
           [1, 'OFFSET_OUT_OF_RANGE', -1],
