@@ -10,8 +10,8 @@
 
 import fs from 'node:fs'
 import { promisify } from 'node:util'
+import { copyBytes } from '../buffer-lists.ts'
 import { ALIGNMENT_BYTES, alignedBuffers, roundDown, roundUp } from './aligned-memory.ts'
-import { copyBytes } from './buffer-lists.ts'
 import { errorCode } from './faults.ts'
 
 /** For less, the extra system calls cost as much as they save. */

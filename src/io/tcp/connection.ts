@@ -11,7 +11,9 @@ import { performance } from 'node:perf_hooks'
 import { setImmediate } from 'node:timers'
 import { assert } from '../../base/assert.ts'
 import type { Address, Connection, ConnectionHandlers, TlsSession } from '../../ports/streams.ts'
+import { dropBytes } from '../buffer-lists.ts'
 import { gather } from '../gather.ts'
+import { writeDirectly } from './direct-write.ts'
 import { networkError, showAddress } from './errors.ts'
 import { BACKLOG_BYTES, ReadScheduler, type ScheduledReader } from './read-scheduler.ts'
 import type { ReadSink } from './receive-buffer.ts'
@@ -38,6 +40,8 @@ export class TcpConnection implements Connection, ScheduledReader {
   /** Buffers queued in this event loop turn and not yet passed to the socket. */
   private pending: Uint8Array[] = []
   private pendingBytes = 0
+  /** The bytes that were sent without the stream, which does not count them. */
+  private directBytes = 0
   private scheduled = false
   /** Reading stops while the owner has paused it or the read scheduler has throttled it. */
   private paused = false
@@ -97,7 +101,7 @@ export class TcpConnection implements Connection, ScheduledReader {
   }
 
   get sentBytes(): number {
-    return sentBytesOf(this.socket)
+    return this.directBytes + sentBytesOf(this.socket)
   }
 
   write(buffers: readonly Uint8Array[]): boolean {
@@ -115,20 +119,28 @@ export class TcpConnection implements Connection, ScheduledReader {
   /** Called once at the end of a turn in which something was written. */
   flush(): void {
     this.scheduled = false
-    const buffers = this.pending
     if (this.state === 'closed' || this.socket.destroyed) return
-    if (buffers.length > 0) {
-      this.pending = []
-      this.pendingBytes = 0
-      this.send(gather(buffers))
-    }
+    const isSent = this.pending.length > 0 && this.sendPending()
     if (this.state === 'ending') {
       this.socket.end()
       this.watchEnd(this.sentBytes)
     }
+    if (isSent) this.afterWrite()
   }
 
-  private send(buffers: readonly Uint8Array[]): void {
+  /** Returns true if the operating system has taken everything. Otherwise the stream calls `afterWrite`. */
+  private sendPending(): boolean {
+    const { pendingBytes } = this
+    const buffers = gather(this.pending)
+    this.pending = []
+    this.pendingBytes = 0
+    const sent = this.tls === undefined ? writeDirectly(this.socket, buffers) : 0
+    this.directBytes += sent
+    if (sent < pendingBytes) this.writeToStream(dropBytes(buffers, sent))
+    return sent === pendingBytes
+  }
+
+  private writeToStream(buffers: readonly Uint8Array[]): void {
     const last = buffers.length - 1
     if (last > 0) this.socket.cork()
     for (let i = 0; i < last; i++) this.socket.write(buffers[i] as Uint8Array)
