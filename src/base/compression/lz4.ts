@@ -1,4 +1,4 @@
-// Bounds an LZ4 frame's decompressed size without decompressing it (frame format 1.6).
+// Prepares an LZ4 frame for the decoder, and bounds its size without decompressing it (frame format 1.6).
 //
 //   magic │ flags │ block size │ [content size 8] [dictionary 4] │ header check │ blocks ... │ 0 │ [content check 4]
 //   block     u32 length (top bit: stored as it is) │ bytes │ [block check 4]
@@ -7,20 +7,58 @@
 // The first pass assumes that every block is full. If that exceeds the limit (small blocks are
 // legal), a second pass walks the sequences to get the exact size.
 
+import { xxh32 } from '../checksum.ts'
+import { allocTransient } from '../slab.ts'
 import { CompressionRefused, outputLimitError } from './refusal.ts'
 
 const MAGIC = 0x184d2204
 const VERSION = 0x40
 const STORED = 0x8000_0000
 const SHORTEST_MATCH = 4
+const BLOCK_SIZE_AT = 5
+/** The codes 4, 5, 6 and 7 stand for blocks of 64 KiB, 256 KiB, 1 MiB and 4 MiB. */
+const SIZE_CODE_MIN = 4
+/** A frame that is shorter than this share of its block size is measured, to declare a smaller one. */
+const MEASURED_SHARE = 1 / 16
 
-/** Throws unless `bytes` is one complete frame that expands to at most `maxBytes`. */
-export function checkLz4(bytes: Uint8Array, maxBytes: number): void {
+/**
+ * Returns the frame to decode. Throws unless `bytes` is one complete frame that expands to at most
+ * `maxBytes`.
+ */
+export function prepareLz4(bytes: Uint8Array, maxBytes: number): Uint8Array {
   const frame = header(bytes)
-  const content = measure(bytes, frame, maxBytes, false)
-  if (content <= maxBytes) return
+  const { blockBytesMax } = frame
+  const mayShrink =
+    blockBytesMax > blockBytesOf(SIZE_CODE_MIN) && bytes.length < MEASURED_SHARE * blockBytesMax
+  if (!mayShrink && measure(bytes, frame, maxBytes, false) <= maxBytes) return bytes
   const exact = measure(bytes, frame, maxBytes, true)
   if (exact > maxBytes) throw outputLimitError(exact, maxBytes)
+  return mayShrink ? withSmallestBlocks(bytes, frame, Math.max(exact, bytes.length)) : bytes
+}
+
+/**
+ * The decoder zeroes a buffer of the declared block size for each frame, and the Go clients declare
+ * 4 MiB even for one record. A frame with a wrong header check is left for the decoder to refuse.
+ */
+function withSmallestBlocks(bytes: Uint8Array, frame: Frame, blockBytes: number): Uint8Array {
+  let code = SIZE_CODE_MIN
+  while (blockBytesOf(code) < Math.min(blockBytes, frame.blockBytesMax)) code++
+  const checkAt = frame.blocksAt - 1
+  if (blockBytesOf(code) === frame.blockBytesMax || bytes[checkAt] !== headerCheck(bytes, checkAt))
+    return bytes
+  const copy = allocTransient(bytes.length)
+  copy.set(bytes)
+  copy[BLOCK_SIZE_AT] = ((bytes[BLOCK_SIZE_AT] as number) & 0x8f) | (code << 4)
+  copy[checkAt] = headerCheck(copy, checkAt)
+  return copy
+}
+
+function headerCheck(bytes: Uint8Array, checkAt: number): number {
+  return (xxh32(bytes.subarray(4, checkAt)) >>> 8) & 0xff
+}
+
+function blockBytesOf(sizeCode: number): number {
+  return 1 << (8 + 2 * sizeCode)
 }
 
 interface Frame {
@@ -32,14 +70,18 @@ interface Frame {
 
 function header(bytes: Uint8Array): Frame {
   const flags = bytes[4] ?? 0
-  const size = ((bytes[5] ?? 0) >> 4) & 7
-  if (bytes.length < 11 || u32le(bytes, 0) !== MAGIC || (flags & 0xc0) !== VERSION || size < 4)
+  const size = ((bytes[BLOCK_SIZE_AT] ?? 0) >> 4) & 7
+  if (
+    bytes.length < 11 ||
+    u32le(bytes, 0) !== MAGIC ||
+    (flags & 0xc0) !== VERSION ||
+    size < SIZE_CODE_MIN
+  )
     throw new CompressionRefused('the data is not an lz4 frame')
   if ((flags & 0x01) !== 0) throw new CompressionRefused('the lz4 frame needs a dictionary')
   return {
     blocksAt: 7 + ((flags & 0x08) !== 0 ? 8 : 0),
-    // 4, 5, 6, 7 stand for 64 KiB, 256 KiB, 1 MiB, 4 MiB.
-    blockBytesMax: 1 << (8 + 2 * size),
+    blockBytesMax: blockBytesOf(size),
     blockCheckBytes: (flags & 0x10) !== 0 ? 4 : 0,
     contentCheckBytes: (flags & 0x04) !== 0 ? 4 : 0,
   }

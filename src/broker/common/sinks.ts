@@ -8,6 +8,7 @@
 // in flight.
 
 import type { EastGuardError, ErrorCode } from '../../base/errors.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Redirect } from '../../model/topic/redirect.ts'
 
 /**
@@ -33,6 +34,8 @@ export interface ProduceRequest {
   readonly slot: number
   /** Whether the previous batch came in the same client request. Decides whether a split would help. */
   readonly continuesRequest?: boolean
+  /** The policy whose record rules the batch is known to meet, so that it is not decompressed again. */
+  readonly meetsRulesOf?: TopicPolicy | undefined
   /** Required for a transactional batch. */
   readonly transaction?: TransactionalWrite | undefined
   /** Set by the broker for a marker: the serial of the transaction that it ends. */

@@ -70,7 +70,7 @@ export class LocalPartitions {
       sink.refused(slot, error.code, error.message, redirectIn(error))
       return
     }
-    if (this.checker.applies(runtime.topic, partition)) this.produceChecked(runtime, request)
+    if (this.checker.applies(runtime.topic, request)) this.produceChecked(runtime, request)
     else this.append(runtime, leader, request)
   }
 

@@ -2,14 +2,8 @@
 // and later batches of its partition wait behind it to keep their order.
 
 import type { DecompressionBudget } from '../../base/compression/budget.ts'
-import { messageOf } from '../../base/errors.ts'
-import { runStepsSync, runStepsYielding, type Steps } from '../../base/steps.ts'
-import {
-  RECORD_HEADERS_MAX,
-  RecordReader,
-  recordsSection,
-  tooManyHeaders,
-} from '../../model/batch/decode.ts'
+import { runStepsSync, runStepsYielding } from '../../base/steps.ts'
+import { recordsSection } from '../../model/batch/decode.ts'
 import {
   BATCH_HEADER_BYTES,
   type BatchFault,
@@ -18,7 +12,7 @@ import {
 } from '../../model/batch/header.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import { hasRecordRules, recordRule } from '../../model/topic/record-rules.ts'
+import { corruptBatch, hasRecordRules, recordFault } from '../../model/topic/record-rules.ts'
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
@@ -44,10 +38,9 @@ export class RecordChecker {
   }
 
   /** Also true while checks from before a policy change are queued. */
-  applies({ policy, topicId }: TopicView, partition: number): boolean {
-    return (
-      hasRecordRules(policy) || (this.tails.size > 0 && this.tails.has(`${topicId}/${partition}`))
-    )
+  applies({ policy, topicId }: TopicView, { partition, meetsRulesOf }: ProduceRequest): boolean {
+    if (meetsRulesOf !== policy && hasRecordRules(policy)) return true
+    return this.tails.size > 0 && this.tails.has(`${topicId}/${partition}`)
   }
 
   check(
@@ -91,31 +84,6 @@ export class RecordChecker {
             : await compute.decompress(codec, recordsSection(batch), maxBytes)
         return await runStepsYielding(recordFault(topic, batch, arrivedMs, records), clock)
       })
-      .catch(corrupt)
+      .catch(corruptBatch)
   }
-}
-
-function* recordFault(
-  topic: TopicView,
-  batch: Uint8Array,
-  arrivedMs: number,
-  records?: Uint8Array,
-): Steps<Verdict> {
-  const rule = recordRule(topic, records !== undefined, arrivedMs)
-  try {
-    const reader = new RecordReader(batch, records)
-    for (let record = reader.skim(); record !== undefined; record = reader.skim()) {
-      if (reader.headerCount > RECORD_HEADERS_MAX) throw tooManyHeaders(reader.headerCount)
-      const fault = rule(record, reader.recordBytes)
-      if (fault !== undefined) return fault
-      if (reader.shouldYield()) yield
-    }
-    return undefined
-  } catch (error) {
-    return corrupt(error)
-  }
-}
-
-function corrupt(error: unknown): BatchFault {
-  return { code: 'CORRUPT_BATCH', message: messageOf(error) }
 }

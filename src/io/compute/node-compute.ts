@@ -9,7 +9,7 @@ import type { ZlibOptions } from 'node:zlib'
 import { useNativeChecksums } from '../../base/checksum.ts'
 import { SMALL_OUTPUT_BYTES } from '../../base/compression/budget.ts'
 import { CODECS, type Codec } from '../../base/compression/codecs.ts'
-import { checkLz4 } from '../../base/compression/lz4.ts'
+import { prepareLz4 } from '../../base/compression/lz4.ts'
 import { outputLimitError } from '../../base/compression/refusal.ts'
 import { snappyBlocks, XERIAL_BLOCK_BYTES, xerialFrame } from '../../base/compression/snappy.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
@@ -94,14 +94,15 @@ function open(codec: Codec, input: Buffer, maxBytes: number): Uint8Array | Promi
     case 'snappy':
       return openSnappy(input, maxBytes, small)
     case 'lz4':
-      checkLz4(input, maxBytes)
-      return small
-        ? lz4Addon.get().decompressFrameSync(input)
-        : lz4Addon.get().decompressFrame(input)
+      return openLz4(asBuffer(prepareLz4(input, maxBytes)), small)
     case 'zstd':
       // A few KiB of zstd can expand to hundreds of MiB.
       return decompressZstd(input, maxBytes, small && maxBytes <= SMALL_OUTPUT_BYTES)
   }
+}
+
+function openLz4(frame: Buffer, small: boolean): Buffer | Promise<Buffer> {
+  return small ? lz4Addon.get().decompressFrameSync(frame) : lz4Addon.get().decompressFrame(frame)
 }
 
 function openGzip(input: Buffer, maxBytes: number, small: boolean): Buffer | Promise<Buffer> {

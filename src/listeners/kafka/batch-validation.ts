@@ -14,6 +14,10 @@ import {
 } from '../../model/batch/header.ts'
 import { validateRecords } from '../../model/batch/validate.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
+import type { TopicView } from '../../model/topic/metadata.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
+import { hasRecordRules, recordFault } from '../../model/topic/record-rules.ts'
+import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import { type Failure, failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 
@@ -28,6 +32,11 @@ const EXPANSION_MAX = 32_768
 export interface ValidatedRequest {
   readonly version: number
   decompressedBytes: number
+}
+
+export interface ValidatedWrite {
+  readonly batch: Uint8Array
+  meetsRulesOf: TopicPolicy | undefined
 }
 
 export function isCompressed(batch: Uint8Array): boolean {
@@ -48,14 +57,19 @@ export function batchFailure(batch: Uint8Array, { code, message }: BatchFault): 
   )
 }
 
-/** Kafka consumers cannot skip an undecodable batch, so compressed records are checked too. */
+/**
+ * Kafka consumers cannot skip an undecodable batch, so compressed records are checked too. Sets
+ * `meetsRulesOf` if they also meet the topic's rules. Otherwise the leader decides on those.
+ */
 export async function validateCompressed(
   { ports, broker }: KafkaClientSession,
-  batch: Uint8Array,
-  maxBytes: number,
+  write: ValidatedWrite,
+  topic: TopicView,
   request: ValidatedRequest,
 ): Promise<Failure | undefined> {
-  const headerFault = batchFault(batch, maxBytes)
+  const { batch } = write
+  const arrivedMs = ports.clock.wall()
+  const headerFault = batchFault(batch, batchBytesMax(topic.policy))
   if (headerFault !== undefined) return batchFailure(batch, headerFault)
   const codec = batchCodec(batch) ?? 'none'
   if (codec === 'zstd' && request.version < ZSTD_PRODUCE_VERSION) {
@@ -72,7 +86,14 @@ export async function validateCompressed(
         Math.min(limit, BATCH_BYTES_MAX),
       )
       request.decompressedBytes += records.length
-      return await runStepsYielding(validateRecords(batch, records), ports.clock)
+      const invalid = await runStepsYielding(validateRecords(batch, records), ports.clock)
+      if (invalid !== undefined || !hasRecordRules(topic.policy)) return invalid
+      const broken = await runStepsYielding(
+        recordFault(topic, batch, arrivedMs, records),
+        ports.clock,
+      )
+      if (broken === undefined) write.meetsRulesOf = topic.policy
+      return undefined
     })
     return fault && batchFailure(batch, fault)
   } catch (error) {

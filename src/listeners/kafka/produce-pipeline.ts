@@ -7,7 +7,6 @@ import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { nextTurn } from '../../base/timing.ts'
 import { type Charge, KEY_HASH_MAX } from '../../broker/api.ts'
 import { mayHaveMoved, type TopicView } from '../../model/topic/metadata.ts'
-import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import { isCompressed, type ValidatedRequest, validateCompressed } from './batch-validation.ts'
 import { type Failure, failure, failureOf } from './errors.ts'
@@ -115,7 +114,7 @@ export class ProducePipeline implements SubmissionOwner {
     write.failed =
       denial === undefined
         ? await this.decompressions.run(() =>
-            validateCompressed(this.session, write.batch, batchBytesMax(found.policy), shared),
+            validateCompressed(this.session, write, found, shared),
           )
         : failureOf(denial, 'NOT_LEADER_OR_FOLLOWER')
   }
@@ -125,7 +124,7 @@ export class ProducePipeline implements SubmissionOwner {
     const { writes, acks, deadline, transaction } = submission.call
     const timeoutMs = Math.max(0, Math.ceil(deadline - this.now()))
     for (let slot = from; slot < to; slot++) {
-      const { view, failed, partition, batch } = writes[slot] as PartitionWrite
+      const { view, failed, partition, batch, meetsRulesOf } = writes[slot] as PartitionWrite
       if (view === undefined || failed !== undefined) {
         submission.settle(slot, failed)
         continue
@@ -144,6 +143,7 @@ export class ProducePipeline implements SubmissionOwner {
         slot,
         transaction,
         continuesRequest: slot > 0,
+        meetsRulesOf,
       })
     }
   }

@@ -5,7 +5,7 @@ import type { ErrorCode } from '../../base/errors.ts'
 import type { ProduceSink, TransactionalWrite } from '../../broker/api.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
-import { batchFailure } from './batch-validation.ts'
+import { batchFailure, type ValidatedWrite } from './batch-validation.ts'
 import { type Failure, failure } from './errors.ts'
 import type { SequencedBatch } from './sequence-gaps.ts'
 
@@ -18,7 +18,7 @@ const TIMED_OUT = failure(
 )
 
 /** One partition's batch, and its outcome. */
-export interface PartitionWrite extends SequencedBatch {
+export interface PartitionWrite extends SequencedBatch, ValidatedWrite {
   /** Undefined while the topic has not been found. */
   view: TopicView | undefined
   failed: Failure | undefined

@@ -125,7 +125,7 @@ export interface BatchFault {
 
 /**
  * Validates the header and CRC of exactly one batch (docs/internals/storage.md). Undefined if
- * valid.
+ * valid. A large batch is summed only at the first of its checks, as `crc32cOfBatch` explains.
  */
 export function batchFault(b: Uint8Array, maxBytes: number): BatchFault | undefined {
   if (b.length > maxBytes) {
@@ -141,7 +141,8 @@ export function batchFault(b: Uint8Array, maxBytes: number): BatchFault | undefi
   if (batchSize(b) !== b.length) {
     return fault('CORRUPT_BATCH', `the batch declares ${batchSize(b)} bytes but has ${b.length}`)
   }
-  if (!batchCrcMatches(b)) return fault('CORRUPT_BATCH', 'the checksum does not match')
+  if (!verifiedBatches.has(b) && !batchCrcMatches(b))
+    return fault('CORRUPT_BATCH', 'the checksum does not match')
   if ((attributes(b) & ~ATTRIBUTES_ALLOWED) !== 0) {
     return fault(
       'UNSUPPORTED_BATCH',

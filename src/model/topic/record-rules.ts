@@ -1,6 +1,13 @@
 // The rules that a topic's policy sets for each produced record.
 
-import type { StoredRecord } from '../batch/decode.ts'
+import { messageOf } from '../../base/errors.ts'
+import type { Steps } from '../../base/steps.ts'
+import {
+  RECORD_HEADERS_MAX,
+  RecordReader,
+  type StoredRecord,
+  tooManyHeaders,
+} from '../batch/decode.ts'
 import type { BatchFault } from '../batch/header.ts'
 import type { TopicView } from './metadata.ts'
 import { isCompacted, type TopicPolicy } from './policy.ts'
@@ -53,4 +60,30 @@ export function recordRule(
 
 function limit(applies: boolean, value: number = -1): number {
   return applies && value >= 0 ? value : Infinity
+}
+
+/** The first record that breaks the rules. Pass the decompressed `records` of a compressed batch. */
+export function* recordFault(
+  topic: TopicView,
+  batch: Uint8Array,
+  arrivedMs: number,
+  records?: Uint8Array,
+): Steps<BatchFault | undefined> {
+  const rule = recordRule(topic, records !== undefined, arrivedMs)
+  try {
+    const reader = new RecordReader(batch, records)
+    for (let record = reader.skim(); record !== undefined; record = reader.skim()) {
+      if (reader.headerCount > RECORD_HEADERS_MAX) throw tooManyHeaders(reader.headerCount)
+      const fault = rule(record, reader.recordBytes)
+      if (fault !== undefined) return fault
+      if (reader.shouldYield()) yield
+    }
+    return undefined
+  } catch (error) {
+    return corruptBatch(error)
+  }
+}
+
+export function corruptBatch(error: unknown): BatchFault {
+  return { code: 'CORRUPT_BATCH', message: messageOf(error) }
 }

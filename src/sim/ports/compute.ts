@@ -6,7 +6,7 @@ import { compressFrameSync, decompressFrameSync } from 'lz4-napi'
 import snappy from 'snappy'
 import { concatBytes } from '../../base/bytes.ts'
 import type { Codec } from '../../base/compression/codecs.ts'
-import { checkLz4 } from '../../base/compression/lz4.ts'
+import { prepareLz4 } from '../../base/compression/lz4.ts'
 import { outputLimitError } from '../../base/compression/refusal.ts'
 import { snappyBlocks, XERIAL_BLOCK_BYTES, xerialFrame } from '../../base/compression/snappy.ts'
 import { openZstd } from '../../base/compression/zstd.ts'
@@ -63,8 +63,7 @@ function open(codec: Codec, input: Buffer, maxBytes: number): Uint8Array {
         ),
       )
     case 'lz4':
-      checkLz4(input, maxBytes)
-      return decompressFrameSync(input)
+      return decompressFrameSync(asBuffer(prepareLz4(input, maxBytes)))
     case 'zstd': {
       const pieces = openZstd(input, maxBytes)
       let step = pieces.next()

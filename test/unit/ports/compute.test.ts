@@ -4,6 +4,8 @@ import { gzipSync } from 'node:zlib'
 import { Encoder } from '@toondepauw/node-zstd'
 import { compressFrameSync } from 'lz4-napi'
 import snappy from 'snappy'
+import { xxh32 } from '../../../src/base/checksum.ts'
+import { prepareLz4 } from '../../../src/base/compression/lz4.ts'
 import { openZstd } from '../../../src/base/compression/zstd.ts'
 import { prng } from '../../../src/base/prng.ts'
 import { nodeCompute } from '../../../src/io/compute/node-compute.ts'
@@ -61,12 +63,41 @@ for (const [name, compute] of SIDES) {
     await refused(compute.decompress('zstd', frame, length - 1))
   })
 
+  test(`${name} compute: an lz4 frame that declares large blocks is decoded, unless its header is damaged`, async () => {
+    for (const length of [0, 10, 65_535, 65_536, 65_537, 262_144, 262_145, 1_100_000]) {
+      const content = Buffer.alloc(length, 'some text that repeats ')
+      const frame = declaringLargestBlocks(compressFrameSync(content))
+      assert.deepEqual(Buffer.from(await compute.decompress('lz4', frame, length)), content)
+      if (length > 0) await refused(compute.decompress('lz4', frame, length - 1))
+      frame[6] = (frame[6] as number) ^ 1
+      await refused(compute.decompress('lz4', frame, length))
+    }
+  })
+
   test(`${name} compute: bytes after an lz4 frame or a gzip member are refused`, async () => {
     const lz4 = compressFrameSync(Buffer.from('text'))
     await refused(compute.decompress('lz4', Buffer.concat([lz4, lz4]), 1000))
     const gzip = gzipSync('text')
     await refused(compute.decompress('gzip', Buffer.concat([gzip, Buffer.from('zz')]), 1000))
   })
+}
+
+test('the lz4 decoder is told the smallest block size that holds the content', () => {
+  const sizeCodes = [10, 65_536, 65_537, 262_145, 1_100_000].map((length) => {
+    const frame = declaringLargestBlocks(compressFrameSync(Buffer.alloc(length)))
+    const sizeCode = (prepareLz4(frame, length)[5] as number) >> 4
+    assert.equal(frame[5], 0x70)
+    return sizeCode
+  })
+  assert.deepEqual(sizeCodes, [4, 4, 5, 6, 7])
+})
+
+/** As the Go clients do. */
+function declaringLargestBlocks(frame: Buffer): Buffer {
+  assert.equal((frame[4] as number) & 0x08, 0, 'the header has no content size')
+  frame[5] = 0x70
+  frame[6] = xxh32(frame.subarray(4, 6)) >>> 8
+  return frame
 }
 
 /** Compressed blocks that hold far less than a block may, as encoders make them that split or flush often. */

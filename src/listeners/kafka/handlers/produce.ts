@@ -111,6 +111,7 @@ class Call implements ProduceCall {
           baseOffset: -1,
           isSettled: false,
           mayHaveOvertaken: false,
+          meetsRulesOf: undefined,
         })
       }
     }

@@ -6,6 +6,7 @@ import { gzipSync } from 'node:zlib'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../../../src/model/batch/encode.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { simCompute } from '../../../../src/sim/ports/compute.ts'
 import { brokerHost } from '../../../../src/sim/settings.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { API_VERSIONS } from '../../../../src/wire/kafka/messages/api-versions.ts'
@@ -155,6 +156,18 @@ test("DescribeProducers lists a partition's producers on its leader, also after 
     assert.deepEqual(await fromAll(0), ['7/0/2', 'error 6', 'error 6'])
     assert.deepEqual(await fromAll(1), ['', 'error 6', 'error 6'])
     assert.deepEqual(await fromAll(2), ['error 3', 'error 3', 'error 3'])
+  }))
+
+test("a compressed batch is decompressed once, also for a compacted topic's check of its keys", (t) =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { leader } = await withTopic(cluster, { cleanupPolicy: 'compact' })
+    const builder = new BatchBuilder()
+    builder.append(utf8('k'), utf8('v'), [], 1)
+    const compressedRecords = gzipSync(builder.records())
+    const decompress = t.mock.method(simCompute, 'decompress')
+    const batch = builder.finish({ ...NOT_IDEMPOTENT, codec: 'gzip', compressedRecords })
+    assert.equal((await send(leader, batch)).errorCode, KAFKA_ERROR.NONE)
+    assert.equal(decompress.mock.callCount(), 1)
   }))
 
 test('a refused batch names its records without a key, up to a limit', () =>
