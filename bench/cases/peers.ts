@@ -94,7 +94,9 @@ async function runInChild(run: Run, onReport: (report: Report) => void): Promise
 /** Kafka's tools have workloads of their own, and franz-go only runs those with small clients. */
 function workloadsOf(system: string, wanted: Run['workloads']): Run['workloads'] {
   if (system.includes(':go')) return wanted.filter((name) => name in CLIENT_WORKLOADS)
-  return wanted.filter((name) => name.startsWith('tools-') === system.includes(':tools'))
+  return wanted.filter(
+    (name) => name !== 'replay' && name.startsWith('tools-') === system.includes(':tools'),
+  )
 }
 
 function isAvailable(system: string, nodes: number): boolean {

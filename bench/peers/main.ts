@@ -175,12 +175,20 @@ async function platform(): Promise<Figures> {
 async function smallClients(workload: ClientWorkload): Promise<Figures> {
   if (system.startClients === undefined) return {}
   await Promise.all(workload.topics.map((topic) => system.create(topic, workload.partitions)))
+  const { history } = workload
+  if (history !== undefined) {
+    const writer = system.startClients([history.writer])
+    for (let count = 0; count < history.records; ) count += (await writer.sample(0.5)).records
+    await writer.stop()
+    syncDisk()
+  }
   const clients = system.startClients(workload.clients)
   const hasReaders = workload.clients.some(({ reads }) => reads.length > 0)
   await clients.sample(workload.warmupSeconds * run.warmup)
   let deliveries: Figures = {}
   const figures = await measure(async () => {
     const load = await clients.sample(seconds)
+    if (history !== undefined) return { records: load.delivered }
     if (hasReaders)
       deliveries = {
         'delivered/s': load.delivered / seconds,
@@ -244,6 +252,7 @@ const workloads: Record<Workload, () => Promise<Figures>> = {
   requests: () => smallClients(CLIENT_WORKLOADS.requests()),
   wide: () => smallClients(CLIENT_WORKLOADS.wide()),
   lz4: () => smallClients(CLIENT_WORKLOADS.lz4()),
+  replay: () => smallClients(CLIENT_WORKLOADS.replay()),
   async idle() {
     await pause(5000)
     const before = servers.cpuSeconds

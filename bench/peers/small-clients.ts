@@ -7,6 +7,8 @@ export interface ClientWorkload {
   readonly partitions: number
   readonly clients: readonly ClientPlan[]
   readonly warmupSeconds: number
+  /** A client that first writes at least that many records. */
+  readonly history?: { readonly writer: ClientPlan; readonly records: number }
 }
 
 const IDLE = {
@@ -17,6 +19,7 @@ const IDLE = {
   valueBytes: 800,
   keys: KEYS,
   lz4: false,
+  replays: 0,
 }
 
 function names(prefix: string, count: number): string[] {
@@ -69,4 +72,13 @@ function lz4(): ClientWorkload {
   return { topics, partitions: 12, clients: [client], warmupSeconds: 20 }
 }
 
-export const CLIENT_WORKLOADS = { services, requests, wide, lz4 }
+/** The records that it reads are no longer in EastGuard's cache. */
+function replay(): ClientWorkload {
+  const topics = ['replay']
+  const writer = { ...IDLE, name: 'writer', writes: topics, callers: 4096, valueBytes: 1024 }
+  const clients = [{ ...IDLE, name: 'replay', reads: topics, replays: 500_000 }]
+  const history = { writer, records: 1_000_000 }
+  return { topics, partitions: 12, clients, warmupSeconds: 20, history }
+}
+
+export const CLIENT_WORKLOADS = { services, requests, wide, lz4, replay }

@@ -22,6 +22,7 @@ export const WORKLOADS = [
   'requests',
   'wide',
   'lz4',
+  'replay',
   'idle',
 ] as const
 export type Workload = (typeof WORKLOADS)[number]
@@ -89,6 +90,8 @@ export interface ClientPlan {
   /** The number of different keys, or 0 for none. */
   readonly keys: number
   readonly lz4: boolean
+  /** Unless 0, it reads that many records from the start again and again, without a group. Only for franz-go. */
+  readonly replays: number
 }
 
 /** Latencies count from the time at which a record was due. */

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -29,6 +30,7 @@ type plan struct {
 	ValueBytes int
 	Keys       int
 	Lz4        bool
+	Replays    int
 }
 
 type latencies struct {
@@ -39,6 +41,7 @@ type latencies struct {
 var (
 	began           = time.Now()
 	acks, delivered latencies
+	replayed        atomic.Int64
 )
 
 func main() {
@@ -52,12 +55,13 @@ func main() {
 		check(err)
 		acks.take()
 		delivered.take()
+		replayed.Store(0)
 		time.Sleep(time.Duration(seconds * float64(time.Second)))
 		sent, read := acks.take(), delivered.take()
 		slices.Sort(sent)
 		slices.Sort(read)
 		fmt.Printf(`{"records":%d,"p50Ms":%f,"p99Ms":%f,"delivered":%d,"deliveryP99Ms":%f}`+"\n",
-			len(sent), percentileMs(sent, 50), percentileMs(sent, 99), len(read), percentileMs(read, 99))
+			len(sent), percentileMs(sent, 50), percentileMs(sent, 99), len(read)+int(replayed.Load()), percentileMs(read, 99))
 	}
 }
 
@@ -74,6 +78,10 @@ func start(brokers []string, p plan) {
 	}
 	options := []kgo.Opt{
 		kgo.SeedBrokers(brokers...), kgo.ClientID(p.Name), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(codec),
+	}
+	if p.Replays > 0 {
+		go replay(append(options, kgo.ConsumeTopics(p.Reads...)), p.Replays)
+		return
 	}
 	if len(p.Reads) > 0 {
 		options = append(options, kgo.ConsumeTopics(p.Reads...), kgo.ConsumerGroup(p.Name))
@@ -96,6 +104,20 @@ func consume(client *kgo.Client) {
 		fetches := client.PollFetches(context.Background())
 		check(fetches.Err())
 		fetches.EachRecord(func(record *kgo.Record) { delivered.add(record) })
+	}
+}
+
+func replay(options []kgo.Opt, count int) {
+	for {
+		client, err := kgo.NewClient(options...)
+		check(err)
+		for read := 0; read < count; {
+			fetches := client.PollFetches(context.Background())
+			check(fetches.Err())
+			read += fetches.NumRecords()
+			replayed.Add(int64(fetches.NumRecords()))
+		}
+		client.Close()
 	}
 }
 
