@@ -19,7 +19,8 @@ export interface MetricFamily {
 export function renderFamily({ name, help, type, read }: MetricFamily): string {
   const lines = read().map(({ suffix = '', labels, value }) => {
     const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escapeLabel(text)}"`)
-    return `${name}${suffix}{${pairs.join(',')}} ${value}\n`
+    const labelText = pairs.length === 0 && type === 'histogram' ? '' : `{${pairs.join(',')}}`
+    return `${name}${suffix}${labelText} ${value}\n`
   })
   return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join('')}`
 }

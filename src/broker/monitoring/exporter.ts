@@ -13,7 +13,7 @@ export function exportMetrics(metrics: Metrics, monitor: Monitor, showNames: boo
     name: 'eastguard_request_duration_seconds',
     help: 'Time from accepting a request to its result; produce per batch, fetch without the wait for records',
     type: 'histogram',
-    read: () => [...byRequest].flatMap(([request, stats]) => stats.series(request)),
+    read: () => [...byRequest].flatMap(([request, stats]) => stats.seconds.series({ request })),
   })
   metrics.family({
     name: 'eastguard_request_errors_total',

@@ -163,7 +163,7 @@ export class Monitor {
   sample(): BrokerSample {
     const { nodeId, boot } = this.deps.options
     const timeMs = this.deps.ports.clock.monotonic()
-    const produceLatency = [...this.requests.produce.buckets]
+    const produceLatency = [...this.requests.produce.seconds.buckets]
     return { nodeId, boot, timeMs, ...this.traffic.total, produceLatency }
   }
 

@@ -1,7 +1,7 @@
 // Measures the latency of client requests, and produce traffic, by wrapping BrokerApi calls.
 
 import type { ErrorCode } from '../../base/errors.ts'
-import type { Series } from '../../base/metric-family.ts'
+import { HistogramCounts } from '../../base/histogram-counts.ts'
 import { BATCH_HEADER_BYTES, recordCount } from '../../model/batch/header.ts'
 import { LATENCY_BUCKETS_SECONDS } from '../../model/cluster/monitoring.ts'
 import type { Redirect } from '../../model/topic/redirect.ts'
@@ -24,30 +24,11 @@ interface MeasuredApi {
 }
 
 class RequestStats {
-  readonly buckets: number[] = [...LATENCY_BUCKETS_SECONDS.map(() => 0), 0]
+  readonly seconds: HistogramCounts = new HistogramCounts(LATENCY_BUCKETS_SECONDS)
   errors = 0
-  private seconds = 0
 
   observe(ms: number): void {
-    const seconds = ms / 1000
-    let at = 0
-    while (seconds > (LATENCY_BUCKETS_SECONDS[at] ?? Number.POSITIVE_INFINITY)) at++
-    this.buckets[at] = (this.buckets[at] ?? 0) + 1
-    this.seconds += seconds
-  }
-
-  series(request: string): readonly Series[] {
-    let count = 0
-    const buckets = this.buckets.map((inBucket, at) => {
-      count += inBucket
-      const le = String(LATENCY_BUCKETS_SECONDS[at] ?? '+Inf')
-      return { suffix: '_bucket', labels: { request, le }, value: count }
-    })
-    return [
-      ...buckets,
-      { suffix: '_sum', labels: { request }, value: this.seconds },
-      { suffix: '_count', labels: { request }, value: count },
-    ]
+    this.seconds.observe(ms / 1000)
   }
 }
 

@@ -5,6 +5,7 @@
 // the very delays that the histogram is for. Each fetch has new readers, so the connection keeps
 // their offsets in between.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { LATENCY_BUCKETS_SECONDS } from '../../model/cluster/monitoring.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { Entry } from '../../model/segment/entry.ts'
@@ -41,9 +42,13 @@ class FollowedOffsets {
 
   set({ runtime, partition, followedOffset }: Reader, clock: Clock): void {
     const { topicId } = runtime.topic
-    if (this.byTopic.get(topicId)?.has(partition) !== true && !this.makeRoom(clock)) return
-    const offsets = this.byTopic.get(topicId) ?? new Map<number, number>()
-    this.byTopic.set(topicId, offsets.set(partition, followedOffset))
+    const offsets = this.byTopic.get(topicId)
+    if (offsets?.has(partition) === true) offsets.set(partition, followedOffset)
+    else if (this.makeRoom(clock))
+      getOrAdd(this.byTopic, topicId, () => new Map<number, number>()).set(
+        partition,
+        followedOffset,
+      )
   }
 
   forget({ runtime, partition }: Reader): void {

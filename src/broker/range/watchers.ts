@@ -4,25 +4,29 @@
 import type { Watcher } from '../common/sinks.ts'
 
 export class Watchers {
-  private readonly lists = new Map<number, Watcher[]>()
+  /** A partition stays in the map, which would otherwise be rebuilt after every few fetches. */
+  private readonly lists = new Map<number, Watcher[] | undefined>()
+  private count = 0
   private touched: number[] = []
 
   get none(): boolean {
-    return this.lists.size === 0
+    return this.count === 0
   }
 
   add(partition: number, watcher: Watcher): void {
     const list = this.lists.get(partition)
     if (list === undefined) this.lists.set(partition, [watcher])
     else list.push(watcher)
+    this.count++
   }
 
   remove(partition: number, watcher: Watcher): void {
     const list = this.lists.get(partition)
     if (list === undefined) return
     const at = list.indexOf(watcher)
-    if (at >= 0) list.splice(at, 1)
-    if (list.length === 0) this.lists.delete(partition)
+    if (at < 0) return
+    list.splice(at, 1)
+    this.count--
   }
 
   /** Marks the partition so that the next `wakeTouched` wakes its watchers. */
@@ -45,7 +49,8 @@ export class Watchers {
     const list = this.lists.get(partition)
     if (list === undefined) return
     // Remove the list first, because a watcher may register again while it wakes.
-    this.lists.delete(partition)
+    this.lists.set(partition, undefined)
+    this.count -= list.length
     for (const watcher of list) watcher.wake()
   }
 }

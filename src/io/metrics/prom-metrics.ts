@@ -3,6 +3,7 @@
 
 import { performance } from 'node:perf_hooks'
 import * as prom from 'prom-client'
+import { HistogramCounts } from '../../base/histogram-counts.ts'
 import { type MetricFamily, renderFamily } from '../../base/metric-family.ts'
 import type { Counter, Histogram, Metrics } from '../../ports/metrics.ts'
 
@@ -27,13 +28,10 @@ export function promMetrics(processMetrics: boolean): Metrics {
       })
     },
     histogram(name: string, help: string, buckets: readonly number[]): Histogram {
-      const histogram = new prom.Histogram({
-        name,
-        help,
-        buckets: [...buckets],
-        registers: [own],
-      })
-      return { observe: (value) => histogram.observe(value) }
+      // prom-client's histogram looks up its labels and its bucket by text, for every batch.
+      const counts = new HistogramCounts(buckets)
+      families.push({ name, help, type: 'histogram', read: () => counts.series({}) })
+      return counts
     },
     family: (family) => void families.push(family),
     readGauge: (name) => gauges.get(name)?.(),

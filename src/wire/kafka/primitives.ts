@@ -1,16 +1,9 @@
 // Kafka's primitive encodings. Classic versions prefix a value with a signed length, -1 for null.
 // Flexible versions use an unsigned varint of the length plus one.
 
-import {
-  fromUtf8,
-  getAscii,
-  getI64,
-  toHex,
-  toSafeInteger,
-  totalLength,
-  utf8,
-} from '../../base/bytes.ts'
+import { fromUtf8, getI64, toSafeInteger, totalLength, utf8 } from '../../base/bytes.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
+import { recentAscii, recentUuid } from './recent-texts.ts'
 
 /** Array elements and tagged fields per message. A one-byte element decodes to a whole object. */
 export const ELEMENTS_MAX = 250_000
@@ -55,7 +48,7 @@ export class KafkaReader extends ByteReader {
   }
 
   uuid(): string {
-    return toHex(this.raw(16))
+    return recentUuid(this.bytes, this.take(16))
   }
 
   uvarint(): number {
@@ -99,7 +92,7 @@ export class KafkaReader extends ByteReader {
     const length = this.stringLength()
     if (length < 0) return null
     const from = this.take(length)
-    const ascii = length <= SHORT_TEXT_MAX ? getAscii(this.bytes, from, this.at) : undefined
+    const ascii = length <= SHORT_TEXT_MAX ? recentAscii(this.bytes, from, this.at) : undefined
     try {
       return ascii ?? fromUtf8(this.bytes.subarray(from, this.at))
     } catch (cause) {
