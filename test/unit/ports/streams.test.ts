@@ -56,22 +56,22 @@ test('TCP: all writes of one event loop turn are sent together', async () => {
 
 test('TCP: writes keep their order and are counted when the socket takes only a part', async () => {
   const received: Buffer[] = []
-  const accepted = deferred<net.Socket>()
-  const server = net.createServer({ pauseOnConnect: true }, (socket) => accepted.resolve(socket))
+  const [accepted, accept] = deferred<net.Socket>()
+  const server = net.createServer({ pauseOnConnect: true }, accept)
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const { port } = server.address() as net.AddressInfo
   const connection = await nodeStreams.connect({ host: '127.0.0.1', port }, { timeoutMs: 5000 })
-  const sent = deferred<number>()
+  const [sent, onAllSent] = deferred<number>()
   const parts = Array.from({ length: 64 }, (_, i) => Buffer.alloc(i % 2 === 0 ? 999_999 : 7, i))
   let isWriting = true
   connection.handle({
     onData: () => undefined,
     onSent() {
-      if (!isWriting && connection.queuedBytes === 0) sent.resolve(connection.sentBytes)
+      if (!isWriting && connection.queuedBytes === 0) onAllSent(connection.sentBytes)
     },
     onClose: () => undefined,
   })
-  const socket = await accepted.promise
+  const socket = await accepted
   socket.on('data', (chunk) => received.push(chunk)).pause()
   for (const [i, part] of parts.entries()) {
     connection.write([part])
@@ -83,7 +83,7 @@ test('TCP: writes keep their order and are counted when the socket takes only a 
   isWriting = false
   connection.write([Buffer.from('end')])
   const all = Buffer.concat([...parts, Buffer.from('end')])
-  assert.equal(await sent.promise, all.length)
+  assert.equal(await sent, all.length)
   connection.end()
   await new Promise((resolve) => socket.on('close', resolve))
   server.close()
