@@ -1,11 +1,11 @@
 // Collects garbage between large decompressions. They allocate hundreds of MiB a second while hardly
 // any JavaScript runs, so V8's incremental collector falls behind by several outputs.
 
-import { getHeapStatistics, setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
+import { getHeapStatistics } from 'node:v8'
 import { SMALL_OUTPUT_BYTES } from '../../base/compression/budget.ts'
 import { exceedsLimit } from '../../base/compression/refusal.ts'
 import type { Compute } from '../../ports/compute.ts'
+import { collectGarbage } from '../garbage.ts'
 
 const GARBAGE_BYTES_MAX = 32 * 1024 * 1024
 /** With a larger heap, the pause of a full collection would delay heartbeats. */
@@ -14,7 +14,6 @@ const HEAP_BYTES_MAX = 192 * 1024 * 1024
 /** For a process that runs only a broker. */
 export function collectingCompute(compute: Compute): Compute {
   let garbageBytes = 0
-  let collect: (() => void) | undefined
   return {
     load: (codec) => compute.load(codec),
     compress: (codec, bytes) => compute.compress(codec, bytes),
@@ -22,10 +21,9 @@ export function collectingCompute(compute: Compute): Compute {
       if (maxBytes <= SMALL_OUTPUT_BYTES) return await compute.decompress(codec, bytes, maxBytes)
       if (garbageBytes > GARBAGE_BYTES_MAX && getHeapStatistics().used_heap_size < HEAP_BYTES_MAX) {
         garbageBytes = 0
-        collect ??= exposeCollector()
         // The caller's frame may still refer to the previous output in this turn.
         await new Promise(setImmediate)
-        collect()
+        collectGarbage('all')
       }
       try {
         const output = await compute.decompress(codec, bytes, maxBytes)
@@ -37,9 +35,4 @@ export function collectingCompute(compute: Compute): Compute {
       }
     },
   }
-}
-
-function exposeCollector(): () => void {
-  setFlagsFromString('--expose-gc')
-  return runInNewContext('gc') as () => void
 }

@@ -285,6 +285,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
       deadline: 0,
       sink: this,
       slot: number,
+      meetsRulesOf: request.meetsRulesOf,
     }
     this.deps.produceLocally(transaction ? { transaction, ...attempt } : attempt)
   }
