@@ -6,6 +6,7 @@ import { parseAddress } from '../../base/address.ts'
 import { observeAssertions } from '../../base/assert.ts'
 import { systemClock } from '../../io/clock/system-clock.ts'
 import { collectingCompute } from '../../io/compute/collecting-compute.ts'
+import { limitedCompute } from '../../io/compute/limited-compute.ts'
 import { loadBrokerAddons, nodeCompute } from '../../io/compute/node-compute.ts'
 import { DirectIo } from '../../io/disk/direct-io.ts'
 import { fileDisk } from '../../io/disk/file-disk.ts'
@@ -87,7 +88,9 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
     ports: {
       clock,
       random: systemRandom(),
-      compute: options.processMetrics ? collectingCompute(nodeCompute) : nodeCompute,
+      compute: limitedCompute(
+        options.processMetrics ? collectingCompute(nodeCompute) : nodeCompute,
+      ),
       compactionWorker: () =>
         new ThreadWorker(join(packageRoot(), 'build/bin/compaction-worker.js')),
       digestWorker: () => new ThreadWorker(join(packageRoot(), 'build/bin/digest-worker.js')),

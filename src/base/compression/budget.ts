@@ -17,12 +17,11 @@ export function decompressionLimit(bytesMax: number = DECOMPRESSED_BYTES_MAX): s
 
 export class DecompressionBudget {
   readonly bytesMax: number
-  private readonly small: PrioritySemaphore
+  private readonly small = new PrioritySemaphore(SMALL_CONCURRENCY)
   private readonly large = new PrioritySemaphore(1)
 
-  constructor(bytesMax: number = DECOMPRESSED_BYTES_MAX, concurrency: number = SMALL_CONCURRENCY) {
+  constructor(bytesMax: number = DECOMPRESSED_BYTES_MAX) {
     this.bytesMax = bytesMax
-    this.small = new PrioritySemaphore(concurrency)
   }
 
   /**

@@ -16,9 +16,6 @@ import {
 import { Charge, MemoryAccount, MemoryPool } from './pool.ts'
 import { TurnScheduler } from './turn-scheduler.ts'
 
-/** With one large batch besides, this leaves one of Node's four pool threads for the WAL's syncs. */
-const DECOMPRESSIONS_MAX = 2
-
 const CHECK_MS = 500
 /** A client is judged by its progress over this many checks, not by time: the broker may stall. */
 const STALL_CHECKS = 3
@@ -46,7 +43,7 @@ export class MemoryBudget {
   constructor(clock: Clock, limits: MemoryLimits) {
     this.clock = clock
     this.limits = limits
-    this.decompression = new DecompressionBudget(limits.decompressedBytes, DECOMPRESSIONS_MAX)
+    this.decompression = new DecompressionBudget(limits.decompressedBytes)
     const pools = POOL_NAMES.map((name) => [
       name,
       new MemoryPool(limits.pools[name], () => this.scheduleCheck()),

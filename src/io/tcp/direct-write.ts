@@ -6,7 +6,7 @@ import type net from 'node:net'
 
 /**
  * Returns the bytes that the operating system has taken. The caller passes the rest to the stream,
- * which waits for room or reports the error. The socket must not use TLS.
+ * which waits for room. A failure destroys the socket. It must not use TLS.
  */
 export function writeDirectly(socket: net.Socket, buffers: readonly Uint8Array[]): number {
   const fd = (socket as unknown as { _handle?: { fd?: number } | null })._handle?.fd ?? -1
@@ -15,7 +15,8 @@ export function writeDirectly(socket: net.Socket, buffers: readonly Uint8Array[]
     return buffers.length === 1
       ? fs.writeSync(fd, buffers[0] as Uint8Array)
       : fs.writevSync(fd, buffers as Uint8Array[])
-  } catch {
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') socket.destroy(error as Error)
     return 0
   }
 }

@@ -8,6 +8,7 @@ import { xxh32 } from '../../../src/base/checksum.ts'
 import { prepareLz4 } from '../../../src/base/compression/lz4.ts'
 import { openZstd } from '../../../src/base/compression/zstd.ts'
 import { prng } from '../../../src/base/prng.ts'
+import { limitedCompute } from '../../../src/io/compute/limited-compute.ts'
 import { nodeCompute } from '../../../src/io/compute/node-compute.ts'
 import type { Compute } from '../../../src/ports/compute.ts'
 import { simCompute } from '../../../src/sim/ports/compute.ts'
@@ -90,6 +91,22 @@ test('the lz4 decoder is told the smallest block size that holds the content', (
     return sizeCode
   })
   assert.deepEqual(sizeCodes, [4, 4, 5, 6, 7])
+})
+
+test("a broker's decompressions leave one of the four pool threads free", async () => {
+  let running = 0
+  let most = 0
+  const compute = limitedCompute({
+    ...simCompute,
+    async decompress(_codec, bytes) {
+      most = Math.max(most, ++running)
+      await new Promise(setImmediate)
+      running--
+      return bytes
+    },
+  })
+  await Promise.all(Array.from({ length: 5 }, () => compute.decompress('gzip', SKIPPABLE, 100)))
+  assert.equal(most, 3)
 })
 
 /** As the Go clients do. */
