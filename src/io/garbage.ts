@@ -5,13 +5,13 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
 /** Long enough for a response to be sent, so that its buffers die young, and twice this is below 64 MiB. */
-const READ_BYTES_PER_COLLECTION = 28 * 1024 * 1024
+const BYTES_PER_COLLECTION = 28 * 1024 * 1024
 
 type Collect = (options?: { readonly type: 'minor' }) => void
 
 let collector: Collect | undefined
-let isCollectingReads = false
-let readBytes = 0
+let isCollecting = false
+let allocatedBytes = 0
 
 export function collectGarbage(generations: 'young' | 'all'): void {
   if (collector === undefined) {
@@ -23,13 +23,13 @@ export function collectGarbage(generations: 'young' | 'all'): void {
 }
 
 /** For a process that runs only a broker. */
-export function collectReadBuffers(): void {
-  isCollectingReads = true
+export function collectBuffersYoung(): void {
+  isCollecting = true
 }
 
-/** Each read of a segment file has a new buffer. */
-export function onFileRead(bytes: number): void {
-  if (!isCollectingReads || (readBytes += bytes) < READ_BYTES_PER_COLLECTION) return
-  readBytes = 0
+/** For the new buffer of a file read, a large request or a decompressed batch. */
+export function onBufferAllocated(bytes: number): void {
+  if (!isCollecting || (allocatedBytes += bytes) < BYTES_PER_COLLECTION) return
+  allocatedBytes = 0
   collectGarbage('young')
 }

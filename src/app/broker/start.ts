@@ -11,7 +11,7 @@ import { loadBrokerAddons, nodeCompute } from '../../io/compute/node-compute.ts'
 import { DirectIo } from '../../io/disk/direct-io.ts'
 import { fileDisk } from '../../io/disk/file-disk.ts'
 import { HostCache } from '../../io/dns/host-cache.ts'
-import { collectReadBuffers } from '../../io/garbage.ts'
+import { collectBuffersYoung } from '../../io/garbage.ts'
 import { nodeHttp } from '../../io/http/node-http.ts'
 import { promMetrics } from '../../io/metrics/prom-metrics.ts'
 import { openObjectStore } from '../../io/object-store/open.ts'
@@ -81,7 +81,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
     const disk = fileDisk(dir, onDelayedOpen, directIoOf(config, log, dir))
     return options.wrapDisk?.(disk) ?? disk
   }
-  if (options.processMetrics) collectReadBuffers()
+  if (options.processMetrics) collectBuffersYoung()
   const hosts = new HostCache(clock, log)
   const fileLimit = openFilesMax()
   return startServerWithTls(config, {

@@ -5,7 +5,7 @@ import { getHeapStatistics } from 'node:v8'
 import { SMALL_OUTPUT_BYTES } from '../../base/compression/budget.ts'
 import { exceedsLimit } from '../../base/compression/refusal.ts'
 import type { Compute } from '../../ports/compute.ts'
-import { collectGarbage } from '../garbage.ts'
+import { collectGarbage, onBufferAllocated } from '../garbage.ts'
 
 const GARBAGE_BYTES_MAX = 32 * 1024 * 1024
 /** With a larger heap, the pause of a full collection would delay heartbeats. */
@@ -18,7 +18,11 @@ export function collectingCompute(compute: Compute): Compute {
     load: (codec) => compute.load(codec),
     compress: (codec, bytes) => compute.compress(codec, bytes),
     async decompress(codec, bytes, maxBytes) {
-      if (maxBytes <= SMALL_OUTPUT_BYTES) return await compute.decompress(codec, bytes, maxBytes)
+      if (maxBytes <= SMALL_OUTPUT_BYTES) {
+        const output = await compute.decompress(codec, bytes, maxBytes)
+        onBufferAllocated(output.length)
+        return output
+      }
       if (garbageBytes > GARBAGE_BYTES_MAX && getHeapStatistics().used_heap_size < HEAP_BYTES_MAX) {
         garbageBytes = 0
         // The caller's frame may still refer to the previous output in this turn.

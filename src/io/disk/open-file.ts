@@ -6,7 +6,7 @@ import { assert } from '../../base/assert.ts'
 import { totalLength } from '../../base/bytes.ts'
 import type { Access, DiskFile } from '../../ports/disk.ts'
 import { dropBytes, takeBytes } from '../buffer-lists.ts'
-import { onFileRead } from '../garbage.ts'
+import { onBufferAllocated } from '../garbage.ts'
 import { gather } from '../gather.ts'
 import { ALIGNMENT_BYTES } from './aligned-memory.ts'
 import { DIRECT_BYTES_MIN, type DirectIo } from './direct-io.ts'
@@ -46,7 +46,7 @@ export class OpenFile implements DiskFile {
 
   read(into: Uint8Array, position: number, access?: Access): Promise<number> {
     this.check()
-    onFileRead(into.length)
+    onBufferAllocated(into.length)
     if (access === 'uncached' && this.direct) return this.readDirect(this.direct, into, position)
     return new Promise((resolve, reject) => this.readOn(into, 0, position, resolve, reject))
   }

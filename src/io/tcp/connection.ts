@@ -12,6 +12,7 @@ import { setImmediate } from 'node:timers'
 import { assert } from '../../base/assert.ts'
 import type { Address, Connection, ConnectionHandlers, TlsSession } from '../../ports/streams.ts'
 import { dropBytes } from '../buffer-lists.ts'
+import { onBufferAllocated } from '../garbage.ts'
 import { gather } from '../gather.ts'
 import { writeDirectly } from './direct-write.ts'
 import { networkError, showAddress } from './errors.ts'
@@ -89,6 +90,7 @@ export class TcpConnection implements Connection, ScheduledReader {
     this.sink.onChunk = (chunk) => {
       if (this.socket.destroyed) return
       if (chunk.length < BACKLOG_BYTES) return handlers.onData(chunk)
+      onBufferAllocated(chunk.length)
       const startMs = performance.now()
       handlers.onData(chunk)
       reads.onRead(this, performance.now() - startMs)
