@@ -3,10 +3,14 @@
 import { type Abortable, unwatchAbort, watchAbort } from './aborts.ts'
 import { EastGuardError } from './errors.ts'
 
+export interface Timer {
+  cancel(): void
+}
+
 /** The part of the Clock port that is used here; base may not import ports. */
-interface Clock {
+export interface Clock {
   monotonic(): number
-  after(ms: number, run: () => void): { cancel(): void }
+  after(ms: number, run: () => void): Timer
   nextTurn(run: () => void): void
 }
 
