@@ -57,7 +57,7 @@ export interface ObjectStore {
   /**
    * Resolves when the store has verified the bytes and stored them durably. With `ifAbsent`, an
    * existing object stays, and the call fails with `exists`, unless the server has no conditional
-   * writes; broker/tiering/exclusive-put.ts makes up for that. The bytes must not change meanwhile.
+   * writes; broker/object-storage/store/exclusive-put.ts makes up for that. The bytes must not change meanwhile.
    */
   put(key: string, bytes: Uint8Array, options?: { readonly ifAbsent: boolean }): Promise<void>
   /** Returns fewer bytes than the range has only where the object ends, and none beyond its end. */

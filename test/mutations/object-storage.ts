@@ -5,7 +5,7 @@ import type { Mutation } from './mutate.ts'
 export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'local copies are deleted before the upload is recorded',
-    file: 'src/broker/tiering/offloader.js',
+    file: 'src/broker/object-storage/tiering/offloader.js',
     find: '!(isOffloaded(one) || needsUpload(one))',
     replace: '!isOffloaded(one)',
     also: {
@@ -16,7 +16,7 @@ export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'objects are deleted although a manifest needs them',
-    file: 'src/broker/backup/backup-references.js',
+    file: 'src/broker/object-storage/deletion/backup-references.js',
     find: 'unused.delete(dir);',
     replace: ';',
   },
@@ -41,12 +41,12 @@ export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
           if (isTaken ||`,
       },
       {
-        file: 'src/broker/backup/object-collector.js',
+        file: 'src/broker/object-storage/deletion/object-collector.js',
         find: 'await removeAll(store, keys);',
         replace: '',
       },
       {
-        file: 'src/broker/backup/topic-uploads.js',
+        file: 'src/broker/object-storage/backup/topic-uploads.js',
         find: 'this.job.retry(() => this.deps.metadata.readBarrier({ topicId }))',
         replace: `this.job.retry(() => this.deps.metadata.readBarrier({ topicId })).then((topic) => {
           const stale = (one) => globalThis.inputs?.get(topicId + one.generation) ?? one;
@@ -58,31 +58,31 @@ export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a backup leaves out the open segments',
-    file: 'src/broker/backup/range-ends.js',
+    file: 'src/broker/object-storage/backup/range-ends.js',
     find: 'topic.ends[firstPartition + i] = end;',
     replace: '',
   },
   {
     name: 'backup: a restore does not pin its backup',
-    file: 'src/broker/backup/job-pins.js',
+    file: 'src/broker/object-storage/jobs/job-pins.js',
     find: 'backupId: this.job.backupId, topicIds',
     replace: 'topicIds',
   },
   {
     name: 'backup: local copies are deleted without reading the upload back',
-    file: 'src/broker/tiering/offloader.js',
+    file: 'src/broker/object-storage/tiering/offloader.js',
     find: 'if (await this.isSound(topic, { range, segment }))',
     replace: '',
   },
   {
     name: 'backup: each topic ends where its upload has got to, which tears transfers',
-    file: 'src/broker/backup/backup.js',
+    file: 'src/broker/object-storage/backup/backup.js',
     find: 'topic = trimTopic(topic, found);',
     replace: '',
   },
   {
     name: 'backup: the positions of pipelines are not restored',
-    file: 'src/broker/backup/pipelines.js',
+    file: 'src/broker/object-storage/restore/pipelines.js',
     find: 'if (positions.length === 0)',
     replace: 'if (true)',
   },

@@ -10,9 +10,9 @@ const TAKEOVER_TESTS = 'test/integration/groups/takeover.test.js'
 const STORE_TESTS = 'test/unit/core/offsets/offset-store.test.js'
 const STORE = 'src/core/offsets/offset-store.js'
 const PROGRESS_TESTS = 'test/unit/core/offsets/progress-table.test.js'
-const RESTORE = 'src/broker/backup/progress.js'
+const RESTORE = 'src/broker/object-storage/restore/progress.js'
 const RESTORE_JUDGE = {
-  file: 'test/integration/tiering/backup-progress.test.js',
+  file: 'test/integration/object-storage/backup-progress.test.js',
   test: 'is cut at',
 }
 

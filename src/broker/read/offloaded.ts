@@ -1,4 +1,4 @@
-// How readers reach the segments that only the object store can supply. See tiering/.
+// How readers reach the segments that only the object store can supply. See object-storage/tiering/.
 
 import type { SegmentOfPartition } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'

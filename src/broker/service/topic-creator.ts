@@ -45,8 +45,8 @@ import {
 import { refused } from '../metadata/refused.ts'
 import { hasAllTopics, type NodeLoad } from '../metadata/segment-load.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import type { StoreConnection } from '../object-storage/store/store-connection.ts'
 import type { CoordinatorClient } from '../range/types.ts'
-import type { StoreConnection } from '../tiering/store-connection.ts'
 import { findFresh } from './topic-lookup.ts'
 
 export interface TopicCreatorDeps {

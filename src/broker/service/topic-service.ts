@@ -37,7 +37,7 @@ import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import { refused } from '../metadata/refused.ts'
 import { ifPresent, missingTopic, type TopicRef } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import { remoteStatusOf } from '../tiering/remote-status.ts'
+import { remoteStatusOf } from '../object-storage/tiering/remote-status.ts'
 import type { ServiceDeps } from './dependencies.ts'
 import { findFresh, findKnown, findRoute, lookUp } from './topic-lookup.ts'
 

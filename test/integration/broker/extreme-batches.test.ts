@@ -10,7 +10,7 @@ import { readValues } from '../../support/client/read.ts'
 import { batchAt, locate, send, withTopic } from '../../support/kafka/partition.ts'
 import { KAFKA_CLUSTER } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
-import { OBJECT_STORE } from '../tiering/support.ts'
+import { OBJECT_STORE } from '../object-storage/support.ts'
 
 const INT64_MAX = 2n ** 63n - 1n
 const NANOSECONDS = 1_700_000_000_123_456_789n

@@ -7,7 +7,7 @@ import { assertEnded, runCli } from '../../support/cli/simulated.ts'
 import { openTransaction } from '../../support/client/open-transactions.ts'
 import { numbers } from '../../support/groups/records.ts'
 import { simulate, type TestSetup } from '../../support/simulate.ts'
-import { withStore } from '../tiering/support.ts'
+import { withStore } from '../object-storage/support.ts'
 
 /** A removed broker stops by itself, as a real one does. */
 const SETUP: TestSetup = {

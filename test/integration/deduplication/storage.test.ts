@@ -11,7 +11,7 @@ import {
   TIERED,
   untilOffloaded,
   withStore,
-} from '../tiering/support.ts'
+} from '../object-storage/support.ts'
 
 const policy = { partitions: 1, deduplicationWindowMs: 3_600_000 }
 

@@ -17,7 +17,7 @@ import { openTransaction } from '../../support/client/open-transactions.ts'
 import { numbers, readText } from '../../support/groups/records.ts'
 import { connectKafka } from '../../support/kafka/raw-client.ts'
 import { simulate } from '../../support/simulate.ts'
-import { withListeners } from '../tiering/read-support.ts'
+import { withListeners } from '../object-storage/read-support.ts'
 import { assertOnce, pipeline } from './pipelines.ts'
 import { createFilled, ONE_BROKER, values, writeEach } from './support.ts'
 

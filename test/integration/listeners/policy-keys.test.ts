@@ -17,7 +17,7 @@ import { allowedValues, refusedValues, type Value } from '../../support/policy-s
 import { KAFKA_CLUSTER } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { tempDir } from '../../support/temp-dir.ts'
-import { OBJECT_STORE } from '../tiering/support.ts'
+import { OBJECT_STORE } from '../object-storage/support.ts'
 
 /** A value that a small cluster accepts. It is not the default, unless that is the minimum. */
 function sampleOf(row: PolicyKey): Value {

@@ -10,7 +10,7 @@ import { type OpenTransaction, openTransaction } from '../../support/client/open
 import { simulate, timed } from '../../support/simulate.ts'
 import { createFilled, ONE_BROKER, withTopic, writeEach } from '../groups/support.ts'
 import { HttpClient } from '../listeners/http/client.ts'
-import { createTiered, withListeners } from '../tiering/read-support.ts'
+import { createTiered, withListeners } from '../object-storage/read-support.ts'
 import { History, linesOf } from './history.ts'
 import { consumeCommand, viaCli, viaRecords, viaTable } from './readers.ts'
 

@@ -5,9 +5,9 @@ import { ConfigClient, SET } from '../../support/kafka/config-client.ts'
 import { connectKafka } from '../../support/kafka/raw-client.ts'
 import { simulate } from '../../support/simulate.ts'
 import { HttpClient } from '../listeners/http/client.ts'
-import { withListeners } from '../tiering/read-support.ts'
-import { walrusOf } from '../tiering/readers.ts'
-import { writeRounds } from '../tiering/support.ts'
+import { withListeners } from '../object-storage/read-support.ts'
+import { walrusOf } from '../object-storage/readers.ts'
+import { writeRounds } from '../object-storage/support.ts'
 import { bringBack, simulateZones, writePairs } from './zones.ts'
 
 test('defaults that were lowered for lack of brokers rise when one joins, and chosen values stay', () =>

@@ -8,7 +8,7 @@ import type { Cluster } from '../../../src/sim/cluster.ts'
 import { numbers } from '../../support/groups/records.ts'
 import { timed } from '../../support/simulate.ts'
 import { compactNow, listRecords, TOPIC, writePairs } from '../broker/compaction/support.ts'
-import { recordsOf, valuesOf, withStore, writeRounds } from '../tiering/support.ts'
+import { recordsOf, valuesOf, withStore, writeRounds } from '../object-storage/support.ts'
 import { type Servers, withServers } from './servers.ts'
 
 const TWO_RANGES = { partitions: 2, ranges: 2, segmentMs: 1000 }

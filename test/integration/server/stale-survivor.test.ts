@@ -23,7 +23,7 @@ import {
 import { simulate } from '../../support/simulate.ts'
 import { HttpClient } from '../listeners/http/client.ts'
 import { sendTo } from '../listeners/walrus/support.ts'
-import { OBJECT_STORE } from '../tiering/support.ts'
+import { OBJECT_STORE } from '../object-storage/support.ts'
 import { bringBack, lose, untilCaughtUp } from './zones.ts'
 
 const GAP = 1e9

@@ -9,7 +9,7 @@ import { BROKER_HOST } from '../../../src/sim/settings.ts'
 import { setDiskFull, unsecured, WITH_RESERVE } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { createFilled, ONE_BROKER, uncommittedOf, withTopic } from '../groups/support.ts'
-import { withStore } from '../tiering/support.ts'
+import { withStore } from '../object-storage/support.ts'
 import { Finished, HOUR_MS, send, startWorker, type Worker } from './support.ts'
 
 /** Runs for two seconds, and finishes all records but those whose keys start with 'late'. */

@@ -14,7 +14,7 @@ import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.
 import { allVia, RawTransaction } from '../../../support/kafka/raw-transaction.ts'
 import { kafkaListener, unsecured } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
-import { OBJECT_STORE, TIERED, untilOffloaded } from '../../tiering/support.ts'
+import { OBJECT_STORE, TIERED, untilOffloaded } from '../../object-storage/support.ts'
 import { assertErrorIn } from './support.ts'
 
 const BATCH = 50_000

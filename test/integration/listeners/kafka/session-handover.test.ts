@@ -19,7 +19,7 @@ import { atLevel, KAFKA_CLUSTER, kafkaListener, SECURED_CROWD } from '../../../s
 import { simulate, type TestSetup, timed } from '../../../support/simulate.ts'
 import { connectAs } from '../../auth/kafka-support.ts'
 import { startApp } from '../../groups/support.ts'
-import { repeating } from '../../tiering/backup-support.ts'
+import { repeating } from '../../object-storage/backup-support.ts'
 import { connectTo } from './support.ts'
 
 const SESSION_MS = 45_000

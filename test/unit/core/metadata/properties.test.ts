@@ -18,7 +18,7 @@ import { seedCount } from '../../../support/seed-count.ts'
 const seeds = fc.integer({ min: 0, max: 2 ** 31 })
 const STEPS = 120
 
-/** These change no topic. cluster.test.ts, features.test.ts integration/auth and integration/tiering cover them. */
+/** These change no topic. cluster.test.ts, features.test.ts, integration/auth and integration/object-storage cover them. */
 const NOT_GENERATED = [
   'FoundCluster',
   'AddNode',

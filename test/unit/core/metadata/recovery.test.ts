@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { planRestore } from '../../../../src/broker/backup/restore-plan.ts'
+import { planRestore } from '../../../../src/broker/object-storage/restore/restore-plan.ts'
 import { topicFault } from '../../../../src/core/metadata/invariants.ts'
 import { emptyState } from '../../../../src/core/metadata/machine.ts'
 import { declareLost, recoverTopic } from '../../../../src/core/metadata/recovery/commands.ts'

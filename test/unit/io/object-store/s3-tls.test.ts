@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { type TestContext, test } from 'node:test'
-import { asBrokerError } from '../../../../src/broker/tiering/store-connection.ts'
+import { asBrokerError } from '../../../../src/broker/object-storage/store/store-connection.ts'
 import { openObjectStore } from '../../../../src/io/object-store/open.ts'
 import { issue } from '../../../support/certificates.ts'
 

@@ -1,0 +1,238 @@
+// Implements BackupsApi, and keeps this broker's backups and restores until their results are read.
+
+import * as z from 'zod'
+import { EastGuardError, ERRORS, type ErrorCode, messageOf } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
+import { waitAtMost } from '../../base/timing.ts'
+import {
+  BACKUP_JOB_STATES,
+  type BackupJobRef,
+  type BackupJobResult,
+} from '../../model/cluster/backup.ts'
+import type { ObjectStore } from '../../ports/object-store.ts'
+import { uploadOfDir, uploadOfKey } from '../../storage/remote/keys.ts'
+import { damagedKey, type ObjectReader } from '../../storage/remote/remote-segment.ts'
+import type { BackupsApi } from '../api/backups.ts'
+import { JSON_NODE_ID, json } from '../rpc/json.ts'
+import type { SnapshotStoreDeps } from '../staging/stager.ts'
+import { Backup, type BackupDeps } from './backup/backup.ts'
+import { deleteBackup } from './deletion/deletion.ts'
+import { listBackups } from './format/catalog.ts'
+import { BACKUPS_DIR, GAP } from './format/manifest.ts'
+import { type CoordinatorsDeps, coordinators } from './jobs/coordinators.ts'
+import { Job } from './jobs/job.ts'
+import { serveStaging } from './restore/pipelines.ts'
+import { checkRestoreRequest, Restore, type RestoreDeps } from './restore/restore.ts'
+import { Verification } from './restore/verification.ts'
+import { asBrokerError } from './store/store-connection.ts'
+import type { DamagedUploads } from './tiering/damaged-uploads.ts'
+import { isAlive } from './tiering/request-upload.ts'
+
+/** Of each kind, so that restores from a store that hangs do not keep backups from starting. */
+const RUNNING_MAX = 2
+const FINISHED_MAX = 32
+const TOKEN_LENGTH_MAX = 64
+const CALL_MS = 3000
+const CANCEL_MS = 1500
+/** Short, because a source that fails from the start is most likely mistyped. */
+const SOURCE_RETRY_MS = 3000
+
+const CODE = z.custom<ErrorCode>((code) => typeof code === 'string' && code in ERRORS)
+const JOB_STATUS = {
+  name: 'backup.status',
+  request: json(z.object({ token: z.string(), cancel: z.boolean() })),
+  response: json(
+    z.object({
+      broker: JSON_NODE_ID,
+      token: z.string(),
+      state: z.enum(BACKUP_JOB_STATES),
+      backupId: z.string(),
+      step: z.string(),
+      topicsDone: z.number(),
+      topicsTotal: z.number(),
+      bytesDone: z.number(),
+      bytesTotal: z.number(),
+      groups: z.number(),
+      users: z.number(),
+      warnings: z.array(z.string()).readonly(),
+      isConsistent: z.boolean().default(false),
+      gaps: z.array(GAP).readonly().default([]),
+      error: z.object({ code: CODE, message: z.string(), hint: z.string() }).optional(),
+    }),
+  ),
+}
+
+type Kind = 'backup' | 'restore' | 'verification'
+type Dependencies = Omit<BackupDeps & RestoreDeps, 'coordinators' | 'isRunning' | 'reportDamage'> &
+  CoordinatorsDeps & { readonly context: SnapshotStoreDeps; readonly damaged: DamagedUploads }
+
+export class BackupService {
+  readonly api: BackupsApi
+  private readonly deps: BackupDeps & RestoreDeps
+  private readonly jobs = new Map<
+    string,
+    { readonly kind: Kind; readonly job: Job; readonly done: Promise<void> }
+  >()
+  /** The stores of other clusters that are being read. */
+  private readonly sources = new Set<ObjectStore>()
+
+  constructor(given: Dependencies) {
+    const deps = {
+      ...given,
+      coordinators: coordinators(given),
+      isRunning: (job: BackupJobRef) => this.isRunning(job),
+      reportDamage: async (error: EastGuardError) => {
+        const at = uploadOfKey(damagedKey(error)) ?? uploadOfDir(damagedKey(error))
+        if (at !== undefined) await given.damaged.report(at, error)
+      },
+    }
+    this.deps = deps
+    serveStaging(deps.calls, deps.context)
+    deps.calls.register(JOB_STATUS, ({ token, cancel }) => this.localStatus(token, cancel))
+    this.api = {
+      start: async (_context, token) => this.startBackup(token, false).job.status,
+      restore: async (_context, token, request) => {
+        checkRestoreRequest(request)
+        return this.start(request.verifyOnly ? 'verification' : 'restore', token, (store, job) =>
+          this.withSource(request.from, async (source) => {
+            await job.retry(() => source.list(BACKUPS_DIR), SOURCE_RETRY_MS)
+            if (request.verifyOnly) await new Verification(deps, source, store, job).run(request)
+            else await new Restore(deps, request, { source, target: store }, job).run()
+          }),
+        ).job.status
+      },
+      status: (_context, job) => this.status(job, false),
+      cancel: (_context, job) => this.status(job, true),
+      list: (_context, from) =>
+        this.withSource(from, async (source) => {
+          const damaged: string[] = []
+          const backups = await listBackups(source, (id, error) => {
+            deps.ports.log.error(error.message)
+            damaged.push(id)
+          })
+          return { backups, damaged: damaged.sort() }
+        }),
+      delete: async (_context, id) => {
+        deps.connection.checkConfigured()
+        await deps.connection
+          .verifyOwner()
+          .then((store) => deleteBackup(deps, store, id, (job) => this.status(job, false)))
+          .catch(rethrow)
+      },
+    }
+  }
+
+  /** Rejects if the backup fails. */
+  async runScheduled(token: string): Promise<void> {
+    const { job, done } = this.startBackup(token, true)
+    await done
+    if (job.error !== undefined) throw job.error
+  }
+
+  /** Does not wait: the jobs change nothing but the metadata and the store. */
+  stop(): void {
+    const error = new EastGuardError('BROKER_STOPPED', 'the broker that ran it was stopped')
+    for (const { job } of this.jobs.values()) job.interrupt(error)
+    for (const source of this.sources) source.close()
+  }
+
+  private startBackup(token: string, scheduled: boolean) {
+    return this.start('backup', token, (store, job) =>
+      new Backup(this.deps, store, job).run(scheduled),
+    )
+  }
+
+  private start(
+    kind: Kind,
+    token: string,
+    work: (store: ObjectStore, job: Job) => Promise<unknown>,
+  ) {
+    const { connection, options, ports } = this.deps
+    const known = this.jobs.get(token)
+    if (known !== undefined) return known
+    if (token === '' || token.length > TOKEN_LENGTH_MAX)
+      throw new EastGuardError(
+        'INVALID_ARGUMENT',
+        `a token has 1 to ${TOKEN_LENGTH_MAX} characters`,
+      )
+    connection.checkConfigured()
+    const finished = [...this.jobs].filter(([, { job }]) => job.state !== 'running')
+    const running = [...this.jobs.values()].filter(
+      (each) => each.kind === kind && each.job.state === 'running',
+    )
+    if (running.length >= RUNNING_MAX) {
+      const message = `this broker is already running ${RUNNING_MAX} ${kind}s`
+      throw new EastGuardError('TOO_MANY_REQUESTS', message, { hint: 'wait for one to finish' })
+    }
+    for (const [old] of finished.slice(0, -FINISHED_MAX)) this.jobs.delete(old)
+    const job = new Job({ broker: options.nodeId, token }, ports.clock)
+    const run = async (): Promise<void> => {
+      try {
+        const connect = () =>
+          kind === 'verification' ? connection.verifyOwner() : connection.verify()
+        await work(await job.retry(connect), job)
+        job.state = 'done'
+        job.step = 'done'
+        const { backupId: backup, topicsTotal: topics, bytesDone: bytes } = job
+        ports.log.info(`a ${kind} has finished`, { backup, topics, bytes })
+      } catch (error) {
+        job.state = 'failed'
+        job.error = asBrokerError(error)
+        ports.log.warn(`a ${kind} has failed`, { backup: job.backupId, why: job.error.message })
+      }
+    }
+    const started = { kind, job, done: run() }
+    this.jobs.set(token, started)
+    return started
+  }
+
+  private async status({ broker, token }: BackupJobRef, cancel: boolean): Promise<BackupJobResult> {
+    const status = await this.deps.calls.call(broker, JOB_STATUS, { token, cancel }, CALL_MS)
+    return { ...status, error: status.error }
+  }
+
+  /** A broker that is alive but does not answer may still be running the job. */
+  private isRunning(job: BackupJobRef): Promise<boolean> {
+    return this.status(job, false).then(
+      ({ state }) => state === 'running',
+      (error: unknown) =>
+        !hasCode(error, 'UNKNOWN_BACKUP') && isAlive(this.deps.options, job.broker),
+    )
+  }
+
+  private async localStatus(token: string, cancel: boolean): Promise<BackupJobResult> {
+    const known = this.jobs.get(token)
+    if (known === undefined) {
+      throw new EastGuardError('UNKNOWN_BACKUP', 'the broker that ran it has restarted', {
+        hint: 'start it again; what is finished is not repeated',
+      })
+    }
+    if (cancel) {
+      known.job.interrupt(new EastGuardError('ABORTED', 'it was cancelled'))
+      // So that the names of a restore are free when its command returns.
+      await waitAtMost(this.deps.ports.clock, CANCEL_MS, known.done)
+    }
+    return known.job.status
+  }
+
+  private async withSource<T>(url: string, work: (source: ObjectReader) => Promise<T>): Promise<T> {
+    const { connection, ports } = this.deps
+    connection.checkConfigured()
+    if (url === '') return await connection.verifyOwner().then(work).catch(rethrow)
+    const source = await ports.openObjectStore?.(url).catch((error: unknown) => {
+      throw new EastGuardError('INVALID_ARGUMENT', messageOf(error))
+    })
+    if (source === undefined) throw new EastGuardError('INTERNAL', 'no object store can be opened')
+    this.sources.add(source)
+    try {
+      return await work(source).catch(rethrow)
+    } finally {
+      this.sources.delete(source)
+      source.close()
+    }
+  }
+}
+
+function rethrow(error: unknown): never {
+  throw asBrokerError(error)
+}

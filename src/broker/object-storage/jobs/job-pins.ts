@@ -1,0 +1,116 @@
+// A running backup or restore keeps a pin in its cluster's store, at pins/<id>. The pin tells the
+// collector and the schedule what the job needs. The job rewrites it regularly, so one that stays
+// unchanged belongs to a job that has ended.
+
+import * as z from 'zod'
+import { toHex } from '../../../base/bytes.ts'
+import { EastGuardError } from '../../../base/errors.ts'
+import type { Timer } from '../../../ports/clock.ts'
+import type { ObjectStore } from '../../../ports/object-store.ts'
+import { listAll } from '../../../storage/remote/keys.ts'
+import type { ObjectReader } from '../../../storage/remote/remote-segment.ts'
+import type { BrokerPorts } from '../../common/options.ts'
+import { JSON_NODE_ID, JSON_TOPIC_ID } from '../../rpc/json.ts'
+import { encodeObject, findObjectAt, jsonObject } from '../format/manifest.ts'
+import type { Job } from './job.ts'
+
+export const PINS_DIR = 'pins/'
+const ID_BYTES = 8
+/** Within the time after which a pin counts as abandoned. */
+const RENEWALS = 12
+
+const FIELDS = z.object({
+  kind: z.enum(['backup', 'restore']),
+  broker: JSON_NODE_ID,
+  token: z.string(),
+  /** The backup that the job takes or reads. */
+  backupId: z.string(),
+  /** The new ids of the topics that a restore is copying. */
+  topicIds: z.array(JSON_TOPIC_ID).readonly(),
+  /** Grows with every write. */
+  version: z.int(),
+})
+const PIN = jsonObject('pin', FIELDS)
+export type Pin = z.infer<typeof FIELDS>
+
+/** By object key. Rejects with DAMAGED if one cannot be read. */
+export async function readPins(store: ObjectReader): Promise<ReadonlyMap<string, Pin>> {
+  const pins = new Map<string, Pin>()
+  for await (const { key } of listAll(store, PINS_DIR)) {
+    const pin = await findObjectAt(store, key, PIN)
+    if (pin !== undefined) pins.set(key, pin)
+  }
+  return pins
+}
+
+export class JobPin {
+  readonly key: string
+  private readonly ports: Pick<BrokerPorts, 'clock' | 'random'>
+  private readonly store: ObjectStore
+  private readonly job: Job
+  private readonly abandonedMs: number
+  private pin: Pin
+  private timer: Timer | undefined
+  private writing: Promise<void> = Promise.resolve()
+  private validUntilMs = Infinity
+  private isStopped = false
+
+  constructor(
+    deps: { readonly ports: BrokerPorts; readonly abandonedMs: number },
+    store: ObjectStore,
+    job: Job,
+    kind: Pin['kind'],
+  ) {
+    this.key = PINS_DIR + toHex(deps.ports.random.bytes(ID_BYTES))
+    this.ports = deps.ports
+    this.store = store
+    this.job = job
+    this.abandonedMs = deps.abandonedMs
+    this.pin = { kind, ...job.ref, backupId: job.backupId, topicIds: [], version: 0 }
+  }
+
+  /** Resolves once the store has the pin. It is then renewed until `stop`. */
+  write(topicIds: Pin['topicIds'] = this.pin.topicIds): Promise<void> {
+    this.pin = { ...this.pin, backupId: this.job.backupId, topicIds }
+    const put = (): Promise<void> => this.put()
+    this.writing = this.writing.then(put, put)
+    return this.writing
+  }
+
+  /** Call it just before relying on what the pin has kept. */
+  check(): void {
+    if (this.ports.clock.monotonic() <= this.validUntilMs) return
+    throw new EastGuardError(
+      'TIMEOUT',
+      'the job could not write to the object store for too long',
+      {
+        retriable: false,
+      },
+    )
+  }
+
+  /** Leaves the pin in the store, for a job that may be resumed. */
+  async stop(): Promise<void> {
+    this.isStopped = true
+    this.timer?.cancel()
+    await this.writing.catch(() => {})
+  }
+
+  /** The collector removes it later if this fails. */
+  async remove(): Promise<void> {
+    await this.stop()
+    await this.store.remove([this.key]).catch(() => {})
+  }
+
+  private async put(): Promise<void> {
+    const { clock } = this.ports
+    if (this.isStopped) return
+    this.timer?.cancel()
+    this.timer = clock.after(this.abandonedMs / RENEWALS, () => void this.write().catch(() => {}))
+    const startMs = clock.monotonic()
+    this.pin = { ...this.pin, version: this.pin.version + 1 }
+    await this.job.writer(this.store).put(this.key, encodeObject(PIN, this.pin))
+    this.check()
+    this.validUntilMs = startMs + this.abandonedMs / 2
+  }
+}

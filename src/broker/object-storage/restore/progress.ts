@@ -1,0 +1,45 @@
+// Carries the progress of `run` over to restored topics.
+//
+// A backup reads it after the committed offsets and before the topics' ends. So, as with an offset,
+// a record counts as finished only if its outputs are in the backup. Operators' requests are left out.
+
+import { EMPTY } from '../../../base/bytes.ts'
+import { positionKey } from '../../../core/offsets/rules.ts'
+import type { TopicPartition } from '../../../model/group/offsets.ts'
+import { decodeProgress, encodeProgress } from '../../../model/group/progress-codec.ts'
+import type { ProgressPage } from '../../../model/group/progress-messages.ts'
+
+export class SavedProgress {
+  private readonly byGroup = new Map<string, ReadonlyMap<string, Uint8Array>>()
+
+  constructor(pages: readonly ProgressPage[] = []) {
+    for (const { group, partitions } of pages.flat())
+      this.byGroup.set(group, new Map(partitions.map((each) => [positionKey(each), each.progress])))
+  }
+
+  /** The progress for a partition in which new records get the offsets from `end` on, or no bytes. */
+  cutAt(group: string, saved: TopicPartition, end: number): Uint8Array {
+    const progress = decodeProgress(
+      this.byGroup.get(group)?.get(positionKey(saved)) ?? EMPTY,
+    )?.progress
+    if (progress === undefined) return EMPTY
+    const cut = <T extends { offset: number; lastOffset: number }>(spans: readonly T[]): T[] =>
+      spans
+        .filter(({ offset }) => offset < end)
+        .map((span) => ({ ...span, lastOffset: Math.min(span.lastOffset, end - 1) }))
+    return encodeProgress({
+      // The restored group may count its epochs and request ids from the start.
+      epoch: 0,
+      sequence: 0,
+      appliedRequest: 0,
+      position: Math.min(progress.position, end),
+      keys: cut(progress.keys),
+      records: cut(progress.records),
+      suspectsEnd: Math.min(progress.suspectsEnd, end),
+      oldestTimestamp: -1,
+      isFull: false,
+      isReleased: true,
+      crashes: progress.crashes,
+    }).bytes
+  }
+}

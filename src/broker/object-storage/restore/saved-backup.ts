@@ -1,0 +1,207 @@
+// The source of a restore or a verification: a backup, or the uploads of a cluster's tiered topics.
+
+import { getOrAdd } from '../../../base/collections/maps.ts'
+import { forEachConcurrently } from '../../../base/concurrently.ts'
+import { EastGuardError } from '../../../base/errors.ts'
+import { hasCode } from '../../../base/has-code.ts'
+import type { Topic } from '../../../core/metadata/types.ts'
+import type { User } from '../../../model/access/types.ts'
+import { type BackupGap, type RestoreJobRequest, UPLOADS } from '../../../model/cluster/backup.ts'
+import type { NamedTopic } from '../../../model/topic/summary.ts'
+import { OWNER_KEY } from '../../../storage/remote/keys.ts'
+import { isNotFound, type ObjectReader } from '../../../storage/remote/remote-segment.ts'
+import type { Groups } from '../backup/groups.ts'
+import { findBackup } from '../format/catalog.ts'
+import {
+  groupsPage,
+  type Manifest,
+  type PipelinePosition,
+  positionsPage,
+  progressPage,
+  readObject,
+  topicsPage,
+  USERS,
+} from '../format/manifest.ts'
+import { readUploadedTopics } from '../format/uploaded-topics.ts'
+import type { Job } from '../jobs/job.ts'
+import { SavedProgress } from './progress.ts'
+
+const PAGES_AT_ONCE = 8
+/** How many names a message lists. */
+export const NAMED_MAX = 5
+
+export interface SavedEntry extends NamedTopic {
+  /** Marks a topic that was restored from this entry. */
+  readonly creationToken: string
+  /** The offsets that the backup could not store. */
+  readonly gaps: readonly BackupGap[]
+  /** Rejects with DAMAGED. */
+  load(): Promise<{ readonly topic: Topic; readonly positions: readonly PipelinePosition[] }>
+}
+
+export interface SavedBackup {
+  readonly entries: readonly SavedEntry[]
+  /** Why topics may be missing from `entries`. */
+  readonly damage: readonly string[]
+  /** These reject with DAMAGED. */
+  groups(): Promise<Groups>
+  progress(): Promise<SavedProgress>
+  users(): Promise<readonly User[]>
+}
+
+/** Finds and pins the backup. A store without any stands for its uploads, unless it is this cluster's. */
+export async function openBackup(
+  source: ObjectReader,
+  { backupId, from }: RestoreJobRequest,
+  job: Job,
+  pin: () => Promise<void>,
+): Promise<SavedBackup> {
+  job.step = 'reading the manifest'
+  let missing: unknown = new EastGuardError(
+    'UNKNOWN_BACKUP',
+    `there is no tiered topic in ${source.url}`,
+  )
+  if (backupId !== UPLOADS) {
+    try {
+      job.backupId = (await findBackup(source, backupId)).id
+    } catch (error) {
+      if (!hasCode(error, 'UNKNOWN_BACKUP') || backupId !== '' || from === '') throw error
+      missing = error
+    }
+  }
+  job.backupId ||= UPLOADS
+  await pin()
+  // A deletion that has not seen the pin has removed the manifest by now.
+  if (job.backupId !== UPLOADS)
+    return ofManifest(source, await findBackup(source, job.backupId), job)
+  const uploaded = await readUploadedTopics(source)
+  if (uploaded.topics.length + uploaded.damaged.length === 0) {
+    await checkIsStore(source)
+    throw missing
+  }
+  job.warn(
+    'this is no backup, but what the tiered topics had uploaded: their newest records, the other topics, the committed offsets and the users are missing, and transactions can be there in part',
+  )
+  return {
+    entries: uploaded.topics.map((topic) => ({
+      name: topic.name,
+      topicId: topic.topicId,
+      creationToken: `restore ${UPLOADS} ${topic.topicId} ${topic.version}`,
+      gaps: [],
+      load: async () => ({ topic, positions: [] }),
+    })),
+    damage: uploaded.damaged.map((key) => `the object ${key}, which describes a topic, is damaged`),
+    groups: async () => [],
+    progress: async () => new SavedProgress(),
+    users: async () => [],
+  }
+}
+
+/** Throws UNKNOWN_BACKUP for a directory or prefix that no cluster has used. */
+async function checkIsStore(source: ObjectReader): Promise<void> {
+  await source.get(OWNER_KEY).catch((error: unknown) => {
+    if (!isNotFound(error)) throw error
+    const hint = "give the other cluster's object_store_url exactly, without a directory below it"
+    throw new EastGuardError(
+      'UNKNOWN_BACKUP',
+      `${source.url} is no cluster's store: it has no ${OWNER_KEY}`,
+      { hint },
+    )
+  })
+}
+
+function ofManifest(source: ObjectReader, manifest: Manifest, job: Job): SavedBackup {
+  const { id, isConsistent } = manifest
+  job.isConsistent = isConsistent
+  if (!isConsistent)
+    job.warn(
+      'the backup is inconsistent, so it can have parts of transactions, and pipelines can repeat outputs',
+    )
+  const readPage = (page: number) =>
+    Promise.all([
+      readObject(source, id, topicsPage(page)),
+      isConsistent ? readObject(source, id, positionsPage(page)) : [],
+    ])
+  const pages = new Map<number, ReturnType<typeof readPage>>()
+  const entryOf = ({ name, topicId, page }: Manifest['topics'][number]): SavedEntry => ({
+    name,
+    topicId,
+    creationToken: `restore ${id} ${topicId}`,
+    gaps: manifest.gaps.filter((gap) => gap.topic === name),
+    async load() {
+      const loading = getOrAdd(pages, page, () => readPage(page))
+      const [{ topics }, pipelines] = await loading
+      const topic = topics.get(topicId)
+      if (topic === undefined)
+        throw new EastGuardError('DAMAGED', `the backup ${id} lacks the topic '${name}'`)
+      return {
+        topic,
+        positions: pipelines.find((each) => each.topicId === topicId)?.positions ?? [],
+      }
+    },
+  })
+  return {
+    entries: manifest.topics.map(entryOf),
+    damage: [],
+    async progress() {
+      const pages = []
+      for (let page = 0; page < (manifest.progressPages ?? 0); page++)
+        pages.push(await readObject(source, id, progressPage(page)))
+      return new SavedProgress(pages)
+    },
+    async groups() {
+      const all = Array.from({ length: manifest.groupPages }, (): Groups => [])
+      await forEachConcurrently(all, PAGES_AT_ONCE, async (_, page) => {
+        all[page] = await readObject(source, id, groupsPage(page))
+      })
+      return all.flat()
+    },
+    users: async () => [...(await readObject(source, id, USERS)).access.users.values()],
+  }
+}
+
+/** No names stand for all topics. A `*` in a name stands for any characters. */
+export function selectEntries(
+  { entries, damage }: SavedBackup,
+  names: readonly string[],
+  backupId: string,
+): readonly SavedEntry[] {
+  if (names.length === 0) return entries
+  const byName = new Map(entries.map((entry) => [entry.name, entry]))
+  const selected = new Set<SavedEntry>()
+  for (const name of names) {
+    const found = name.includes('*')
+      ? entries.filter((entry) => matches(name, entry.name))
+      : [byName.get(name) ?? []].flat()
+    if (found.length === 0 && damage.length > 0)
+      throw new EastGuardError('DAMAGED', `the topic '${name}' was not found, and ${damage[0]}`)
+    if (found.length === 0) {
+      const message =
+        backupId === UPLOADS
+          ? `no tiered topic '${name}' has uploads there`
+          : `the backup ${backupId} has no topic '${name}'`
+      throw new EastGuardError('UNKNOWN_TOPIC', message, { hint: 'check the name and the backup' })
+    }
+    for (const entry of found) selected.add(entry)
+  }
+  return entries.filter((entry) => selected.has(entry))
+}
+
+export function matches(pattern: string, name: string): boolean {
+  if (!pattern.includes('*')) return pattern === name
+  const [first = '', ...others] = pattern.split('*')
+  const last = others.pop() ?? ''
+  let at = name.startsWith(first) ? first.length : -1
+  for (const part of others) {
+    const found = at < 0 ? -1 : name.indexOf(part, at)
+    at = found < 0 ? -1 : found + part.length
+  }
+  return at >= 0 && at <= name.length - last.length && name.endsWith(last)
+}
+
+export function listOf(names: readonly string[]): string {
+  return (
+    names.toSorted().slice(0, NAMED_MAX).join(', ') +
+    (names.length > NAMED_MAX ? ' and others' : '')
+  )
+}
