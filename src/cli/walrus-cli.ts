@@ -10,10 +10,10 @@ import { ADDRESS_FORM, parseAddress } from '../base/address.ts'
 import { messageOf } from '../base/errors.ts'
 import { printable } from '../base/printable.ts'
 import { EXIT_PIPE_CLOSED, EXIT_USAGE } from './failure.ts'
+import { WALRUS_RESPONSE_TIMEOUT_MS } from './timings.ts'
 import { addTlsFlags, takeTlsFlags, tlsFromFlags } from './tls-flags.ts'
 
 const DEFAULT_PORT = 9091
-const RESPONSE_TIMEOUT_MS = 15_000
 const HELP = 'REGISTER topic | PUT topic data | GET topic | STATE topic | METRICS | exit'
 
 class Terminal {
@@ -27,7 +27,7 @@ class Terminal {
   async send(command: string): Promise<void> {
     const timer = setTimeout(
       () => this.client?.close('no response; is this a Walrus port?'),
-      RESPONSE_TIMEOUT_MS,
+      WALRUS_RESPONSE_TIMEOUT_MS,
     )
     try {
       if (this.client?.isClosed !== false) this.client = await this.connect()

@@ -31,6 +31,7 @@ import { groupSettings } from './group/settings.ts'
 import { adaptedLog, isLog, LOG_NEEDED } from './log.ts'
 import { Cluster } from './network/cluster.ts'
 import { loginOf } from './network/login.ts'
+import { DEFAULT_CONNECT_TIMEOUT_MS, DEFAULT_REQUEST_TIMEOUT_MS } from './network/timings.ts'
 import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
 import { ExactlyOncePipeline } from './pipeline/pipeline.ts'
 import type { ClientPorts } from './ports.ts'
@@ -61,8 +62,8 @@ const OPTIONS = z.object({
     .default('eastguard-sdk'),
   // Validated by login.ts, which keeps the value out of error messages.
   credentials: z.unknown().optional(),
-  connectTimeoutMs: milliseconds(1).default(5000),
-  requestTimeoutMs: milliseconds(1).default(30_000),
+  connectTimeoutMs: milliseconds(1).default(DEFAULT_CONNECT_TIMEOUT_MS),
+  requestTimeoutMs: milliseconds(1).default(DEFAULT_REQUEST_TIMEOUT_MS),
   backoffMs: milliseconds(1).default(50),
   backoffMaxMs: milliseconds(1).default(1000),
   // Validated and applied by app/client-tls.ts.

@@ -155,7 +155,7 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'a broker that is cut off keeps a connection that gets no records',
     file: 'src/listeners/kafka/cut-off.js',
-    find: 'this.now() - this.progressMs >= READER_MS',
+    find: 'this.now() - this.progressMs >= CUT_OFF_READER_MS',
     replace: 'false',
     judge: { file: CUT_OFF_TESTS, test: 'that start later' },
   },

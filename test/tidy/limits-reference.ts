@@ -20,7 +20,6 @@ import {
 } from '../../src/model/batch/deduplication.ts'
 import { CONFIG_ENTRIES_MAX } from '../../src/model/cluster/config.ts'
 import { LOST_BROKERS_MAX } from '../../src/model/cluster/recovery.ts'
-import { SESSION_MS_MAX, SESSION_MS_MIN } from '../../src/model/group/kafka-group.ts'
 import {
   GROUP_MEMBERS_MAX,
   GROUP_PARTITIONS_MAX,
@@ -29,6 +28,7 @@ import {
 } from '../../src/model/group/membership.ts'
 import { GROUP_NAME_MAX } from '../../src/model/group/name.ts'
 import { COMMIT_METADATA_BYTES_MAX, GROUP_BYTES_MAX } from '../../src/model/group/offsets.ts'
+import { KAFKA_SESSION_MS_MAX, KAFKA_SESSION_MS_MIN } from '../../src/model/group/timings.ts'
 import {
   BATCH_BYTES_MAX,
   FRAME_BYTES_MAX,
@@ -223,8 +223,8 @@ const KAFKA_GROUPS: readonly Row[] = [
     '`GROUP_MAX_SIZE_REACHED`, for every member if the topics grow',
   ],
   [
-    `a classic member's session time-out, which is at least ${SESSION_MS_MIN / 1000} s`,
-    `${SESSION_MS_MAX / 60_000} min`,
+    `a classic member's session time-out, which is at least ${KAFKA_SESSION_MS_MIN / 1000} s`,
+    `${KAFKA_SESSION_MS_MAX / 60_000} min`,
     '`INVALID_SESSION_TIMEOUT`',
   ],
   [

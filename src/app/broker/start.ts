@@ -43,6 +43,7 @@ import { objectStoreCa, objectStoreOptions, objectStoreSettings } from '../confi
 import { schemaDecoderOf } from '../config/schema-registry.ts'
 import { packageRoot } from '../version.ts'
 import { clientsMax, delayedOpenLogger, openFilesMax, segmentFilesWithin } from './open-files.ts'
+import { MEMBERSHIP_STABLE_MS, METADATA_TIMING, SHARD_MEMBER_REPLACE_MS } from './timings.ts'
 import { startServerWithTls } from './tls.ts'
 
 export interface LocalServerOptions {
@@ -71,11 +72,6 @@ export interface LocalServerOptions {
 
 /** Small, because there is little metadata and snapshots free the files. */
 const JOURNAL_FILE_BYTES = 8 * 1024 * 1024
-/**
- * Heartbeats are batched across shards, so they can be frequent and a dead leader is replaced
- * within 2 s. Requests time out before the 5 s that callers typically wait.
- */
-const METADATA_TIMING = { electionTimeoutMs: 1000, heartbeatMs: 200, timeoutMs: 4000 }
 
 /** Rejects as startServer does. */
 export function startLocalServer(options: LocalServerOptions): Promise<RunningBroker> {
@@ -125,7 +121,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
       openFilesMax: segmentFilesWithin(fileLimit),
       membership: {
         ...membershipOf(config),
-        stableMs: options.viewStableMs ?? VIEW_STABLE_MS,
+        stableMs: options.viewStableMs ?? MEMBERSHIP_STABLE_MS,
         clusterKeys,
         readClusterKeys: clusterKeyReader(config, clusterKeys),
       },
@@ -145,11 +141,6 @@ function directIoOf(config: ResolvedConfig, log: Log, dir: string): DirectIo | u
   )
 }
 
-/** How long membership must be unchanged before shards move. */
-const VIEW_STABLE_MS = 2000
-/** Delay before replacing a missing broker's shard replicas. Most brokers return sooner. */
-const REPLACE_MS = 60_000
-
 export function membershipOf(config: ResolvedConfig): NonNullable<ServerSettings['membership']> {
   return {
     port: config.clusterPort,
@@ -157,8 +148,8 @@ export function membershipOf(config: ResolvedConfig): NonNullable<ServerSettings
     rackLabel: config.rackLabel,
     metadataReplicationFactor: config.metadataReplicationFactor,
     vnodesPerNode: config.vnodesPerNode,
-    stableMs: VIEW_STABLE_MS,
-    replaceMs: REPLACE_MS,
+    stableMs: MEMBERSHIP_STABLE_MS,
+    replaceMs: SHARD_MEMBER_REPLACE_MS,
   }
 }
 

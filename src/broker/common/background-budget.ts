@@ -2,7 +2,8 @@
 // while clients write, and wakes the steps that wait. An idle broker has no timer here.
 
 import { WORK_KINDS, type WorkCaps, type WorkKind } from '../../core/budget/kinds.ts'
-import { WINDOW_MS, WorkBudget } from '../../core/budget/work-budget.ts'
+import { BUDGET_WINDOW_MS } from '../../core/budget/timings.ts'
+import { WorkBudget } from '../../core/budget/work-budget.ts'
 import { CATCH_UP_MIN_DEFAULT } from '../../model/cluster/config.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Metrics } from '../../ports/metrics.ts'
@@ -94,7 +95,7 @@ export class BackgroundBudget implements StoreBudget {
     if (this.sampler !== undefined || this.stopped) return
     const nowMs = this.clock.monotonic()
     this.core.beginWindow(nowMs)
-    this.windowEndMs = nowMs + WINDOW_MS
+    this.windowEndMs = nowMs + BUDGET_WINDOW_MS
     this.scheduleSample(nowMs)
   }
 
@@ -141,7 +142,7 @@ export class BackgroundBudget implements StoreBudget {
       this.sampler = undefined
       this.core.onLoopDelay(Math.max(0, nowMs - fromMs - SAMPLE_MS))
       if (nowMs < this.windowEndMs) return this.scheduleSample(nowMs)
-      this.windowEndMs = nowMs + WINDOW_MS
+      this.windowEndMs = nowMs + BUDGET_WINDOW_MS
       if (this.core.endWindow(nowMs)) this.scheduleSample(nowMs)
       this.scheduleWake()
     })

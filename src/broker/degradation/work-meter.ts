@@ -1,6 +1,6 @@
 // Turns this broker's running totals into rates over the window of its delays.
 
-import { WINDOW_MS } from '../../core/degradation/delay-window.ts'
+import { DELAY_WINDOW_MS } from '../../core/degradation/timings.ts'
 import type { DelayReport } from '../../model/cluster/delays.ts'
 
 const SAMPLE_MS = 250
@@ -32,7 +32,7 @@ export class WorkMeter {
     const { samples } = this
     if (nowMs - (samples.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) < SAMPLE_MS) return
     samples.push({ atMs: nowMs, ...this.totals() })
-    while (nowMs - (samples[1]?.atMs ?? nowMs) >= WINDOW_MS) samples.shift()
+    while (nowMs - (samples[1]?.atMs ?? nowMs) >= DELAY_WINDOW_MS) samples.shift()
   }
 
   /** As of the last sample, because reading the CPU time takes a system call. */

@@ -7,19 +7,19 @@ import { ByteWriter } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { GroupState } from '../../core/group/group-state.ts'
 import { GROUPS_SECTION, type GroupTable } from '../../core/group/group-table.ts'
-import { HeartbeatAges, LEADING_CHECK_MS } from '../../core/group/heartbeat-ages.ts'
+import { HeartbeatAges } from '../../core/group/heartbeat-ages.ts'
+import { LEADING_CHECK_MS } from '../../core/group/timings.ts'
 import {
   GROUP_MESSAGE,
   type GroupMessage,
   type GroupUpdate,
   type PublishRequest,
   type PublishResult,
-  RECONNECT_MS,
-  WATCH_MS,
   type WatchRequest,
 } from '../../model/group/membership.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import type { GroupMember } from '../../model/group/summary.ts'
+import { GROUP_WATCH_MS, MEMBER_RECONNECT_MS } from '../../model/group/timings.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import { ASSIGNMENTS_TOPIC, groupPartition } from '../../model/topic/system-topics.ts'
 import type { Timer } from '../../ports/clock.ts'
@@ -81,7 +81,7 @@ export class GroupService {
       const nowMs = this.ports.clock.wall()
       const openedAtMs = this.topics.openedAtMs(ASSIGNMENTS_TOPIC, groupPartition(group))
       const isLive = (heartbeatMs: number, timeoutMs: number): boolean => {
-        const excused = heartbeatMs < openedAtMs && nowMs - openedAtMs < RECONNECT_MS
+        const excused = heartbeatMs < openedAtMs && nowMs - openedAtMs < MEMBER_RECONNECT_MS
         return nowMs - heartbeatMs < timeoutMs + (excused ? OUTAGE_MS_MAX : 0)
       }
       const [ages, monotonicMs] = [this.agesOf(group), this.ports.clock.monotonic()]
@@ -227,7 +227,8 @@ export class GroupService {
         notify: (table, nextOffset) => finish(table.updateSince(group, version, nextOffset)),
         end: () => finish({ changes: [] }),
       }
-      const waitMs = WATCH_MS - ((this.ports.clock.monotonic() + WATCH_MS) % EXPIRY_STEP_MS)
+      const waitMs =
+        GROUP_WATCH_MS - ((this.ports.clock.monotonic() + GROUP_WATCH_MS) % EXPIRY_STEP_MS)
       const timer = this.ports.clock.after(waitMs, watcher.end)
       this.watchers.set(group, watchers.add(watcher))
     })

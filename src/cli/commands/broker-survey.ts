@@ -7,12 +7,11 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { Admin, BrokerInfo, CallOptions, ClusterInfo } from '../../client/api.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
+import { SURVEY_ANSWER_MS } from '../timings.ts'
 
 const BATCH_TOPICS = 100
 const BATCHES_IN_FLIGHT = 4
 const BROKERS_IN_FLIGHT = 8
-/** Exceeds the 2 s that a broker spends finding a shard leader. */
-const ANSWER_MS = 3000
 
 export interface Survey {
   readonly names: readonly string[]
@@ -55,7 +54,7 @@ export async function surveyBrokers(
   info: ClusterInfo,
   survey: Survey,
 ): Promise<readonly BrokerInfo[]> {
-  const options = { ...call, timeoutMs: ANSWER_MS }
+  const options = { ...call, timeoutMs: SURVEY_ANSWER_MS }
   const ask = async (broker: BrokerInfo): Promise<boolean> => {
     const { nodeId, host } = broker
     // The broker lacks the listener that this client uses.

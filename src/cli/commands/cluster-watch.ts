@@ -6,13 +6,9 @@ import type { BrokerInfo, Client, ClusterInfo } from '../../client/api.ts'
 import type { ProcessReport } from '../../model/cluster/processes.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { CommandContext } from '../context.ts'
+import { CLUSTER_STABLE_MS, PROCEDURE_POLL_MS, WAIT_PROGRESS_MS } from '../timings.ts'
 import { ifAvailable, ifSupported, isLive } from './broker-survey.ts'
 import { type Core, withServers } from './servers.ts'
-
-const POLL_MS = 500
-const PROGRESS_MS = 2000
-/** Coordinators report every second, so a single good poll proves little. */
-const STABLE_MS = 1500
 
 export interface View {
   /** Its client is the one that gave this view. */
@@ -74,7 +70,7 @@ export class ClusterWatch {
   /** Polls until there is no obstacle, and prints those that remain. Rejects with TIMEOUT. */
   async until(wait: Wait): Promise<void> {
     const { time, signal, out } = this.context
-    const { failure, timeoutS, stableMs = STABLE_MS } = wait
+    const { failure, timeoutS, stableMs = CLUSTER_STABLE_MS } = wait
     const deadline = time.now() + 1000 * timeoutS
     let clearSince: number | undefined
     let shown = { text: '', atMs: time.now() }
@@ -88,11 +84,11 @@ export class ClusterWatch {
         throw new EastGuardError('TIMEOUT', `${failure} within ${timeoutS} s: ${text}`, {
           hint: 'start any broker that is down and remove other causes, or allow more time with --timeout',
         })
-      } else if (text !== shown.text && now - shown.atMs >= PROGRESS_MS) {
+      } else if (text !== shown.text && now - shown.atMs >= WAIT_PROGRESS_MS) {
         shown = { text, atMs: now }
         out.note(`  waiting: ${text}`)
       }
-      await time.sleep(POLL_MS, signal)
+      await time.sleep(PROCEDURE_POLL_MS, signal)
     }
   }
 

@@ -10,6 +10,7 @@ import { groupedByServer, serverName, unitAmong } from '../../model/cluster/serv
 import type { CommandContext } from '../context.ts'
 import { sleepUnlessInterrupted } from '../failure.ts'
 import { plural, showBytesCount } from '../output.ts'
+import { CLUSTER_STABLE_MS, CLUSTER_WAIT_POLL_MS, WAIT_PROGRESS_MS } from '../timings.ts'
 import { wholeNumber } from './arguments.ts'
 import { ifAvailable, ifSupported } from './broker-survey.ts'
 import { keysByBroker, keyWarnings } from './cluster-keys.ts'
@@ -26,16 +27,6 @@ import { addRollingRestartCommand } from './rolling-restart.ts'
 import { SegmentCopies } from './segment-copies.ts'
 import { type Core, withServers } from './servers.ts'
 import { issueWarnings, leaderless, unsettled } from './settled.ts'
-
-/**
- * How long the cluster must stay settled. It can look settled between rebalancing steps (500 ms
- * apart) and before a coordinator's alerts arrive (every second).
- */
-const STABLE_MS = 1500
-/** Poll interval of `--wait`. */
-const POLL_MS = 250
-/** Interval between progress messages of `--wait`. */
-const PROGRESS_MS = 2000
 
 export function addClusterCommands(program: Command, context: () => CommandContext): void {
   program
@@ -128,15 +119,15 @@ async function settledWithin(context: CommandContext, withinMs: number): Promise
       stillSince = now
       copies.reset()
     }
-    if (now >= deadline || now - stillSince >= STABLE_MS) {
+    if (now >= deadline || now - stillSince >= CLUSTER_STABLE_MS) {
       if (reasons.length === 0) reasons = await copies.check(info)
       if (now >= deadline || reasons.length === 0) return { ...status, reasons }
     }
     if (reasons.length > 0 && now >= reportAt) {
-      reportAt = now + PROGRESS_MS
+      reportAt = now + WAIT_PROGRESS_MS
       out.note(`waiting: ${reasons.join('; ')}`)
     }
-    await sleepUnlessInterrupted(POLL_MS, signal)
+    await sleepUnlessInterrupted(CLUSTER_WAIT_POLL_MS, signal)
   }
 }
 
@@ -152,7 +143,7 @@ async function describeWhenReachable(
       const isRetriable = error instanceof EastGuardError && error.retriable
       if (!isRetriable || performance.now() >= deadline) throw error
       out.note(`waiting: ${error.message}`)
-      await sleepUnlessInterrupted(POLL_MS, signal)
+      await sleepUnlessInterrupted(CLUSTER_WAIT_POLL_MS, signal)
     }
   }
 }

@@ -22,6 +22,7 @@ import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { RawLines } from '../lines.ts'
 import { type Json, jsonBytes, type Output, showBytes } from '../output.ts'
+import { CONSUME_UNAVAILABLE_MS } from '../timings.ts'
 import { duration, wholeNumber } from './arguments.ts'
 import {
   addSchemaFlags,
@@ -128,8 +129,6 @@ At the interactive prompt a count does not wait, unless latest, --follow or --ti
   addSchemaFlags(command)
 }
 
-/** How long to retry an unavailable partition without --follow. */
-const UNAVAILABLE_MS = 10_000
 /** Enough to keep standard output busy with little memory. */
 const PREFETCH_BYTES: number = 4 * MIB
 
@@ -161,7 +160,7 @@ async function consume(
     ...(isolation && { isolation }),
     ...(onOpenTransaction && { onOpenTransaction }),
     ...(openTransactionTimeoutMs === undefined ? {} : { openTransactionTimeoutMs }),
-    ...(options.follow === true ? {} : { unavailableTimeoutMs: UNAVAILABLE_MS }),
+    ...(options.follow === true ? {} : { unavailableTimeoutMs: CONSUME_UNAVAILABLE_MS }),
     ...(options.timeoutMs === undefined ? {} : { idleTimeoutMs: options.timeoutMs }),
     onUnreadable: unreadableHandler(out, options),
     prefetchBytes: PREFETCH_BYTES,

@@ -11,16 +11,16 @@ import type { BrokerView, RangeView } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
 import { sleepUnlessInterrupted, UsageError } from '../failure.ts'
 import { plural } from '../output.ts'
+import {
+  LEADER_PROBE_MS,
+  RANGE_STUCK_POLL_MS,
+  RANGE_STUCK_WITHIN_MS,
+  SEGMENT_OPENS_POLL_MS,
+  SEGMENT_OPENS_WITHIN_MS,
+} from '../timings.ts'
 import { wholeNumber } from './arguments.ts'
 import { ifAvailable } from './broker-survey.ts'
 
-/** How long to wait for the next segment to open. */
-const OPENS_WITHIN_MS = 10_000
-const POLL_MS = 100
-/** How long a new coordinator may take to find that a range is stuck. */
-const STUCK_WITHIN_MS = 15_000
-const STUCK_POLL_MS = 250
-const LEADER_ANSWER_MS = 1000
 /** Maximum partitions listed in a message; a range may have thousands. */
 const PARTITIONS_SHOWN = 8
 
@@ -120,7 +120,7 @@ async function describeWhenStuck(
   number: number,
 ): Promise<ForceableEnd> {
   const { client, call, out, signal } = context
-  const deadline = performance.now() + STUCK_WITHIN_MS
+  const deadline = performance.now() + RANGE_STUCK_WITHIN_MS
   for (let first = true; ; first = false) {
     try {
       return await client.admin().describeForcedEnd(topic, number, call)
@@ -128,7 +128,7 @@ async function describeWhenStuck(
       if (!hasCode(error, 'END_NOT_FORCED') || performance.now() >= deadline) throw error
       if (!(await mayBeStuck(context, topic, number))) throw error
       if (first) out.note(`waiting for the shard leader to examine range ${number}`)
-      await sleepUnlessInterrupted(STUCK_POLL_MS, signal)
+      await sleepUnlessInterrupted(RANGE_STUCK_POLL_MS, signal)
     }
   }
 }
@@ -146,7 +146,7 @@ async function mayBeStuck(
   const { brokers } = await admin.describeCluster(call)
   const alive = brokers.filter(({ state }) => state === 'alive').map(({ nodeId }) => nodeId)
   if (range.segments.at(-1)?.replicas.some((node) => !alive.includes(node))) return true
-  const probe = { ...call, timeoutMs: LEADER_ANSWER_MS, partitions: [range.firstPartition] }
+  const probe = { ...call, timeoutMs: LEADER_PROBE_MS, partitions: [range.firstPartition] }
   return (await ifAvailable(admin.listOffsets(topic, 'latest', probe))) === undefined
 }
 
@@ -266,11 +266,11 @@ async function waitForNextSegment(
   { topic, number, segment }: Forced,
 ): Promise<RangeView | undefined> {
   const { signal } = context
-  const deadline = performance.now() + OPENS_WITHIN_MS
+  const deadline = performance.now() + SEGMENT_OPENS_WITHIN_MS
   while (performance.now() < deadline) {
     const range = await rangeOf(context, topic, number)
     if (range.segments.some((other) => other.segment > segment)) return range
-    await sleepUnlessInterrupted(POLL_MS, signal)
+    await sleepUnlessInterrupted(SEGMENT_OPENS_POLL_MS, signal)
   }
   return undefined
 }

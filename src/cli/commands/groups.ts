@@ -12,14 +12,13 @@ import type {
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { type Cell, type Json, type Output, plural } from '../output.ts'
+import { LIST_FIGURES_WITHIN_MS } from '../timings.ts'
 import { wholeNumber } from './arguments.ts'
 import { ifAvailable } from './broker-survey.ts'
 import { parseTimestamp } from './timestamp.ts'
 import { addWaitingRecordCommands, printProgress, progressJson } from './waiting-records.ts'
 
 const WATCH_INTERVAL_MS = 1000
-/** The figures of list-groups that take longer are left out. */
-const FIGURES_WITHIN_MS = 20_000
 const GROUPS_IN_FLIGHT = 64
 const CLEAR_SCREEN = '\u001b[H\u001b[2J'
 const POSITIONS =
@@ -75,7 +74,7 @@ async function listGroups({ out, client, call }: CommandContext): Promise<void> 
   if (groups.length === 0) return out.note('there are no consumer groups')
   const rows: Cell[][] = groups.map(({ group, kind }) => [group, kind])
   if (!out.terminal) return out.table(['group', 'kind'], rows)
-  const deadline = performance.now() + FIGURES_WITHIN_MS
+  const deadline = performance.now() + LIST_FIGURES_WITHIN_MS
   const heldBack: (number | undefined)[] = []
   await forEachConcurrently(groups, GROUPS_IN_FLIGHT, async ({ group }, i) => {
     const isLate = performance.now() >= deadline

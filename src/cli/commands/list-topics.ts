@@ -5,11 +5,10 @@ import type { NodeId } from '../../model/ids.ts'
 import type { RangeIssue, TopicView } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
 import { type Cell, showBytesCount } from '../output.ts'
+import { LIST_FIGURES_WITHIN_MS } from '../timings.ts'
 import { ifAvailable, isLive, surveyBrokers } from './broker-survey.ts'
 import { isOffloaded } from './in-sync.ts'
 
-/** The figures that take longer are left out. */
-const FIGURES_WITHIN_MS = 20_000
 const UNKNOWN = -1
 /** The one entry of `segmentBytes` for all segments that only the object store has. */
 const OFFLOADED = 'offloaded'
@@ -53,7 +52,7 @@ async function figuresOf(
   const live = new Set(info.brokers.filter(isLive).map(({ nodeId }) => nodeId))
   const silent = await surveyBrokers(context, info, {
     names,
-    deadline: performance.now() + FIGURES_WITHIN_MS,
+    deadline: performance.now() + LIST_FIGURES_WITHIN_MS,
     onTopic(topic, broker) {
       const figures = all.get(topic.name) ?? {
         partitions: topic.policy.partitions,

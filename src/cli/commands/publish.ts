@@ -6,6 +6,7 @@ import { ACKS, type Acks } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import type { Header } from '../input/types.ts'
+import { PUBLISH_TIMEOUT_MS } from '../timings.ts'
 import { producerAcks } from './acks.ts'
 import { headerOption, wholeNumber } from './arguments.ts'
 
@@ -16,9 +17,6 @@ interface PublishOptions {
   readonly acks?: Acks
   readonly tombstone?: true
 }
-
-/** Longer than a fail-over, but short enough for interactive use. */
-const DELIVERY_TIMEOUT_MS = 30_000
 
 export function addPublishCommand(program: Command, context: () => CommandContext): void {
   program
@@ -48,7 +46,7 @@ export function addPublishCommand(program: Command, context: () => CommandContex
         await using producer = client.producer({
           lingerMs: 0,
           maxBatchBytes: BATCH_BYTES_MAX,
-          deliveryTimeoutMs: DELIVERY_TIMEOUT_MS,
+          deliveryTimeoutMs: PUBLISH_TIMEOUT_MS,
           ...acks,
         })
         const place = await producer.send(

@@ -16,11 +16,9 @@ import {
 } from '../failure.ts'
 import { runOperatorCommand } from '../operator-command.ts'
 import type { Output } from '../output.ts'
+import { COMMAND_CALL_TIMEOUT_MS } from '../timings.ts'
 import { translateHabits } from './habits.ts'
 import { buildProgram, DEFAULT_SEEDS } from './program.ts'
-
-/** Long enough for a broker restart, but a mistyped address still fails quickly. */
-const CALL_TIMEOUT_MS = 5000
 
 type Connect = (seeds: readonly string[], log: ClientLog) => Client
 
@@ -111,7 +109,7 @@ export async function runCommand(
         clientAt: (address) => clients.get(address),
         newClient: () => clients.create(seeds),
         signal: options.signal,
-        call: { signal: options.signal, timeoutMs: CALL_TIMEOUT_MS },
+        call: { signal: options.signal, timeoutMs: COMMAND_CALL_TIMEOUT_MS },
         time: { now: () => performance.now(), sleep: sleepUnlessInterrupted },
         runOperatorCommand,
         stdin: options.stdin,

@@ -68,6 +68,7 @@ import type {
   TrimmedPartition,
 } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
+import { BROKER_ATTEMPT_MS } from '../network/timings.ts'
 import { highWatermarks, offsetsAt, recordEndsOf } from '../offsets/lookup.ts'
 import {
   type Fields,
@@ -104,6 +105,7 @@ import type {
 import { ClusterRecovery } from './recovery.ts'
 import { scrubCluster } from './scrub.ts'
 import type { ScrubOptions, ScrubReport } from './scrub-api.ts'
+import { JOB_POLL_MS } from './timings.ts'
 import type { TransactionInfo } from './transactions-api.ts'
 import { addRecordRequest, describeProgress } from './waiting-records.ts'
 
@@ -115,11 +117,6 @@ const CREATE_OPTIONS: readonly (keyof CreateTopicOptions)[] = [
   'timeoutMs',
   'signal',
 ]
-
-const COMPACTION_POLL_MS = 200
-
-/** Exceeds the 2 s that a broker spends finding a shard leader. */
-const ANSWER_MS = 3000
 
 export class ClusterAdmin extends ClusterRecovery implements Admin {
   async createTopic(name: string, options: CreateTopicOptions = {}): Promise<CreatedTopic> {
@@ -656,7 +653,7 @@ async function compactAndWait(
         },
       )
     }
-    await sleep(clock, COMPACTION_POLL_MS, idle.signal)
+    await sleep(clock, JOB_POLL_MS, idle.signal)
   }
 }
 
@@ -699,7 +696,7 @@ async function viewAt(
   name: string,
   { atMs, signal }: Deadline,
 ): Promise<TopicView | undefined> {
-  const withinMs = Math.max(1, Math.min(ANSWER_MS, atMs - cluster.ports.clock.monotonic()))
+  const withinMs = Math.max(1, Math.min(BROKER_ATTEMPT_MS, atMs - cluster.ports.clock.monotonic()))
   const connection = cluster.at({ host, port })
   const request = { names: [name], brief: false }
   try {

@@ -30,11 +30,9 @@ import type {
   RestoreOptions,
   VerifyBackupOptions,
 } from './backups-api.ts'
+import { BACKUP_CANCEL_MS, BACKUP_POLL_MS_MAX, BACKUP_POLL_MS_MIN } from './timings.ts'
 
 const TOKEN_BYTES = 16
-const POLL_FIRST_MS = 20
-const POLL_MAX_MS = 500
-const CANCEL_MS = 2000
 const CALL_OPTIONS = ['timeoutMs', 'signal']
 const JOB_OPTIONS = [...CALL_OPTIONS, 'onProgress']
 const VERIFY_OPTIONS = [...JOB_OPTIONS, 'from', 'backupId', 'topics']
@@ -129,7 +127,7 @@ export abstract class ClusterBackups implements BackupAdmin {
     let status = await start(what, toHex(random.bytes(TOKEN_BYTES)))
     const job = { broker: status.broker, token: status.token }
     try {
-      for (let waitMs = POLL_FIRST_MS; ; waitMs = Math.min(2 * waitMs, POLL_MAX_MS)) {
+      for (let waitMs = BACKUP_POLL_MS_MIN; ; waitMs = Math.min(2 * waitMs, BACKUP_POLL_MS_MAX)) {
         onProgress(status)
         if (status.state !== 'running') break
         await sleep(clock, waitMs, deadline.signal)
@@ -143,7 +141,7 @@ export abstract class ClusterBackups implements BackupAdmin {
       // The caller needs the first error, whether or not the cancellation arrives.
       if (deadline.signal?.aborted)
         await Promise.allSettled([
-          this.cluster.call(what, wire.cancelBackupJob, job, deadlineIn(clock, CANCEL_MS)),
+          this.cluster.call(what, wire.cancelBackupJob, job, deadlineIn(clock, BACKUP_CANCEL_MS)),
         ])
       throw error
     }

@@ -16,9 +16,9 @@ import { invalidArgument, TEXT_LENGTH_MAX } from '../validation/arguments.ts'
 import { flagArgument } from './arguments.ts'
 import { ClusterBackups } from './backups.ts'
 import type { OrphanedRecords, RecoveryAdmin } from './recovery-api.ts'
+import { METADATA_RECOVERY_TIMEOUT_MS } from './timings.ts'
 
 const CALL_OPTIONS = ['timeoutMs', 'signal']
-const RECOVERY_MS = 300_000
 const RECOVERING = 'recovering the metadata'
 
 interface RecoveryRequest {
@@ -49,7 +49,10 @@ export abstract class ClusterRecovery extends ClusterBackups implements Recovery
     const brokers = lost.map(String)
     const dryRun = flagArgument('dryRun', input['dryRun'])
     await this.cluster.checkSeeds(RECOVERING, this.deadlineOf(input))
-    const deadline = this.deadlineOf({ ...input, timeoutMs: input['timeoutMs'] ?? RECOVERY_MS })
+    const deadline = this.deadlineOf({
+      ...input,
+      timeoutMs: input['timeoutMs'] ?? METADATA_RECOVERY_TIMEOUT_MS,
+    })
     await this.refuseIfRunning(brokers, deadline)
     return await this.recover({ brokers, dryRun }, deadline)
   }

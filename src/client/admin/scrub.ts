@@ -9,10 +9,7 @@ import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
 import { SCRUB_ID_BYTES, type ScrubRequest, scrub } from '../../wire/native/cluster.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { BrokerScrub, ScrubOptions, ScrubReport } from './scrub-api.ts'
-
-const POLL_MS = 200
-/** Short, so that one silent broker does not let the scrubs on the others expire unpolled. */
-const ANSWER_MS = 5000
+import { JOB_POLL_MS, SCRUB_ANSWER_MS } from './timings.ts'
 
 const NOT_STARTED: ScrubStatus = { phase: 'scanning', findings: [], ...sumCounts([]) }
 
@@ -37,7 +34,7 @@ export async function scrubCluster(
     const report = { ...sumCounts(results), healthy: results.every(isHealthy), brokers: results }
     onProgress?.(report)
     if (pollers.every(({ finished }) => finished)) return report
-    await sleep(clock, POLL_MS, signal)
+    await sleep(clock, JOB_POLL_MS, signal)
   }
 }
 
@@ -70,7 +67,7 @@ class ScrubPoller {
     const { nodeId, host, clientPort: port } = this.broker
     const connection = this.cluster.at({ host, port })
     try {
-      const withinMs = Math.min(ANSWER_MS, this.timeoutMs)
+      const withinMs = Math.min(SCRUB_ANSWER_MS, this.timeoutMs)
       const status = await connection.request(scrub, request, withinMs, signal)
       if (connection.hello?.nodeId !== nodeId) {
         throw new EastGuardError('CONNECTION_FAILED', `another broker answers at ${host}:${port}`)

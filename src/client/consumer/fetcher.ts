@@ -32,6 +32,12 @@ import {
 import { FetchStream } from './fetch-stream.ts'
 import { randomRotation } from './replica-selection.ts'
 import type { ConsumerSettings } from './settings.ts'
+import {
+  FAILED_REPLICA_AVOID_MS,
+  PREFERRED_REPLICA_RETRY_MS,
+  STALL_CHECK_MS,
+  STEADY_STREAM_MS,
+} from './timings.ts'
 
 interface FetcherEvents<P> {
   pushed(state: P, data: ConsumeData): void
@@ -45,14 +51,6 @@ interface FetcherEvents<P> {
 
 /** Broker switches allowed before backing off, which slows down redirect loops. */
 const HOPS_BEFORE_BACKOFF = 4
-/** How long a failed broker is skipped while other replicas are available. */
-const AVOID_MS = 10_000
-/** A stream that stayed open this long resets the partition's retry state. */
-const STEADY_MS = 5000
-/** Interval between checks for stalled partitions to log. */
-const STALL_CHECK_MS = 1000
-/** Interval between attempts to return partitions to their preferred replica. */
-const PREFERRED_RETRY_MS = 30_000
 
 export class Fetcher<P extends ReadPartition> {
   private readonly cluster: Cluster
@@ -251,7 +249,7 @@ export class Fetcher<P extends ReadPartition> {
     const { nowMs } = this
     fetchState.stream?.leave(fetchState.state.partition, fetchState.queuedBytes)
     fetchState.stream = undefined
-    if (nowMs - fetchState.openedAtMs >= STEADY_MS) {
+    if (nowMs - fetchState.openedAtMs >= STEADY_STREAM_MS) {
       this.clearRetryState(fetchState)
       fetchState.hops = 0
     }
@@ -267,7 +265,7 @@ export class Fetcher<P extends ReadPartition> {
     const sentTo =
       this.route === undefined ? [] : redirectTargetsOf(this.route, fetchState, from, error)
     if (sentTo.length > 0) fetchState.redirectTargets = sentTo
-    else fetchState.avoided.add(from, nowMs + AVOID_MS)
+    else fetchState.avoided.add(from, nowMs + FAILED_REPLICA_AVOID_MS)
     fetchState.refusedBy = [...fetchState.refusedBy.filter((name) => name !== from), from]
     if (sentTo.length === 0 || error.code === 'NOT_LEADER') this.refresh()
     this.failOver(fetchState, error)
@@ -444,7 +442,7 @@ export class Fetcher<P extends ReadPartition> {
           this.events.outOfRange(state, range)
           return
         }
-        fetchState.avoided.add(from, this.nowMs + AVOID_MS)
+        fetchState.avoided.add(from, this.nowMs + FAILED_REPLICA_AVOID_MS)
         const message = `${from} does not know of offset ${fetchOffset} yet`
         this.failOver(fetchState, new EastGuardError('NOT_REPLICA', message))
       },
@@ -457,7 +455,7 @@ export class Fetcher<P extends ReadPartition> {
   private scheduleReturn(): void {
     if (this.returnTimer !== undefined || this.closed) return
     if (![...this.fetchStates.values()].some(({ offPreferred }) => offPreferred)) return
-    this.returnTimer = this.cluster.ports.clock.after(PREFERRED_RETRY_MS, () => {
+    this.returnTimer = this.cluster.ports.clock.after(PREFERRED_REPLICA_RETRY_MS, () => {
       this.returnTimer = undefined
       this.returnToPreferred()
     })

@@ -12,7 +12,8 @@ import { offsetsAt } from '../offsets/lookup.ts'
 import { endOffsets } from './end-offsets.ts'
 import type { ReadPartition } from './fetch-state.ts'
 import type { ConsumerSettings } from './settings.ts'
-import { CHECK_MS, type HeldRange, reportWait, waitTimedOut } from './transaction-wait.ts'
+import { OPEN_TRANSACTION_CHECK_MS } from './timings.ts'
+import { type HeldRange, reportWait, waitTimedOut } from './transaction-wait.ts'
 
 /** Yields the batches of a range, including markers and the batches of open transactions. */
 type ReadUncommitted = (range: HeldRange) => AsyncIterable<Uint8Array>
@@ -53,7 +54,7 @@ export class IdleCheck {
     const { range, isBlocked, sinceMs } = this.wait
     const limitMs = isBlocked ? openTransactionTimeoutMs : this.cluster.settings.requestTimeoutMs
     const leftMs = sinceMs + limitMs - this.cluster.ports.clock.monotonic()
-    if (leftMs > 0) return Math.min(leftMs, CHECK_MS)
+    if (leftMs > 0) return Math.min(leftMs, OPEN_TRANSACTION_CHECK_MS)
     if (isBlocked) throw waitTimedOut(range, 'openTransactionTimeoutMs')
     const message = `reading partition ${range.partition} of '${topic}' to its end timed out`
     throw new EastGuardError('TIMEOUT', message)

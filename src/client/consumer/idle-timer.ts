@@ -4,7 +4,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { CHECK_MS } from './transaction-wait.ts'
+import { OPEN_TRANSACTION_CHECK_MS } from './timings.ts'
 
 export class IdleTimer {
   /** On the monotonic clock. */
@@ -32,7 +32,7 @@ export class IdleTimer {
     } catch (error) {
       const isTransient = error instanceof EastGuardError && error.retriable
       if (!isTransient || clock.monotonic() >= this.toleratesUntilMs) throw error
-      this.checkAtMs = clock.monotonic() + CHECK_MS
+      this.checkAtMs = clock.monotonic() + OPEN_TRANSACTION_CHECK_MS
       return false
     }
   }

@@ -9,9 +9,7 @@ import type { TopicRoute } from '../network/route.ts'
 import { logRange, outOfRange, startsAt } from '../offsets/lookup.ts'
 import { endOffsets } from './end-offsets.ts'
 import type { ConsumerSettings } from './settings.ts'
-
-/** How often a consumer of all partitions looks for added ones. */
-const REFRESH_MS = 5000
+import { PARTITION_REFRESH_MS } from './timings.ts'
 
 export interface Start {
   readonly partition: number
@@ -99,7 +97,7 @@ export async function* addedPartitions(
   let known = first.partitions.length
   while (!signal.aborted) {
     try {
-      await sleep(clock, REFRESH_MS, signal)
+      await sleep(clock, PARTITION_REFRESH_MS, signal)
       const deadline = deadlineIn(clock, cluster.settings.requestTimeoutMs, signal)
       // The known route stays usable if this lookup fails.
       const route = await cluster.route(topic, deadline, cluster.routeIfKnown(topic))

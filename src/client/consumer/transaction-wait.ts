@@ -9,9 +9,7 @@ import type { TopicRoute } from '../network/route.ts'
 import { offsetsAt } from '../offsets/lookup.ts'
 import type { ReadPartition } from './fetch-state.ts'
 import type { ConsumerSettings } from './settings.ts'
-
-export const CHECK_MS = 1000
-const CHECK_MS_MIN = 10
+import { OPEN_TRANSACTION_CHECK_MS, OPEN_TRANSACTION_CHECK_MS_MIN } from './timings.ts'
 
 type Limit = 'idleTimeoutMs' | 'openTransactionTimeoutMs'
 
@@ -44,7 +42,10 @@ export class TransactionWait {
   async run(route: TopicRoute, signal: AbortSignal): Promise<EastGuardError | undefined> {
     const { clock, log } = this.cluster.ports
     const { openTransactionTimeoutMs: timeoutMs } = this.settings
-    const checkMs = Math.max(CHECK_MS_MIN, Math.min(CHECK_MS, timeoutMs))
+    const checkMs = Math.max(
+      OPEN_TRANSACTION_CHECK_MS_MIN,
+      Math.min(OPEN_TRANSACTION_CHECK_MS, timeoutMs),
+    )
     let unknown = [...this.partitions.keys()]
     let wait: { readonly at: PartitionOffset; readonly sinceMs: number } | undefined
     while (unknown.length > 0) {

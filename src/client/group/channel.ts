@@ -10,11 +10,12 @@ import type { Cluster } from '../network/cluster.ts'
 import { FailedAttempts } from '../network/failures.ts'
 import { addressName } from '../network/route.ts'
 import type { GroupSettings } from './settings.ts'
-
-const ATTEMPT_MS_MIN = 1500
-const ATTEMPT_MS_MAX = 10_000
-const BACKOFF_MS = 20
-const BACKOFF_MS_MAX = 250
+import {
+  GROUP_ATTEMPT_MS_MAX,
+  GROUP_ATTEMPT_MS_MIN,
+  GROUP_BACKOFF_MS_MAX,
+  GROUP_BACKOFF_MS_MIN,
+} from './timings.ts'
 
 export class GroupChannel {
   private readonly cluster: Cluster
@@ -30,7 +31,10 @@ export class GroupChannel {
   ) {
     this.cluster = cluster
     this.group = group
-    this.attemptMs = Math.min(ATTEMPT_MS_MAX, Math.max(ATTEMPT_MS_MIN, sessionTimeoutMs / 2))
+    this.attemptMs = Math.min(
+      GROUP_ATTEMPT_MS_MAX,
+      Math.max(GROUP_ATTEMPT_MS_MIN, sessionTimeoutMs / 2),
+    )
   }
 
   /** `waitMs` is how long the broker may hold the request. `sentMs` is of the last attempt. */
@@ -41,7 +45,7 @@ export class GroupChannel {
     waitMs: number = 0,
   ): Promise<{ readonly response: Response; readonly sentMs: number }> {
     const { clock, random } = this.cluster.ports
-    const backoff = new Backoff(random, BACKOFF_MS, BACKOFF_MS_MAX)
+    const backoff = new Backoff(random, GROUP_BACKOFF_MS_MIN, GROUP_BACKOFF_MS_MAX)
     const failed = new FailedAttempts(message.operation)
     for (;;) {
       const { target } = this

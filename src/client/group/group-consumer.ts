@@ -9,7 +9,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { CallOptions, CloseOptions, ConsumerBatch, ConsumerRecord } from '../api.ts'
 import { closeWithin } from '../closing.ts'
 import { IdleTimer } from '../consumer/idle-timer.ts'
-import { CHECK_MS } from '../consumer/transaction-wait.ts'
+import { OPEN_TRANSACTION_CHECK_MS } from '../consumer/timings.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { Delivery, KeyedQueue } from '../run/keyed-queue.ts'
 import type { InputConsumer } from '../transaction/consumed-records.ts'
@@ -32,6 +32,7 @@ import type { Commit } from './member-offsets.ts'
 import type { OwnedPartition } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'
 import { partitionStatuses, statusDeadline, total } from './status.ts'
+import { HEARTBEAT_YIELD_MS } from './timings.ts'
 import {
   type ReaderHost,
   type ReadyBatch,
@@ -42,8 +43,6 @@ import {
 
 type Result<T> = IteratorResult<T, undefined>
 const END: Result<never> = { done: true, value: undefined }
-/** Prefetched records need no IO, so the loop yields this often to let heartbeats run. */
-const YIELD_MS = 20
 /** Kafka's default for `max.poll.records`. */
 const MERGED_RECORDS_DEFAULT = 500
 
@@ -396,7 +395,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
     this.waiting = true
     if (startMs >= this.yieldAtMs) {
       await nextTurn(clock)
-      this.yieldAtMs = clock.monotonic() + YIELD_MS
+      this.yieldAtMs = clock.monotonic() + HEARTBEAT_YIELD_MS
     }
     while (this.closing === undefined) {
       const nowMs = clock.monotonic()
@@ -470,7 +469,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
     const { rebalancer } = this.member
     const hasLease = this.member.hasLease(nowMs)
     // After a crash loop, the peers keep a new member's partitions on purpose.
-    if (hasLease && rebalancer?.waitsForPeer === true) return CHECK_MS
+    if (hasLease && rebalancer?.waitsForPeer === true) return OPEN_TRANSACTION_CHECK_MS
     if (!hasLease || rebalancer?.settled !== true)
       throw new EastGuardError(
         'TIMEOUT',

@@ -14,6 +14,7 @@ import { commitProgress, fetchProgress, type StoredProgress } from '../offsets/p
 import type { GroupStart } from './group-start.ts'
 import { groupBy, type OwnedPartition, type PartitionProgress } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'
+import { BACKGROUND_CALL_TIMEOUT_MS, OFFSET_RANGE_CHECK_MS } from './timings.ts'
 
 export interface Commit {
   readonly owned: OwnedPartition
@@ -23,10 +24,6 @@ export interface Commit {
 interface PlannedCommit extends Commit {
   readonly rewinds: number
 }
-
-/** Time for a claim or an automatic commit. Long enough for a broker fail-over. */
-const BACKGROUND_MS = 10_000
-const RANGE_CHECK_MS = 2000
 
 export class MemberOffsets {
   /** Transactions commit only the offsets of records, so retention could otherwise pass the commit. */
@@ -59,7 +56,7 @@ export class MemberOffsets {
     for (const partitions of inRequests(all)) {
       const [first] = partitions
       if (first === undefined) continue
-      const deadline = deadlineIn(cluster.ports.clock, BACKGROUND_MS, signal)
+      const deadline = deadlineIn(cluster.ports.clock, BACKGROUND_CALL_TIMEOUT_MS, signal)
       const startOf = await start.prepare(first.topicId, deadline)
       const claimed = await claimOffsets(cluster, { group, partitions }, deadline)
       const stored =
@@ -177,7 +174,7 @@ export class MemberOffsets {
       })
     if (!this.settings.autoCommit && commits.length === 0) return
     try {
-      await this.commit(commits, deadlineIn(clock, BACKGROUND_MS, signal))
+      await this.commit(commits, deadlineIn(clock, BACKGROUND_CALL_TIMEOUT_MS, signal))
     } catch (err) {
       if (!isTransient(err)) throw err
       log.warn('could not commit offsets; finished records may be delivered again', {
@@ -256,7 +253,7 @@ export class MemberOffsets {
     signal: AbortSignal,
   ): Promise<void> {
     const { clock, log } = this.cluster.ports
-    const deadline = deadlineIn(clock, RANGE_CHECK_MS, signal)
+    const deadline = deadlineIn(clock, OFFSET_RANGE_CHECK_MS, signal)
     try {
       const [starts, ends] = await Promise.all([
         this.findOffsets(partitions, 'earliest', deadline),

@@ -20,20 +20,18 @@ import { type RebalanceEvents, Rebalancer } from './rebalancer.ts'
 import { GroupSession } from './session.ts'
 import type { GroupSettings } from './settings.ts'
 import { findTopics, sameTopics } from './subscription.ts'
+import {
+  EVENT_LOOP_BLOCK_MS_MAX,
+  PEER_CHECK_MS,
+  REJOIN_BACKOFF_MS_MAX,
+  REJOIN_BACKOFF_MS_MIN,
+  STABLE_SESSION_MS,
+} from './timings.ts'
 
 interface MemberEvents extends RebalanceEvents {
   /** The lease or the group has changed. */
   onProgress(): void
 }
-
-/** Back-off before rejoining after the second eviction in a row. Doubles with each further one. */
-const REJOIN_MS = 1000
-const REJOIN_MS_MAX = 30_000
-/** A session that lasts this long resets the back-off. */
-const STABLE_MS = 60_000
-/** A longer block is taken for a suspended process, which says nothing about the handlers. */
-const BLOCK_MS_MAX = 60_000
-const PEER_CHECK_MS = 500
 
 export class Member {
   readonly offsets: MemberOffsets
@@ -175,14 +173,17 @@ export class Member {
     if (!hasCode(error, 'UNKNOWN_MEMBER')) throw error
     const { clock, log } = this.cluster.ports
     const { group, reading } = this.settings
-    const wasBlocked = blockedMs > 0 && blockedMs <= BLOCK_MS_MAX && rebalancer.hasUncommitted
+    const wasBlocked =
+      blockedMs > 0 && blockedMs <= EVENT_LOOP_BLOCK_MS_MAX && rebalancer.hasUncommitted
     // A peer started the same work about one session later, and so ends it that much later.
     const peerDoneMs = clock.monotonic() + 2 * Math.min(blockedMs, this.profile.sessionTimeoutMs)
     if (wasBlocked) this.onBlocked(blockedMs)
     const { sessionTimeoutMs } = this.profile
-    this.evictions = durationMs > STABLE_MS + sessionTimeoutMs ? 1 : this.evictions + 1
+    this.evictions = durationMs > STABLE_SESSION_MS + sessionTimeoutMs ? 1 : this.evictions + 1
     const delayMs =
-      this.evictions === 1 ? 0 : backoffMs(this.evictions - 1, REJOIN_MS, REJOIN_MS_MAX)
+      this.evictions === 1
+        ? 0
+        : backoffMs(this.evictions - 1, REJOIN_BACKOFF_MS_MIN, REJOIN_BACKOFF_MS_MAX)
     log.warn(
       'the consumer missed its heartbeats and was evicted; rejoining. If the event loop blocks, raise sessionTimeoutMs',
       { group, sessionTimeoutMs, blockedMs: Math.round(blockedMs), backoffMs: delayMs },

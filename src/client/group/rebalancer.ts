@@ -16,6 +16,7 @@ import { isTransient, type MemberOffsets } from './member-offsets.ts'
 import { groupBy, OwnedPartition } from './owned-partition.ts'
 import type { GroupSession } from './session.ts'
 import type { GroupSettings } from './settings.ts'
+import { CLAIM_RETRY_MS, CLAIM_WARNING_MS, SLOW_REVOCATION_MS } from './timings.ts'
 
 export interface RebalanceEvents {
   /** These partitions changed phase. */
@@ -23,11 +24,6 @@ export interface RebalanceEvents {
   /** The consumer cannot continue. */
   onError(error: unknown): void
 }
-
-const CLAIM_RETRY_MS = 250
-const CLAIM_WARNING_MS = 10_000
-/** A revocation that takes this long commits what has finished, in case the process is killed. */
-const SLOW_REVOCATION_MS = 100
 
 export class Rebalancer {
   private readonly ports: ClientPorts

@@ -5,22 +5,23 @@ import { EastGuardError } from '../../base/errors.ts'
 import { type Deadline, deadlineIn, sleep, within } from '../../base/timing.ts'
 import { GroupState, instanceFenced } from '../../core/group/group-state.ts'
 import { Liveness } from '../../core/group/liveness.ts'
-import {
-  type GroupChange,
-  type GroupMember,
-  type GroupMessage,
-  type GroupUpdate,
-  type JoinMessage,
-  type MemberMessage,
-  type PublishResult,
-  WATCH_MS,
+import type {
+  GroupChange,
+  GroupMember,
+  GroupMessage,
+  GroupUpdate,
+  JoinMessage,
+  MemberMessage,
+  PublishResult,
 } from '../../model/group/membership.ts'
 import { Probation } from '../../model/group/probation.ts'
+import { GROUP_WATCH_MS } from '../../model/group/timings.ts'
 import { groupPublish, groupWatch } from '../../wire/native/groups.ts'
 import type { ClientPorts } from '../ports.ts'
 import { withRunningTime } from '../suspension.ts'
 import type { GroupChannel } from './channel.ts'
 import type { GroupSettings } from './settings.ts'
+import { LEAVE_TIMEOUT_MS, WATCH_PAUSE_PER_MEMBER_MS } from './timings.ts'
 
 interface SessionEvents {
   /** The first state of the session, before its `onChange`. */
@@ -31,10 +32,6 @@ interface SessionEvents {
   onError(error: unknown): void
 }
 
-/** If the leave cannot be sent in this time, the peers evict the member instead. */
-const LEAVE_MS = 3000
-/** Pause between watches per member, so that a large group handles changes in batches. */
-const WATCH_PAUSE_MS = 0.25
 /** Slots per heartbeat interval. */
 const HEARTBEAT_SLOTS = 10
 export const DELIVERY_PAUSED =
@@ -117,7 +114,7 @@ export class GroupSession {
   /** Stops and frees the member's partitions. With `keepMembership`, it stays on the ring. */
   async leave(keepMembership: boolean): Promise<void> {
     const { clock } = this.ports
-    const deadline = deadlineIn(clock, LEAVE_MS)
+    const deadline = deadlineIn(clock, LEAVE_TIMEOUT_MS)
     // A join in flight may succeed, and the member can leave only with the id in its response.
     if (this.memberId < 0) await within(clock, deadline, 'joining', this.joined).catch(() => {})
     this.stop()
@@ -173,10 +170,14 @@ export class GroupSession {
     for (;;) {
       const request = { group: this.settings.group, version: this.state.version }
       const { response } = await this.limited((deadline) =>
-        this.channel.call(groupWatch, request, deadline, WATCH_MS),
+        this.channel.call(groupWatch, request, deadline, GROUP_WATCH_MS),
       )
       this.update(response)
-      await sleep(this.ports.clock, WATCH_PAUSE_MS * this.state.members.size, this.signal)
+      await sleep(
+        this.ports.clock,
+        WATCH_PAUSE_PER_MEMBER_MS * this.state.members.size,
+        this.signal,
+      )
     }
   }
 

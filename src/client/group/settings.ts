@@ -2,13 +2,9 @@
 
 import * as z from 'zod'
 import { EastGuardError } from '../../base/errors.ts'
-import {
-  MEMBER_NAME_MAX,
-  MEMBER_TOPICS_MAX,
-  SESSION_TIMEOUT_MS_MAX,
-  SESSION_TIMEOUT_MS_MIN,
-} from '../../model/group/membership.ts'
+import { MEMBER_NAME_MAX, MEMBER_TOPICS_MAX } from '../../model/group/membership.ts'
 import { checkGroupName } from '../../model/group/name.ts'
+import { SESSION_TIMEOUT_MS_MAX, SESSION_TIMEOUT_MS_MIN } from '../../model/group/timings.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import type { OffsetAt } from '../api.ts'
 import {

@@ -10,13 +10,11 @@ import { highWatermarks, offsetsAt } from '../offsets/lookup.ts'
 import { signalOption, timeoutOption } from '../validation/call-options.ts'
 import type { PartitionStatus } from './api.ts'
 import { groupBy, type OwnedPartition } from './owned-partition.ts'
-
-/** Kubernetes gives a probe one second. */
-const TIMEOUT_MS = 800
+import { GROUP_STATUS_TIMEOUT_MS } from './timings.ts'
 
 export function statusDeadline(cluster: Cluster, input: unknown): Deadline {
   const options = cluster.callOptions.read('status', input, ['timeoutMs', 'signal'])
-  const timeoutMs = timeoutOption(options) ?? TIMEOUT_MS
+  const timeoutMs = timeoutOption(options) ?? GROUP_STATUS_TIMEOUT_MS
   return deadlineIn(cluster.ports.clock, timeoutMs, signalOption(options))
 }
 

@@ -13,6 +13,7 @@ import { SuspensionMeter } from '../suspension.ts'
 import { isTransient } from './member-offsets.ts'
 import type { OwnedPartition } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'
+import { READ_RETRY_MS } from './timings.ts'
 
 export interface ReaderHost {
   readonly isPaused: (owned: OwnedPartition) => boolean
@@ -36,8 +37,6 @@ export interface ReadyBatch {
   readonly batch: ConsumerBatch
   at: number
 }
-
-export const READ_RETRY_MS = 500
 
 export class TopicReader {
   /** The active partitions. */

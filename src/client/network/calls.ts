@@ -3,6 +3,7 @@
 
 import type { EastGuardError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
+import { DEADLINE_SWEEP_MS_MIN } from './timings.ts'
 
 /** Callbacks for the outcome of a request. Exactly one is called, once. */
 export interface Reply {
@@ -22,8 +23,6 @@ export interface Call {
   written: boolean
 }
 
-/** Minimum interval between deadline checks. */
-const SWEEP_MS_MIN = 5
 /** Reserved for the handshake. */
 export const HELLO_REQUEST_ID = 0
 const REQUEST_ID_MAX = 0xffff_ffff
@@ -92,7 +91,7 @@ export class PendingCalls {
     if (deadlineMs >= this.timerAtMs) return
     this.timer?.cancel()
     this.timerAtMs = deadlineMs
-    const inMs = Math.max(SWEEP_MS_MIN, deadlineMs - this.clock.monotonic())
+    const inMs = Math.max(DEADLINE_SWEEP_MS_MIN, deadlineMs - this.clock.monotonic())
     this.timer = this.clock.after(inMs, () => this.sweep())
   }
 

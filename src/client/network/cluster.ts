@@ -24,6 +24,13 @@ import { LookupBatcher } from './lookup-batcher.ts'
 import { addressName, brokerTable, routeOf, type TopicRoute } from './route.ts'
 import { SeedCheck } from './seed-check.ts'
 import { StallWarningLimit } from './stall-reporter.ts'
+import {
+  AFTER_CHANGE_MS,
+  BROKER_ATTEMPT_MS,
+  ROUTE_AGE_MS_MAX,
+  SECOND_CONNECTION_RETRY_MS,
+  SEED_HELLO_MS,
+} from './timings.ts'
 
 const GROUP_OPERATIONS: ReadonlySet<number> = new Set([
   OPERATION.GROUP_PUBLISH,
@@ -35,8 +42,6 @@ const GROUP_OPERATIONS: ReadonlySet<number> = new Set([
   OPERATION.FETCH_PROGRESS,
   OPERATION.FETCH_RECORD_REQUESTS,
 ])
-/** The broker may keep refusing the second connection, at a connection limit for example. */
-const REOPEN_MS = 10_000
 
 export interface ClusterSettings extends ConnectionSettings {
   readonly seeds: readonly Address[]
@@ -87,13 +92,6 @@ interface CallDeadline extends Deadline {
   readonly staysWithBroker?: true
 }
 
-/** Handshake timeout when there are other brokers to try. */
-const SEED_HELLO_MS = 1000
-/** Minimum timeout of one attempt. Exceeds the 2 s that a broker spends finding a shard leader. */
-export const SEED_ATTEMPT_MS_MIN = 3000
-/** A route older than this is looked up again before it is used: partitions may have been added. */
-const ROUTE_AGE_MS_MAX = 60_000
-
 /** Errors after which the request is retried on a different broker. */
 const TRY_NEXT_BROKER: ReadonlySet<ErrorCode> = new Set([
   'CLUSTER_MISMATCH',
@@ -102,9 +100,6 @@ const TRY_NEXT_BROKER: ReadonlySet<ErrorCode> = new Set([
   'METADATA_UNAVAILABLE',
   'NOT_READY',
 ])
-
-/** The time that a call keeps for the requests that follow its change. */
-const AFTER_CHANGE_MS = 1000
 
 export class Cluster {
   /** Shared by the client's consumers. */
@@ -276,7 +271,7 @@ export class Cluster {
         return response
       } catch (error) {
         if (!(error instanceof EastGuardError)) throw error
-        const wasSilent = clock.monotonic() - sentMs >= SEED_ATTEMPT_MS_MIN && isSilence(error)
+        const wasSilent = clock.monotonic() - sentMs >= BROKER_ATTEMPT_MS && isSilence(error)
         if (isOrdered && wasSilent) {
           this.settledMs = Math.max(this.settledMs, sentMs + CHANGE_MS_MAX)
           connection.hasAbandonedChange = true
@@ -404,7 +399,7 @@ export class Cluster {
   /** A request has outlasted a fail-over, so the broker that answers lookups may not know of that. */
   onLongStall(): void {
     const nowMs = this.ports.clock.monotonic()
-    if (nowMs - this.leftSeedAtMs < SEED_ATTEMPT_MS_MIN) return
+    if (nowMs - this.leftSeedAtMs < BROKER_ATTEMPT_MS) return
     this.leftSeedAtMs = nowMs
     this.nextSeed(this.seed)
   }
@@ -460,7 +455,7 @@ export class Cluster {
     if (this.settings.seeds.length + this.discovered.length < 2) {
       return { answerMs: leftMs, helloMs: leftMs }
     }
-    const answerMs = Math.min(leftMs, limitMs, Math.max(leftMs / 2, SEED_ATTEMPT_MS_MIN))
+    const answerMs = Math.min(leftMs, limitMs, Math.max(leftMs / 2, BROKER_ATTEMPT_MS))
     return { answerMs, helloMs: connection.ready ? answerMs : SEED_HELLO_MS }
   }
 
@@ -501,7 +496,7 @@ export class Cluster {
       atMs: this.ports.clock.monotonic() + this.settings.requestTimeoutMs,
       signal: undefined,
       // The broker that is asked may be the hung leader whose successor is wanted.
-      firstAttemptMs: SEED_ATTEMPT_MS_MIN,
+      firstAttemptMs: BROKER_ATTEMPT_MS,
     }
     const names = lookups.map(({ topic }) => topic)
     const what = `looking up ${names.length === 1 ? `topic '${names[0]}'` : `${names.length} topics`}`
@@ -619,7 +614,7 @@ class BrokerConnections {
   private openForGroups(): void {
     const nowMs = this.clock.monotonic()
     if (nowMs < this.nextOpenMs) return
-    this.nextOpenMs = nowMs + REOPEN_MS
+    this.nextOpenMs = nowMs + SECOND_CONNECTION_RETRY_MS
     this.forGroups ??= this.create()
     this.forGroups.connect()
   }

@@ -29,6 +29,7 @@ import { handshakeError } from './failures.ts'
 import { IdleProbe } from './idle-probe.ts'
 import { KeepAlive } from './keep-alive.ts'
 import type { LogIn } from './login.ts'
+import { PING_TIMEOUT_MS } from './timings.ts'
 
 /** Receives the pushed frames of an open stream, then at most one connection error. */
 export interface StreamHandler {
@@ -53,8 +54,6 @@ export interface ClusterIdentity {
 
 /** Maximum requests queued while the connection is opening or at capacity. */
 const WAITING_MAX = 2 * REQUESTS_IN_FLIGHT_MAX
-/** Longer than KeepAlive takes to declare the broker dead. */
-const PING_TIMEOUT_MS = 10_000
 /** Byte position of the request id in a frame, after length, operation and version. */
 const REQUEST_ID_AT = 6
 

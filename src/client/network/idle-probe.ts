@@ -4,10 +4,8 @@
 // Requests wait for the probe's answer, so replacing the connection can neither lose nor repeat one.
 
 import type { Clock, Timer } from '../../ports/clock.ts'
+import { IDLE_PROBE_AFTER_MS, IDLE_PROBE_TICK_MS } from './timings.ts'
 
-const IDLE_MS = 5000
-/** The wait is counted in ticks, so that a blocked event loop is not blamed on the connection. */
-const TICK_MS = 250
 const TICKS = 3
 
 export class IdleProbe {
@@ -21,7 +19,7 @@ export class IdleProbe {
   }
 
   get isDue(): boolean {
-    return this.clock.wall() - this.usedMs >= IDLE_MS
+    return this.clock.wall() - this.usedMs >= IDLE_PROBE_AFTER_MS
   }
 
   get isRunning(): boolean {
@@ -33,7 +31,7 @@ export class IdleProbe {
   }
 
   start(onSilent: () => void, ticks: number = TICKS): void {
-    this.timer = this.clock.after(TICK_MS, () =>
+    this.timer = this.clock.after(IDLE_PROBE_TICK_MS, () =>
       ticks > 1 ? this.start(onSilent, ticks - 1) : onSilent(),
     )
   }

@@ -10,14 +10,15 @@ import { looksLikeJwt } from '../../model/access/oidc.ts'
 import { authenticate, decodeLifetime } from '../../wire/native/access.ts'
 import type { ClientPorts } from '../ports.ts'
 import { type LoginChannel, saslStep } from './sasl.ts'
+import {
+  LOGIN_RENEWAL_DELAY_MS_MIN,
+  LOGIN_RENEWAL_RETRY_MS_MAX,
+  LOGIN_RENEWAL_TIMEOUT_MS,
+} from './timings.ts'
 import type { Token, TokenSource } from './token-source.ts'
 
 /** Of a session's lifetime. The kubelet replaces a token file after 0.8 of it. */
 const RENEW_AFTER = 0.85
-const DELAY_MS_MIN = 1000
-const RETRY_MS_MAX = 30_000
-/** A renewal may wait behind produce requests. */
-const RENEWAL_TIMEOUT_MS = 30_000
 
 export async function logInWithJwt(
   channel: LoginChannel,
@@ -52,7 +53,7 @@ async function keepRenewing(
   let token = first
   let delayMs = RENEW_AFTER * firstLifetimeMs
   for (let failures = 0; ; ) {
-    await sleep(backgroundClock ?? clock, Math.max(DELAY_MS_MIN, delayMs), ended)
+    await sleep(backgroundClock ?? clock, Math.max(LOGIN_RENEWAL_DELAY_MS_MIN, delayMs), ended)
     try {
       token = await source.get(token)
       delayMs = RENEW_AFTER * (await renew(channel, source, token))
@@ -62,7 +63,7 @@ async function keepRenewing(
       const { host, port } = channel.stream.remote
       if (failures === 0)
         log.warn(`cannot renew the session with ${host}:${port}: ${messageOf(error)}; retrying`)
-      delayMs = backoffMs(++failures, DELAY_MS_MIN, RETRY_MS_MAX)
+      delayMs = backoffMs(++failures, LOGIN_RENEWAL_DELAY_MS_MIN, LOGIN_RENEWAL_RETRY_MS_MAX)
     }
   }
 }
@@ -75,7 +76,7 @@ async function renew(channel: LoginChannel, source: TokenSource, token: Token): 
     const { response } = await channel.request(
       authenticate,
       request,
-      RENEWAL_TIMEOUT_MS,
+      LOGIN_RENEWAL_TIMEOUT_MS,
       channel.ended,
     )
     const lifetimeMs = decodeLifetime(response)

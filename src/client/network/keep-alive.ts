@@ -8,6 +8,7 @@
 // back-pressure blocks the ping, the broker may only be busy and gets 20 s.
 
 import type { Clock, Timer } from '../../ports/clock.ts'
+import { DEAD_TICKS, DEAD_WITHOUT_PING_TICKS, KEEP_ALIVE_TICK_MS, PING_TICKS } from './timings.ts'
 
 interface KeepAliveHooks {
   /** Whether any request or stream is open. */
@@ -16,11 +17,6 @@ interface KeepAliveHooks {
   ping(): boolean
   onDead(): void
 }
-
-const TICK_MS = 1000
-const PING_TICKS = 2
-const DEAD_TICKS = 7
-const DEAD_WITHOUT_PING_TICKS = 20
 
 export class KeepAlive {
   private readonly clock: Clock
@@ -40,7 +36,7 @@ export class KeepAlive {
     if (this.timer !== undefined) return
     this.silentTicks = 0
     this.pinged = false
-    this.timer = this.clock.after(TICK_MS, () => this.tick())
+    this.timer = this.clock.after(KEEP_ALIVE_TICK_MS, () => this.tick())
   }
 
   /** Records that data arrived. */
@@ -68,6 +64,6 @@ export class KeepAlive {
       return
     }
     if (this.silentTicks >= PING_TICKS && !this.pinged) this.pinged = this.hooks.ping()
-    this.timer = this.clock.after(TICK_MS, () => this.tick())
+    this.timer = this.clock.after(KEEP_ALIVE_TICK_MS, () => this.tick())
   }
 }

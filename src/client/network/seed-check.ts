@@ -10,11 +10,7 @@ import { describeTopics } from '../../wire/native/describe-topics.ts'
 import type { ClientPorts } from '../ports.ts'
 import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
 import { addressName } from './route.ts'
-
-/** Long enough for one retransmission of a lost SYN. */
-const PROBE_MS = 2000
-/** How long a check holds that could not confirm a majority of the seeds. */
-const RECHECK_MS = 10_000
+import { SEED_PROBE_MS, SEED_RECHECK_MS } from './timings.ts'
 
 interface Membership {
   readonly clusterId: string
@@ -78,7 +74,7 @@ export class SeedCheck {
       if (!original) throw error
       log.warn(`${error.message}; ignoring ${other.seed}`, { code: error.code })
     }
-    this.validUntilMs = majority ? Infinity : clock.monotonic() + RECHECK_MS
+    this.validUntilMs = majority ? Infinity : clock.monotonic() + SEED_RECHECK_MS
     if (majority || silent.length === 0 || this.warned) return
     this.warned = true
     log.warn(
@@ -97,7 +93,7 @@ export class SeedCheck {
   async greet(address: Address, identity: ClusterIdentity): Promise<void> {
     const probe = new BrokerConnection(address, this.ports, this.settings, identity)
     this.probes.add(probe)
-    await probe.request(describeTopics, { names: [], brief: true }, PROBE_MS).catch(() => {})
+    await probe.request(describeTopics, { names: [], brief: true }, SEED_PROBE_MS).catch(() => {})
     probe.close()
     this.probes.delete(probe)
   }
@@ -108,9 +104,9 @@ export class SeedCheck {
     this.probes.add(probe)
     let brokers: readonly BrokerView[] = []
     try {
-      await probe.request(describeTopics, { names: [], brief: true }, PROBE_MS)
+      await probe.request(describeTopics, { names: [], brief: true }, SEED_PROBE_MS)
       if (expected !== undefined && probe.hello?.clusterId !== expected) {
-        brokers = (await probe.request(describeCluster, {}, PROBE_MS)).brokers
+        brokers = (await probe.request(describeCluster, {}, SEED_PROBE_MS)).brokers
       }
     } catch (error) {
       if (!(error instanceof EastGuardError) || error.code === 'CLOSED') throw error

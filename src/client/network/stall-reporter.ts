@@ -5,9 +5,8 @@ import { getOrAdd } from '../../base/collections/maps.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ClientLog } from '../api.ts'
+import { STALL_GATHER_MS, STALL_WARNING_MS } from './timings.ts'
 
-export const STALL_WARNING_MS = 5000
-const GATHER_MS = 1000
 const WARNINGS_PER_GATHER = 5
 
 /** Limits the warnings of all of a client's topics. One that is over the limit comes later. */
@@ -18,7 +17,7 @@ export class StallWarningLimit {
   take(nowMs: number): boolean {
     if (nowMs >= this.renewAtMs) {
       this.left = WARNINGS_PER_GATHER
-      this.renewAtMs = nowMs + GATHER_MS
+      this.renewAtMs = nowMs + STALL_GATHER_MS
     }
     return this.left-- > 0
   }
@@ -54,7 +53,7 @@ export class StallReporter {
     const nowMs = this.clock.monotonic()
     const since = getOrAdd(this.sinceMs, partition, () => nowMs)
     if (this.reported.has(partition) || nowMs - since < STALL_WARNING_MS) return
-    if (this.reportedAtMs !== undefined && nowMs - this.reportedAtMs < GATHER_MS) return
+    if (this.reportedAtMs !== undefined && nowMs - this.reportedAtMs < STALL_GATHER_MS) return
     if (!this.limit.take(nowMs)) return
     const first = this.reported.size === 0
     this.reportedAtMs = nowMs

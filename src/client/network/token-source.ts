@@ -8,12 +8,7 @@ import { JWT_BYTES_MAX, looksLikeJwt, withoutJwts } from '../../model/access/oid
 import type { Clock } from '../../ports/clock.ts'
 import type { ClientPorts } from '../ports.ts'
 import { retriable } from './sasl.ts'
-
-const CALL_INTERVAL_MS = 1000
-/** Shorter than a broker waits for a login by default. A later result is still used. */
-const CALL_TIMEOUT_MS = 5000
-/** The refusal of a token that is younger than this, and was never accepted, is final. */
-const FRESH_MS = 5000
+import { TOKEN_CALL_INTERVAL_MS, TOKEN_CALL_TIMEOUT_MS, TOKEN_FRESH_MS } from './timings.ts'
 
 /** One result of the callback. */
 export interface Token {
@@ -72,7 +67,8 @@ export class TokenSource {
     if (error.code === 'LOGIN_THROTTLED') return this.hasLoggedIn ? retriable(error) : error
     if (error.code !== 'AUTHENTICATION_FAILED') return error
     if (this.token === token) this.token = undefined
-    const mayPass = token.wasAccepted || this.clock.monotonic() - token.receivedAtMs > FRESH_MS
+    const mayPass =
+      token.wasAccepted || this.clock.monotonic() - token.receivedAtMs > TOKEN_FRESH_MS
     return mayPass ? retriable(error) : error
   }
 
@@ -80,9 +76,16 @@ export class TokenSource {
     const { clock } = this
     const waitMs = this.nextCallMs - clock.monotonic()
     if (waitMs > 0) await sleep(clock, waitMs)
-    this.nextCallMs = clock.monotonic() + CALL_INTERVAL_MS
-    const timedOut = (): EastGuardError => failed(`did not return within ${CALL_TIMEOUT_MS} ms`)
-    return await within(clock, deadlineIn(clock, CALL_TIMEOUT_MS), '', this.receive(), timedOut)
+    this.nextCallMs = clock.monotonic() + TOKEN_CALL_INTERVAL_MS
+    const timedOut = (): EastGuardError =>
+      failed(`did not return within ${TOKEN_CALL_TIMEOUT_MS} ms`)
+    return await within(
+      clock,
+      deadlineIn(clock, TOKEN_CALL_TIMEOUT_MS),
+      '',
+      this.receive(),
+      timedOut,
+    )
   }
 
   private async receive(): Promise<Token> {

@@ -3,18 +3,16 @@
 //   nothing in flight               send at the end of the event loop turn
 //   sent in reaction to a response  send once nothing is in flight: the callers await their sends,
 //                                   so waiting longer would add no records
-//   otherwise                       wait for LINGER_MS, and then until nothing is in flight
+//   otherwise                       wait for ADAPTIVE_LINGER_MS, and then until nothing is in flight
 //
-// No batch waits longer than three round trips or LINGER_MS_MAX, whichever is less. So rounds are
+// No batch waits longer than three round trips or ADAPTIVE_LINGER_MS_MAX, whichever is less. So rounds are
 // frequent while the brokers keep up, and carry more records when they do not.
 
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { ProducerBatch } from './batch.ts'
 import type { Lane } from './lane.ts'
+import { ADAPTIVE_LINGER_MS, ADAPTIVE_LINGER_MS_MAX } from './timings.ts'
 
-/** Each round of requests costs every replica two syncs, however few records it carries. */
-const LINGER_MS = 5
-const LINGER_MS_MAX = 15
 const LINGER_ROUND_TRIPS = 3
 
 export class AdaptiveLinger {
@@ -25,7 +23,7 @@ export class AdaptiveLinger {
   private inFlight = 0
   private busySinceMs = 0
   /** The length of the last period with requests in flight. */
-  private roundTripMs = LINGER_MS_MAX
+  private roundTripMs = ADAPTIVE_LINGER_MS_MAX
   private checkDue = false
   /** A request ended in this turn. */
   private responded = false
@@ -74,16 +72,16 @@ export class AdaptiveLinger {
   }
 
   private linger(limitMs: number): void {
-    this.timer = this.clock.after(Math.min(LINGER_MS, limitMs), () => {
-      if (this.inFlight === 0 || limitMs <= LINGER_MS) return this.release()
+    this.timer = this.clock.after(Math.min(ADAPTIVE_LINGER_MS, limitMs), () => {
+      if (this.inFlight === 0 || limitMs <= ADAPTIVE_LINGER_MS) return this.release()
       this.sendWhenIdle = true
-      this.timer = this.clock.after(limitMs - LINGER_MS, () => this.release())
+      this.timer = this.clock.after(limitMs - ADAPTIVE_LINGER_MS, () => this.release())
     })
   }
 
   private lingerMs(): number {
     const busyMs = this.inFlight === 0 ? 0 : this.clock.monotonic() - this.busySinceMs
-    return Math.min(LINGER_MS_MAX, LINGER_ROUND_TRIPS * Math.max(this.roundTripMs, busyMs))
+    return Math.min(ADAPTIVE_LINGER_MS_MAX, LINGER_ROUND_TRIPS * Math.max(this.roundTripMs, busyMs))
   }
 
   private release(): void {

@@ -9,6 +9,12 @@ import type { Clock, Timer } from '../../ports/clock.ts'
 import { hasMoved, type ProducerTopic, targetOf } from './lane.ts'
 import { ProgressPoller } from './progress-poller.ts'
 import type { InFlightRequest, SentBatch } from './sent-batch.ts'
+import {
+  LONG_STALL_MS,
+  REQUEST_CHECK_MS_MAX,
+  STALLED_REQUEST_MS,
+  UNCONNECTED_REQUEST_MS,
+} from './timings.ts'
 
 interface InFlightHooks {
   /** Reports the number of requests in flight. */
@@ -22,13 +28,6 @@ interface InFlightHooks {
   requeue(part: SentBatch, maybeArrived: boolean): void
 }
 
-/** How long a frame waits for its answer before its topics are looked up again. */
-const STALLED_MS = 1000
-/** Like STALLED_MS while not connected. Shorter, because a fail-over is likely. */
-const UNCONNECTED_MS = 250
-/** Longer than a fail-over that includes the election of a coordinator. */
-const LONG_STALL_MS = 4 * STALLED_MS
-const TICK_MS_MAX = UNCONNECTED_MS / 2
 /** A tick visits every slow request, so many of them lengthen the interval. */
 const TICK_MS_PER_REQUEST = 0.25
 
@@ -58,7 +57,7 @@ export class InFlightRequests {
     this.hooks.onInFlight(this.requests.size)
     this.lastSentMs = this.clock.monotonic()
     if (this.timer !== undefined) return
-    this.nextCheckMs = this.lastSentMs + UNCONNECTED_MS
+    this.nextCheckMs = this.lastSentMs + UNCONNECTED_REQUEST_MS
     this.timer = this.clock.after(this.poller.slowMs, () => this.tick())
   }
 
@@ -75,13 +74,13 @@ export class InFlightRequests {
   private tick(): void {
     const nowMs = this.clock.monotonic()
     const isCheckDue = nowMs >= this.nextCheckMs
-    if (isCheckDue) this.nextCheckMs = nowMs + UNCONNECTED_MS
+    if (isCheckDue) this.nextCheckMs = nowMs + UNCONNECTED_REQUEST_MS
     const pollMs = Math.max(
       this.poller.slowMs / 2,
       this.requests.size * TICK_MS_PER_REQUEST,
       (nowMs - this.lastSentMs) / 4,
     )
-    const tickMs = Math.min(TICK_MS_MAX, pollMs, this.nextCheckMs - nowMs)
+    const tickMs = Math.min(REQUEST_CHECK_MS_MAX, pollMs, this.nextCheckMs - nowMs)
     this.timer = this.clock.after(Math.ceil(tickMs), () => this.tick())
     this.poller.tick(this.requests, nowMs)
     if (isCheckDue) this.checkStalled(nowMs)
@@ -90,7 +89,8 @@ export class InFlightRequests {
   private checkStalled(nowMs: number): void {
     const topics = new Set<ProducerTopic>()
     for (const { connection, sentAtMs, parts } of this.requests) {
-      if (nowMs - sentAtMs < (connection.ready ? STALLED_MS : UNCONNECTED_MS)) continue
+      if (nowMs - sentAtMs < (connection.ready ? STALLED_REQUEST_MS : UNCONNECTED_REQUEST_MS))
+        continue
       if (nowMs - sentAtMs >= LONG_STALL_MS) this.hooks.onLongStall()
       for (const { lane, isDetached } of parts) if (!isDetached) topics.add(lane.topic)
     }

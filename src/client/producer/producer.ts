@@ -18,7 +18,7 @@ import type { CloseOptions, Producer, ProducerRecord, RecordPlace, SendOptions }
 import { closeWithin } from '../closing.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { addressName, type TopicRoute } from '../network/route.ts'
-import { STALL_WARNING_MS } from '../network/stall-reporter.ts'
+import { STALL_WARNING_MS } from '../network/timings.ts'
 import { signalOption } from '../validation/call-options.ts'
 import { ProducerBatch } from './batch.ts'
 import {
@@ -49,6 +49,7 @@ import {
   serializedRecord,
 } from './serialized-record.ts'
 import { BATCH_OVERHEAD_BYTES, type ProducerSettings } from './settings.ts'
+import { DELIVERY_SWEEP_MS_MAX, DELIVERY_SWEEP_MS_MIN } from './timings.ts'
 import {
   deduplicationError,
   idempotenceError,
@@ -60,9 +61,6 @@ import {
 
 /** Maximum records waiting for buffer space. */
 const WAITING_MAX = 1_000_000
-/** Bounds of the deadline check interval, which is a twentieth of the delivery timeout. */
-const SWEEP_MS_MIN = 10
-const SWEEP_MS_MAX = 1000
 
 const SEND_OPTIONS: readonly (keyof SendOptions)[] = ['signal']
 const SEND_ADVICE = ' (acks, codec and deliveryTimeoutMs are options of producer())'
@@ -471,8 +469,8 @@ export class BatchingProducer implements Producer {
 
   private armSweep(): void {
     const everyMs = Math.min(
-      SWEEP_MS_MAX,
-      Math.max(SWEEP_MS_MIN, this.settings.deliveryTimeoutMs / 20),
+      DELIVERY_SWEEP_MS_MAX,
+      Math.max(DELIVERY_SWEEP_MS_MIN, this.settings.deliveryTimeoutMs / 20),
     )
     this.sweepTimer = this.cluster.ports.clock.after(everyMs, () => this.sweep())
   }

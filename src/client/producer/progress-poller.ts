@@ -5,11 +5,10 @@ import { EastGuardError } from '../../base/errors.ts'
 import { produceProgress } from '../../wire/native/records.ts'
 import type { BrokerConnection } from '../network/connection.ts'
 import type { InFlightRequest, SentBatch } from './sent-batch.ts'
+import { PROGRESS_POLL_TIMEOUT_MS, SLOW_REQUEST_MS_MAX, SLOW_REQUEST_MS_MIN } from './timings.ts'
 
 /** A request is slow after this multiple of the usual response time, within the bounds below. */
 const SLOW_FACTOR = 3
-const SLOW_MS_MIN = 10
-const SLOW_MS_MAX = 100
 /** The estimate moves by this factor per response, and so follows the median response time. */
 const MEDIAN_STEP = 1.02
 /** The pause between two polls of a request, as a share of its age. */
@@ -21,7 +20,6 @@ const POLLS_MAX = 32
  * producer's buffer, but both sides hold the whole request until it is answered.
  */
 const POLLED_BYTES_MAX = 32 * 1024 * 1024
-const TIMEOUT_MS = 5000
 
 export class ProgressPoller {
   private readonly onStored: (part: SentBatch, baseOffset: number) => void
@@ -32,7 +30,7 @@ export class ProgressPoller {
   private readonly polls = new WeakMap<BrokerConnection, number>()
 
   /** Requests of this age are polled. */
-  slowMs: number = SLOW_MS_MAX
+  slowMs: number = SLOW_REQUEST_MS_MAX
 
   constructor(onStored: (part: SentBatch, baseOffset: number) => void) {
     this.onStored = onStored
@@ -40,7 +38,7 @@ export class ProgressPoller {
 
   onEnded({ sentAtMs }: InFlightRequest, nowMs: number): void {
     const step = SLOW_FACTOR * (nowMs - sentAtMs) > this.slowMs ? MEDIAN_STEP : 1 / MEDIAN_STEP
-    this.slowMs = Math.min(SLOW_MS_MAX, Math.max(SLOW_MS_MIN, this.slowMs * step))
+    this.slowMs = Math.min(SLOW_REQUEST_MS_MAX, Math.max(SLOW_REQUEST_MS_MIN, this.slowMs * step))
   }
 
   /** `requests` are in the order of sending. */
@@ -69,7 +67,11 @@ export class ProgressPoller {
     this.countPolls(connection, 1)
     this.nextPollMs.set(request, Number.POSITIVE_INFINITY)
     try {
-      const { stored } = await connection.request(produceProgress, { requestId }, TIMEOUT_MS)
+      const { stored } = await connection.request(
+        produceProgress,
+        { requestId },
+        PROGRESS_POLL_TIMEOUT_MS,
+      )
       for (const { slot, baseOffset } of stored) {
         const part = parts[slot]
         if (part !== undefined) this.onStored(part, baseOffset)

@@ -17,15 +17,17 @@ import {
   readProduced,
 } from '../../wire/native/produce.ts'
 import { allocateProducerId } from '../../wire/native/records.ts'
-import { type Cluster, SEED_ATTEMPT_MS_MIN } from '../network/cluster.ts'
+import type { Cluster } from '../network/cluster.ts'
 import type { BrokerConnection } from '../network/connection.ts'
 import { routeTo, type TopicRoute } from '../network/route.ts'
+import { BROKER_ATTEMPT_MS } from '../network/timings.ts'
 import { unreachableError } from '../network/unreachable-error.ts'
 import type { ProducerBatch, ProducerIdentity } from './batch.ts'
 import { InFlightRequests } from './in-flight-requests.ts'
 import { follow, hasMoved, type Lane, type ProducerTopic, type Target, targetOf } from './lane.ts'
 import { RequestBuffers } from './request-buffers.ts'
 import { type InFlightRequest, SentBatch } from './sent-batch.ts'
+import { ROUTE_POLL_MS } from './timings.ts'
 
 export interface SenderHooks {
   /** Reports the number of requests in flight. */
@@ -47,8 +49,6 @@ export interface FencedIdentity {
 
 /** Size limit for combining batches in a request. A larger batch is sent alone. */
 const FRAME_BYTES_TARGET: number = 4 * 1024 * 1024
-/** Interval between route refreshes during a back-off. */
-const ROUTE_POLL_MS = 250
 
 interface RequestDraft extends InFlightRequest {
   readonly connection: BrokerConnection
@@ -357,7 +357,7 @@ export class Sender {
   prefetchProducerId(): void {
     if (this.fenced !== undefined || this.identity !== undefined) return
     // No lookup has shown yet that the broker responds.
-    const pending = this.requestProducerId(SEED_ATTEMPT_MS_MIN)
+    const pending = this.requestProducerId(BROKER_ATTEMPT_MS)
     this.identity = pending
     pending.catch(() => {
       if (this.identity === pending) this.identity = undefined

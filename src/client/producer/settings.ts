@@ -18,6 +18,7 @@ import {
   text,
   whole,
 } from '../validation/options.ts'
+import { DEFAULT_TRANSACTION_TIMEOUT_MS } from './timings.ts'
 
 export interface ProducerSettings extends AnySerializers {
   readonly name?: string | undefined
@@ -45,8 +46,6 @@ export interface TransactionalSettings extends ProducerSettings {
 export function isTransactional(settings: ProducerSettings): settings is TransactionalSettings {
   return settings.transactionalId !== undefined
 }
-
-const TRANSACTION_TIMEOUT_MS = 60_000
 
 export const BATCH_OVERHEAD_BYTES: number = BATCH_HEADER_BYTES
 
@@ -97,7 +96,7 @@ export function producerSettings(options: ProducerOptions): ProducerSettings {
   return {
     ...settings,
     acks: 'all',
-    transactionTimeoutMs: Math.ceil(transactionTimeoutMs ?? TRANSACTION_TIMEOUT_MS),
+    transactionTimeoutMs: Math.ceil(transactionTimeoutMs ?? DEFAULT_TRANSACTION_TIMEOUT_MS),
   }
 }
 

@@ -3,6 +3,7 @@
 import { jitteredBackoffMs, nextTurn, sleep, TIMER_MS_MAX } from '../../base/timing.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ConsumerRecord } from '../api.ts'
+import { HEARTBEAT_YIELD_MS } from '../group/timings.ts'
 import type { ClientPorts } from '../ports.ts'
 import { type AnyDeserializers, type AnyRecord, deserializeRecord } from '../record-conversion.ts'
 import type { HandlerContext } from './api.ts'
@@ -37,8 +38,6 @@ export interface Attempts {
 
 const OVERDUE = 'a handler has passed handlerTimeoutMs; its key stays blocked until it settles'
 const LEASE_POLL_MS = 50
-/** Synchronous handlers in a row would keep heartbeats from running, so they yield this often. */
-const YIELD_MS = 20
 const yieldAtMs = new WeakMap<Clock, number>()
 
 /** Rejects with the handler's last error, or with ABORTED if the partition is taken away. */
@@ -108,7 +107,7 @@ export function nextWait(
     return wait
   }
   if (clock.monotonic() < (yieldAtMs.get(clock) ?? 0)) return history?.begin()
-  return nextTurn(clock).then(() => yieldAtMs.set(clock, clock.monotonic() + YIELD_MS))
+  return nextTurn(clock).then(() => yieldAtMs.set(clock, clock.monotonic() + HEARTBEAT_YIELD_MS))
 }
 
 async function longSleep(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {

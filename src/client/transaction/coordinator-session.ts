@@ -20,10 +20,8 @@ import {
 } from '../../wire/native/transactions.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TransactionalSettings } from '../producer/settings.ts'
+import { ID_RENEWAL_MS, LAST_ABORT_MS } from './timings.ts'
 
-/** For the abort that follows a `close` which has given up. */
-const LAST_ABORT_MS = 500
-const RENEW_MS = ID_EXPIRY_MS_MIN / 3
 /** From this epoch on, a few more raises exhaust the epochs and bring a new producer id. */
 const LAST_EPOCHS = 0x7ff0
 
@@ -91,7 +89,7 @@ export class CoordinatorSession {
 
   private async resume(): Promise<TransactionalProducer> {
     await this.resuming
-    if (this.unconfirmedMs >= RENEW_MS) this.isUsable = false
+    if (this.unconfirmedMs >= ID_RENEWAL_MS) this.isUsable = false
     return await this.initIfNeeded()
   }
 
@@ -177,7 +175,7 @@ export class CoordinatorSession {
   private scheduleRenewal(): void {
     this.renewal?.cancel()
     if (!this.isIdle || this.current === undefined || this.fenced !== undefined) return
-    this.renewal = this.cluster.ports.clock.after(RENEW_MS, () => {
+    this.renewal = this.cluster.ports.clock.after(ID_RENEWAL_MS, () => {
       this.isRenewing = true
       this.resuming = this.resume()
         .catch(() => {})

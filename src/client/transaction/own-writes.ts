@@ -11,11 +11,7 @@ import { type Deadline, within } from '../../base/timing.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { RecordPlace } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
-
-/** How long a read waits to learn the offsets of the sends that are in flight. */
-const SETTLE_MS = 2000
-/** How long a read waits for the function of a transaction that wrote after its start. */
-const RETURN_MS = 10_000
+import { OWN_SENDS_WAIT_MS, OWN_TRANSACTION_WAIT_MS } from './timings.ts'
 
 /** Consecutive offsets. */
 interface Run {
@@ -126,12 +122,12 @@ export async function ownWrites(
   const later = others.filter((each) => (each.firstSentMs.get(topic) ?? 0) > startedMs)
   if (later.length > 0)
     await wait(
-      RETURN_MS,
+      OWN_TRANSACTION_WAIT_MS,
       later.map(({ ended }) => ended),
     )
   const unsettled = new Set(writers.filter((each) => running.has(each)))
   await wait(
-    SETTLE_MS,
+    OWN_SENDS_WAIT_MS,
     [...unsettled].map((each) => each.settle(topic).then(() => void unsettled.delete(each))),
   )
   let isComplete = true

@@ -14,12 +14,17 @@ import {
   type WorkCaps,
   type WorkKind,
 } from './kinds.ts'
+import {
+  ACTIVITY_MEMORY_MS,
+  CAP_BURST_MS,
+  LOOP_MARGIN_MS,
+  SHARE_BURST_MS,
+  SYNC_MARGIN_MS,
+  YIELDING_MS,
+} from './timings.ts'
 import { UsualDelay } from './usual-delay.ts'
 import { type Step, WorkQueue } from './work-queue.ts'
 
-export const WINDOW_MS = 100
-/** Clients, and each kind of work, count as active for this long. */
-const ACTIVE_MS = 1000
 const DECREASE = 0.7
 /** These two balance when a tenth of the windows are delayed. */
 const INCREASE = 1.04
@@ -27,12 +32,6 @@ const INCREASE = 1.04
 const START_INCREASE = 1.15
 /** The weight of the latest window in the average rates. */
 const SMOOTHING = 0.2
-const SYNC_MARGIN_MS = 1
-const LOOP_MARGIN_MS = 2
-const CAP_BURST_MS = 100
-const SHARE_BURST_MS = 20
-/** `isYielding` holds for this long after the limit has fallen. */
-const YIELDING_MS = 5000
 
 export type YieldCause = 'wal_sync' | 'event_loop'
 
@@ -94,7 +93,7 @@ export class WorkBudget<T extends Step> {
     if (!this.isActive(kind, nowMs)) {
       const isFirst = WORK_KINDS.every((each) => each === 'flush' || !this.isActive(each, nowMs))
       queue.activeMs = nowMs
-      if (isFirst && nowMs - this.appendedMs < ACTIVE_MS) {
+      if (isFirst && nowMs - this.appendedMs < ACTIVITY_MEMORY_MS) {
         this.limit = weightOf(WORK_KINDS.filter((each) => this.isActive(each, nowMs)))
         this.isStarting = true
       }
@@ -133,7 +132,7 @@ export class WorkBudget<T extends Step> {
     this.loopDelays.add(ms)
   }
 
-  /** Call it when clients begin to write, and then `endWindow` every WINDOW_MS. */
+  /** Call it when clients begin to write, and then `endWindow` every BUDGET_WINDOW_MS. */
   beginWindow(nowMs: number): void {
     this.windowStartMs = nowMs
     this.atWindowStart = this.totals()
@@ -148,7 +147,7 @@ export class WorkBudget<T extends Step> {
     if (this.appendedBytes > 0) this.appendedMs = nowMs
     this.appendRate += SMOOTHING * (this.appendedBytes / seconds - this.appendRate)
     this.appendedBytes = 0
-    const hasClients = nowMs - this.appendedMs < ACTIVE_MS
+    const hasClients = nowMs - this.appendedMs < ACTIVITY_MEMORY_MS
     if (hasClients) this.adjust(seconds, nowMs)
     else {
       this.limit = Infinity
@@ -207,7 +206,7 @@ export class WorkBudget<T extends Step> {
 
   private isActive(kind: WorkKind, nowMs: number): boolean {
     const { waiting, activeMs } = this.queues[kind]
-    return waiting.size > 0 || nowMs - activeMs < ACTIVE_MS
+    return waiting.size > 0 || nowMs - activeMs < ACTIVITY_MEMORY_MS
   }
 
   private awaitsShare(kind: WorkKind): boolean {

@@ -7,8 +7,7 @@
 // The quiet period doubles with each relapse.
 
 import type { NodeId } from '../../model/ids.ts'
-import { STALL_WINDOW_MS, WINDOW_MS } from './delay-window.ts'
-import { QUIET_MS_MIN, quietPeriodMs } from './quiet-period.ts'
+import { quietPeriodMs } from './quiet-period.ts'
 import {
   findSlowness,
   isOverloaded,
@@ -18,11 +17,10 @@ import {
   type Resource,
   type Slowness,
 } from './slowness.ts'
+import { DELAY_WINDOW_MS, QUIET_MS_MIN, STALL_WINDOW_MS, WARM_UP_MS } from './timings.ts'
 
 /** A slow operation adds this multiple of its time to the wait, so rare ones only delay a return. */
 const SETBACK_FACTOR = 30
-/** A broker that has just started is compiling its code and opening connections. */
-const WARM_UP_MS = 8000
 
 export interface ClusterFacts {
   /** The live servers that may hold segments, this one and degraded ones included. */
@@ -57,7 +55,7 @@ export class Degradation {
 
   /** Whether the latest window had no delay. */
   isQuick(nowMs: number): boolean {
-    return nowMs - this.lastDelayAtMs >= WINDOW_MS
+    return nowMs - this.lastDelayAtMs >= DELAY_WINDOW_MS
   }
 
   update(reports: Reports, cluster: ClusterFacts, nowMs: number): void {
@@ -85,7 +83,7 @@ export class Degradation {
       if (isWarmingUp || (reports.peers.size > 0 && isOverloaded(reports, resource)))
         this.excusedAtMs.set(resource, nowMs)
       const excusedMs = nowMs - (this.excusedAtMs.get(resource) ?? Number.NEGATIVE_INFINITY)
-      if (excusedMs < WINDOW_MS) continue
+      if (excusedMs < DELAY_WINDOW_MS) continue
       const ignoresStalls = excusedMs < STALL_WINDOW_MS || nowMs < this.ignoresStallsUntilMs
       const patterns: Pattern[] = ignoresStalls ? ['steady'] : ['steady', 'intermittent']
       for (const pattern of patterns) found ??= findSlowness(reports, resource, pattern)
@@ -104,7 +102,7 @@ export class Degradation {
 
   private postponeIfSlow(reports: Reports, nowMs: number): void {
     // An operation stays in the reports for a whole window, so each update counts a part of it.
-    const share = (nowMs - this.updatedAtMs) / WINDOW_MS
+    const share = (nowMs - this.updatedAtMs) / DELAY_WINDOW_MS
     this.updatedAtMs = nowMs
     const slowMs = Math.max(
       ...RESOURCES.map((resource) => findSlowness(reports, resource, 'lasting')?.slowMs ?? 0),

@@ -2,15 +2,16 @@
 // so it does not depend on how busy the resource is, and many quick operations do not hide a stall.
 
 import type { Delay } from '../../model/cluster/delays.ts'
+import {
+  DELAY_BUCKET_MS,
+  DELAY_WINDOW_MS,
+  SLOW_OPERATION_MS_MAX,
+  STALL_WINDOW_MS,
+  STALLED_OPERATION_MS_MAX,
+} from './timings.ts'
 
-export const WINDOW_MS = 2500
-export const STALL_WINDOW_MS = 60_000
-const BUCKET_MS = 250
 /** A stall lasts this many times the floor. */
 const STALL_FACTOR = 4
-/** The most that one operation adds to `slowMs` and `stalledMs`, so that a single pause is no evidence. */
-const SLOW_MS_MAX = 500
-const STALLED_MS_MAX = 750
 
 interface Bucket {
   readonly number: number
@@ -30,7 +31,7 @@ export class DelayWindow {
 
   /** Adds an operation that has just ended. It is not slow if it took at most `explainedMs`. */
   record(ms: number, nowMs: number, explainedMs: number = 0): void {
-    const number = Math.floor(nowMs / BUCKET_MS)
+    const number = Math.floor(nowMs / DELAY_BUCKET_MS)
     let bucket = this.buckets.at(-1)
     if (bucket?.number !== number) {
       this.expire(nowMs)
@@ -39,7 +40,7 @@ export class DelayWindow {
     }
     this.add(bucket, ms, explainedMs)
     if (ms >= STALL_FACTOR * this.floorMs && ms > explainedMs)
-      this.stalls.push({ atMs: nowMs, ms: Math.min(ms, STALLED_MS_MAX) })
+      this.stalls.push({ atMs: nowMs, ms: Math.min(ms, STALLED_OPERATION_MS_MAX) })
   }
 
   /** `runningMs` is the age of an unfinished operation. Undefined if none was timed recently. */
@@ -63,11 +64,11 @@ export class DelayWindow {
   private add(bucket: Bucket, ms: number, explainedMs: number): void {
     bucket.sumMs += ms
     bucket.squares += ms * ms
-    if (ms >= this.floorMs && ms > explainedMs) bucket.slowMs += Math.min(ms, SLOW_MS_MAX)
+    if (ms >= this.floorMs && ms > explainedMs) bucket.slowMs += Math.min(ms, SLOW_OPERATION_MS_MAX)
   }
 
   private expire(nowMs: number): void {
-    const first = Math.floor((nowMs - WINDOW_MS) / BUCKET_MS) + 1
+    const first = Math.floor((nowMs - DELAY_WINDOW_MS) / DELAY_BUCKET_MS) + 1
     if ((this.buckets[0]?.number ?? first) < first)
       this.buckets = this.buckets.filter(({ number }) => number >= first)
     if (nowMs - (this.stalls[0]?.atMs ?? nowMs) > STALL_WINDOW_MS)

@@ -13,10 +13,7 @@ import type { FaultReport, PeerPort } from '../../model/cluster/faults.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { quietPeriodMs } from './quiet-period.ts'
 import { PEER_FACTOR } from './slowness.ts'
-
-/** Gossip usually suspects a crashed broker sooner, which distinguishes it from a broken link. */
-const LINK_FAULT_MS = 3000
-const SYNC_WINDOW_MS = 5000
+import { LINK_FAULT_MS, SYNC_PEAK_WINDOW_MS } from './timings.ts'
 
 /**
  * A first fault clears as soon as its cause ends, so one pause causes no lasting exclusion.
@@ -54,7 +51,7 @@ interface Link {
 export class OwnFaults {
   private readonly hungMs: number
   private readonly disk = new Fault()
-  private readonly syncs = new RecentPeak(SYNC_WINDOW_MS)
+  private readonly syncs = new RecentPeak(SYNC_PEAK_WINDOW_MS)
   private isHung = false
   private longestSyncMs = 0
   private readonly links = new Map<NodeId, Link>()

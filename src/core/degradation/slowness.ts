@@ -8,15 +8,12 @@ import type { Delay, DelayReport } from '../../model/cluster/delays.ts'
 import { countServers, OWN_SERVER, type ServerOf } from '../../model/cluster/servers.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { worseOf } from './delay-window.ts'
+import { INTERMITTENT_STALLED_MS, STEADY_SLOW_MS, SUSPECT_SLOW_MS } from './timings.ts'
 
 /** A slow broker's delay is at least this multiple of its peers' median. */
 export const PEER_FACTOR = 4
 /** A sync or round trip counts only above this multiple of the event loop's delay. */
 const EVENT_LOOP_FACTOR = 2
-const STEADY_SLOW_MS = 1000
-const INTERMITTENT_STALLED_MS = 3000
-/** Less than this in slow operations is noise. */
-const SUSPECT_SLOW_MS = 100
 const MIB = 2 ** 20
 
 export type Resource = 'event loop' | 'disk' | 'link'

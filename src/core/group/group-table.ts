@@ -28,9 +28,8 @@ import {
   type StateSection,
 } from '../../model/segment/state-section.ts'
 import { GroupState } from './group-state.ts'
+import { ABANDONED_GROUP_MS } from './timings.ts'
 
-/** A group whose members all crashed is dropped after this long. Far above any session timeout. */
-const ABANDONED_MS = 86_400_000
 const RECENT_CHANGES_MAX = 64
 const GROUP_BYTES_MAX: number = SECTION_BYTES_MAX / 2
 /** New groups are refused first, which leaves room for existing ones to rebalance. */
@@ -83,9 +82,9 @@ export class GroupTable implements StateSection {
   joinTime(wallMs: number, hasExpired: (member: GroupMember) => boolean): number {
     let latestMs = wallMs
     for (const { timeMs, state } of this.groups.values()) {
-      if (latestMs - timeMs < ABANDONED_MS || [...state.members.values()].every(hasExpired))
+      if (latestMs - timeMs < ABANDONED_GROUP_MS || [...state.members.values()].every(hasExpired))
         continue
-      latestMs = timeMs + ABANDONED_MS - 1
+      latestMs = timeMs + ABANDONED_GROUP_MS - 1
     }
     return latestMs
   }
@@ -177,7 +176,7 @@ export class GroupTable implements StateSection {
 
   private dropAbandoned(nowMs: number): void {
     for (const [name, { timeMs }] of this.groups) {
-      if (nowMs - timeMs < ABANDONED_MS) return
+      if (nowMs - timeMs < ABANDONED_GROUP_MS) return
       this.drop(name)
       this.shares.delete(name)
     }

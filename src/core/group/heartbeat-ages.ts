@@ -3,17 +3,10 @@
 // can jump, and so cannot show that a lease has ended.
 
 import { countWhere } from '../../base/collections/binary-search.ts'
-import {
-  type GroupMember,
-  RECONNECT_MS,
-  SESSION_TIMEOUT_MS_MAX,
-} from '../../model/group/membership.ts'
+import type { GroupMember } from '../../model/group/membership.ts'
+import { MEMBER_RECONNECT_MS, SESSION_TIMEOUT_MS_MAX } from '../../model/group/timings.ts'
 import { timeoutOf } from './liveness.ts'
-
-/** Ages are understated by at most this much. */
-const RESOLUTION_MS = 250
-/** How often `onLeading` is due. */
-export const LEADING_CHECK_MS = 1000
+import { HEARTBEAT_AGE_RESOLUTION_MS, LEADING_CHECK_MS } from './timings.ts'
 
 /** The records before `nextOffset` were in the log at `atMs`. */
 interface Checkpoint {
@@ -33,7 +26,7 @@ export class HeartbeatAges {
     const { checkpoints } = this
     const last = checkpoints.at(-1)
     if (last !== undefined && nextOffset <= last.nextOffset) return
-    if (last !== undefined && nowMs - last.openedMs < RESOLUTION_MS) {
+    if (last !== undefined && nowMs - last.openedMs < HEARTBEAT_AGE_RESOLUTION_MS) {
       last.atMs = nowMs
       last.nextOffset = nextOffset
       return
@@ -60,7 +53,7 @@ export class HeartbeatAges {
 
   /** Like `hasExpired`, but only time in which the log took heartbeats counts. */
   hasTimedOut(member: GroupMember, nowMs: number): boolean {
-    const neededMs = Math.max(RECONNECT_MS, timeoutOf(member.profile, member.replaced))
+    const neededMs = Math.max(MEMBER_RECONNECT_MS, timeoutOf(member.profile, member.replaced))
     if (this.missedCheck(nowMs) || nowMs - this.availableSinceMs < neededMs) return false
     return this.hasExpired(member, nowMs)
   }

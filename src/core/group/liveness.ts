@@ -5,11 +5,9 @@
 // the two heartbeats, so the lease ends first even though the clocks are not synchronised.
 
 import type { GroupMember, LastHeartbeat, MemberProfile } from '../../model/group/membership.ts'
+import { HEARTBEAT_INTERVAL_MS_MAX, STATIC_TAKEOVER_MS } from './timings.ts'
 
-const HEARTBEAT_MS = 1000
 const LEASE_SHARE: number = 5 / 6
-/** Caps a static member's lease, so that its restart need not wait for a long session timeout. */
-const TAKEOVER_MS = 3000
 
 export class Liveness {
   readonly heartbeatMs: number
@@ -21,7 +19,7 @@ export class Liveness {
   private silent = new Map<number, { readonly memberId: number; readonly sinceMs: number }>()
 
   constructor(profile: MemberProfile) {
-    this.heartbeatMs = Math.min(HEARTBEAT_MS, profile.sessionTimeoutMs / 3)
+    this.heartbeatMs = Math.min(HEARTBEAT_INTERVAL_MS_MAX, profile.sessionTimeoutMs / 3)
     this.leaseMs = LEASE_SHARE * timeoutOf(profile, profile.instanceId !== '')
   }
 
@@ -57,5 +55,5 @@ export class Liveness {
 }
 
 export function timeoutOf({ sessionTimeoutMs }: MemberProfile, takeover: boolean): number {
-  return takeover ? Math.min(sessionTimeoutMs, TAKEOVER_MS) : sessionTimeoutMs
+  return takeover ? Math.min(sessionTimeoutMs, STATIC_TAKEOVER_MS) : sessionTimeoutMs
 }

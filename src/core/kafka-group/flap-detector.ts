@@ -6,13 +6,10 @@
 
 import { backoffMs } from '../../base/timing.ts'
 import type { MemberProfile } from '../../model/group/kafka-group.ts'
+import { FLAP_BACKOFF_MS_MAX, FLAP_BACKOFF_MS_MIN, FLAP_BAN_MS, FLAP_WINDOW_MS } from './timings.ts'
 
-const WINDOW_MS = 60_000
 const FLAPS_MAX = 10
-const BAN_MS = 30_000
 const ROUNDS_WITHOUT_BACKOFF = 5
-const BACKOFF_MS_MIN = 100
-const BACKOFF_MS_MAX = 2000
 const HISTORY_MAX = 256
 
 /** Counts recent events by key. */
@@ -26,7 +23,7 @@ class History {
   /** Returns the key's count within the window, including this event. */
   add(key: string, now: number): number {
     this.events = [...this.events.slice(1 - HISTORY_MAX), { key, at: now }]
-    return this.count(key, now - WINDOW_MS)
+    return this.count(key, now - FLAP_WINDOW_MS)
   }
 }
 
@@ -39,7 +36,7 @@ export class FlapDetector {
   /** Returns the minimum duration of the rebalance that starts now. */
   onRebalance(now: number): number {
     const excess = this.rounds.add('', now) - ROUNDS_WITHOUT_BACKOFF
-    return excess > 0 ? backoffMs(excess, BACKOFF_MS_MIN, BACKOFF_MS_MAX) : 0
+    return excess > 0 ? backoffMs(excess, FLAP_BACKOFF_MS_MIN, FLAP_BACKOFF_MS_MAX) : 0
   }
 
   /** The members, their topics or their assignments have changed, so the rejoins had a purpose. */
@@ -56,13 +53,13 @@ export class FlapDetector {
 
   /** A departure starts a rebalance. Returns true if the member is now banned. */
   onDeparture({ groupInstanceId }: MemberProfile, addedAt: number, now: number): boolean {
-    if (groupInstanceId === null || now - addedAt >= WINDOW_MS) return false
+    if (groupInstanceId === null || now - addedAt >= FLAP_WINDOW_MS) return false
     if (this.departures.add(groupInstanceId, now) < FLAPS_MAX) return false
     this.bans.add(groupInstanceId, now)
     return true
   }
 
   isBanned({ groupInstanceId }: MemberProfile, now: number): boolean {
-    return groupInstanceId !== null && this.bans.count(groupInstanceId, now - BAN_MS) > 0
+    return groupInstanceId !== null && this.bans.count(groupInstanceId, now - FLAP_BAN_MS) > 0
   }
 }

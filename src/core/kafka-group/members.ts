@@ -8,10 +8,9 @@ import {
   type MemberIdentity,
   type MemberProfile,
   metadataFor,
-  SESSION_MS_MAX,
-  SESSION_MS_MIN,
   type SyncResult,
 } from '../../model/group/kafka-group.ts'
+import { KAFKA_SESSION_MS_MAX, KAFKA_SESSION_MS_MIN } from '../../model/group/timings.ts'
 import { Session } from './session.ts'
 
 export const MEMBERS_MAX = 1000
@@ -112,7 +111,7 @@ export function settingsError({
   sessionTimeoutMs,
   protocols,
 }: MemberProfile): GroupError | undefined {
-  if (sessionTimeoutMs < SESSION_MS_MIN || sessionTimeoutMs > SESSION_MS_MAX)
+  if (sessionTimeoutMs < KAFKA_SESSION_MS_MIN || sessionTimeoutMs > KAFKA_SESSION_MS_MAX)
     return 'INVALID_SESSION_TIMEOUT'
   return protocols.length > PROTOCOLS_MAX ? 'INCONSISTENT_GROUP_PROTOCOL' : undefined
 }

@@ -1,7 +1,7 @@
 // A member's session. A coordinator that loads a group starts full ones. After a planned move, it
 // learns how long each member had been silent, and shortens those that it has not renewed since.
 
-import { RECONNECT_MS } from '../../model/group/membership.ts'
+import { MEMBER_RECONNECT_MS } from '../../model/group/timings.ts'
 
 /** By member id, the time since its last request, counted only while the group had a coordinator. */
 export type Silences = ReadonlyMap<string, number>
@@ -39,6 +39,10 @@ export class Session {
     if (this.isKnown) return
     this.isKnown = true
     this.silentSince -= silentMs
-    this.graceMs = Math.min(RECONNECT_MS + Math.max(0, silentMs - timeoutMs), silentMs, timeoutMs)
+    this.graceMs = Math.min(
+      MEMBER_RECONNECT_MS + Math.max(0, silentMs - timeoutMs),
+      silentMs,
+      timeoutMs,
+    )
   }
 }

@@ -3,11 +3,11 @@
 
 import { backoffMs } from '../../base/timing.ts'
 import type { NodeId } from '../../model/ids.ts'
-
-/** Longer than SWIM takes to declare a broker dead. */
-const MIN_MS = 7000
-const MAX_MS = 10_000
-const FORGET_MS = 60_000
+import {
+  BROKER_FAILURE_MEMORY_MS,
+  FAILED_BROKER_BACKOFF_MS_MIN,
+  SEGMENT_BACKOFF_MS_MAX,
+} from './timings.ts'
 
 export class BrokerBackoff {
   private readonly failures = new Map<NodeId, { times: number; untilMs: number }>()
@@ -15,7 +15,10 @@ export class BrokerBackoff {
   recordFailure(node: NodeId, nowMs: number): void {
     const times = (this.failures.get(node)?.times ?? 0) + 1
     this.failures.delete(node)
-    this.failures.set(node, { times, untilMs: nowMs + backoffDelayMs(times, MIN_MS) })
+    this.failures.set(node, {
+      times,
+      untilMs: nowMs + backoffDelayMs(times, FAILED_BROKER_BACKOFF_MS_MIN),
+    })
   }
 
   /** Clears the broker's failure history. */
@@ -28,7 +31,7 @@ export class BrokerBackoff {
     const now = new Set<NodeId>()
     for (const [node, { untilMs }] of this.failures) {
       if (untilMs > nowMs) now.add(node)
-      else if (nowMs - untilMs > FORGET_MS) this.failures.delete(node)
+      else if (nowMs - untilMs > BROKER_FAILURE_MEMORY_MS) this.failures.delete(node)
     }
     return now
   }
@@ -36,5 +39,5 @@ export class BrokerBackoff {
 
 /** Back-off delay that doubles with every failure, up to ten seconds. */
 export function backoffDelayMs(failures: number, leastMs: number): number {
-  return backoffMs(failures, leastMs, MAX_MS)
+  return backoffMs(failures, leastMs, SEGMENT_BACKOFF_MS_MAX)
 }

@@ -5,26 +5,24 @@
 
 import { RecentPeak } from '../../base/recent-peak.ts'
 import type { NodeId } from '../../model/ids.ts'
+import {
+  BUSY_ROLL_INTERVAL_MS,
+  FOLLOWER_DELAY_WINDOW_MS,
+  RECENT_TIMEOUT_MS,
+  REFUSED_DIAL_MS,
+  ROLL_COST_MS,
+} from './timings.ts'
 
 /** The time-out is at least this multiple of the longest recent delay, local or of another peer. */
 const DELAY_FACTOR = 4
-const DELAY_WINDOW_MS = 2000
 /** Limit of the stretched time-out, as a multiple of the configured one. */
 const STRETCH_MAX = 8
-/** Each waiting segment needs a roll if a peer fails. The time-out is at least as long as those take. */
-const ROLL_MS = 2
 /** The share of the time-out allowed for reopening a closed connection. */
 const RECONNECT_SHARE = 1 / 3
-/** A refused attempt to reconnect also counts for waits that begin up to this much later. */
-const REFUSAL_MS = 200
 /** Time-out multiplier when several peers are late, which suggests a common cause. */
 const SEVERAL_PEERS_FACTOR = 2
-/** A peer that timed out counts as late for this long. */
-const RECENT_TIMEOUT_MS = 10_000
 /** Time-out multiplier for a segment whose follower acknowledges other segments. */
 const BUSY_FACTOR = 4
-/** Minimum interval between rolls away from busy peers. */
-const BUSY_ROLL_INTERVAL_MS = 100
 
 export class FollowerFailureDetector {
   private readonly baseTimeoutMs: number
@@ -35,7 +33,7 @@ export class FollowerFailureDetector {
   private readonly refusedAtMs = new Map<NodeId, number>()
   private lastTimeout: { readonly node: NodeId; readonly atMs: number } | undefined
   private nextBusyRollMs = Number.NEGATIVE_INFINITY
-  private readonly localDelays = new RecentPeak(DELAY_WINDOW_MS)
+  private readonly localDelays = new RecentPeak(FOLLOWER_DELAY_WINDOW_MS)
   /** Silences that ended with an acknowledgement, if long enough to stretch a time-out. */
   private readonly peerDelays = new Map<NodeId, RecentPeak>()
   private localDelayMs = 0
@@ -49,7 +47,7 @@ export class FollowerFailureDetector {
   onAck(node: NodeId, waitedMs: number, nowMs: number): void {
     const silentMs = this.silentMs(node, waitedMs, nowMs)
     if (DELAY_FACTOR * silentMs > this.baseTimeoutMs) {
-      const delays = this.peerDelays.get(node) ?? new RecentPeak(DELAY_WINDOW_MS)
+      const delays = this.peerDelays.get(node) ?? new RecentPeak(FOLLOWER_DELAY_WINDOW_MS)
       this.peerDelays.set(node, delays)
       delays.record(silentMs, nowMs)
     }
@@ -89,7 +87,7 @@ export class FollowerFailureDetector {
       return 'its connection is closed'
     }
     const sinceDialMs = atMs - (this.refusedAtMs.get(node) ?? Number.NEGATIVE_INFINITY)
-    if (sinceDialMs < waitedMs + REFUSAL_MS && this.stretched(0) === this.baseTimeoutMs) {
+    if (sinceDialMs < waitedMs + REFUSED_DIAL_MS && this.stretched(0) === this.baseTimeoutMs) {
       return 'its connection is closed and could not be reopened'
     }
     if (waitedMs < this.baseTimeoutMs) return undefined
@@ -125,7 +123,7 @@ export class FollowerFailureDetector {
   }
 
   private stretched(toMs: number): number {
-    const ms = Math.max(this.baseTimeoutMs, ROLL_MS * this.waitingSegments, toMs)
+    const ms = Math.max(this.baseTimeoutMs, ROLL_COST_MS * this.waitingSegments, toMs)
     return Math.min(STRETCH_MAX * this.baseTimeoutMs, ms)
   }
 }

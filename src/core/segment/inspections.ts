@@ -8,11 +8,8 @@
 import { appendTo } from '../../base/collections/maps.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { backoffDelayMs } from './broker-backoff.ts'
+import { DIGEST_PROOF_MS, DIGEST_REFRESH_MS } from './timings.ts'
 import type { InspectAnswer, SegmentTiming } from './types.ts'
-
-/** How long a reported digest remains valid as proof. */
-const PROOF_MS = 20_000
-const RESEND_MS = 10_000
 
 interface Inspection {
   boot: number | undefined
@@ -70,7 +67,7 @@ export class Inspections {
     }
     if (answer.kind === 'reading') {
       inspection.digested = answer.digested
-      if (this.needed.includes(node)) this.readingUntilMs = nowMs + PROOF_MS
+      if (this.needed.includes(node)) this.readingUntilMs = nowMs + DIGEST_PROOF_MS
       return false
     }
     if (answer.kind === 'part') inspection.ahead = answer.ahead ?? inspection.ahead
@@ -79,7 +76,8 @@ export class Inspections {
     if (changed || answer.kind === 'whole') inspection.requestsSent = 0
     inspection.answer = answer
     inspection.answeredMs = nowMs
-    inspection.nextMs = nowMs + (answer.kind === 'whole' ? RESEND_MS : this.pause(inspection))
+    inspection.nextMs =
+      nowMs + (answer.kind === 'whole' ? DIGEST_REFRESH_MS : this.pause(inspection))
     return changed
   }
 
@@ -101,7 +99,8 @@ export class Inspections {
       const inspection = this.of(node)
       if (nowMs < inspection.nextMs) return false
       if (isCompleteAndIdle(inspection)) {
-        const old = this.needed.includes(node) && this.asOfMs - inspection.answeredMs >= RESEND_MS
+        const old =
+          this.needed.includes(node) && this.asOfMs - inspection.answeredMs >= DIGEST_REFRESH_MS
         if (!old && !suspects.includes(node)) return false
         inspection.lastProgressMs = nowMs
       }
@@ -143,7 +142,8 @@ export class Inspections {
     return this.needed.every((node) => {
       const inspection = this.of(node)
       return (
-        (isCompleteAndIdle(inspection) ? this.asOfMs : nowMs) - inspection.answeredMs < PROOF_MS
+        (isCompleteAndIdle(inspection) ? this.asOfMs : nowMs) - inspection.answeredMs <
+        DIGEST_PROOF_MS
       )
     })
   }

@@ -8,9 +8,8 @@
 import type { NodeId } from '../../model/ids.ts'
 import type { OpenSegment } from './open-segment.ts'
 import type { Candidates } from './reconciler-types.ts'
+import { SHORT_LIVED_SEGMENT_MS } from './timings.ts'
 
-/** A segment that fails within this time of opening counts as a repeated failure. */
-const SHORT_LIVED_MS = 10_000
 const FAILED_SUCCESSORS = 2
 
 export class LeaderFaultDetector {
@@ -22,7 +21,7 @@ export class LeaderFaultDetector {
       this.leader = undefined
       return
     }
-    const shortLived = openedMs !== undefined && nowMs - openedMs < SHORT_LIVED_MS
+    const shortLived = openedMs !== undefined && nowMs - openedMs < SHORT_LIVED_SEGMENT_MS
     this.count = shortLived && this.leader === leader ? this.count + 1 : 1
     this.leader = leader
   }

@@ -4,14 +4,11 @@
 import type { NodeId } from '../../model/ids.ts'
 import { type FencedEnd, Fencing } from './fencing.ts'
 import type { Candidates, ReconcilerView } from './reconciler-types.ts'
+import { FULL_DISK_RETRY_MS, REPORTED_END_TTL_MS } from './timings.ts'
 import type { EndReason, FenceAnswer, Forceable, LeadersEnd, SegmentTiming } from './types.ts'
 
-/** A reported end is not used after the leader has been silent for this long. */
-const REPORT_FRESH_MS = 1000
 /** After this many failed stagings, another holder is preferred. */
 const HOLDER_FAILURES = 2
-/** Back-off after a failed staging on brokers with full disks. */
-const FULL_DISK_RETRY_MS = 10_000
 
 interface ReportedEnd {
   readonly end: LeadersEnd
@@ -164,7 +161,7 @@ export class OpenSegment {
 
   /** The leader's end, if the leader was heard from recently. */
   private freshReportedEnd(nowMs: number): LeadersEnd | undefined {
-    return nowMs - this.heardMs < REPORT_FRESH_MS ? this.reportedEnd?.end : undefined
+    return nowMs - this.heardMs < REPORTED_END_TTL_MS ? this.reportedEnd?.end : undefined
   }
 
   /** A leader stays frozen until the metadata changes, so a lease request also renews its report. */

@@ -37,6 +37,12 @@ import { avoidedBrokers, planEnd } from './roll-plan.ts'
 import { findRollReason, type RollReason, RollRequester } from './roll-requester.ts'
 import { Staging } from './staging.ts'
 import type { SuccessorPlan } from './successor.ts'
+import {
+  PROPOSAL_OUTCOME_TIMEOUT_MS,
+  PROPOSAL_RETRY_MS,
+  ROLL_REFUSAL_REPEAT_MS,
+  ROLL_RETRY_MS_MIN,
+} from './timings.ts'
 import type {
   EndReason,
   FenceAnswer,
@@ -45,13 +51,6 @@ import type {
   SegmentTiming,
   StageReport,
 } from './types.ts'
-
-const RETRY_MIN_MS = 100
-const REFUSAL_REPEAT_MS = 500
-
-/** Time-out for a proposal's outcome or its applied log entry. */
-const OUTCOME_TIMEOUT_MS = 5000
-const PROPOSAL_RETRY_MS = 200
 
 export interface RangeReconcilerOptions {
   readonly view: ReconcilerView
@@ -338,7 +337,7 @@ export class RangeReconciler {
       this.propose({ kind: 'cancel', attempt: this.open.reportedEnd.end.attempt }, nowMs, out)
       return
     }
-    if (this.refusedMs !== undefined && nowMs - this.refusedMs < REFUSAL_REPEAT_MS) return
+    if (this.refusedMs !== undefined && nowMs - this.refusedMs < ROLL_REFUSAL_REPEAT_MS) return
     this.refusedMs = nowMs
     out.push({ kind: 'end-refused', to: this.open.leader, code: 'NOT_ENOUGH_REPLICAS', text })
   }
@@ -461,7 +460,7 @@ export class RangeReconciler {
   private scheduleRetry(nowMs: number): void {
     this.failures++
     this.nextTryMs =
-      this.failures === 1 ? nowMs : nowMs + backoffDelayMs(this.failures, RETRY_MIN_MS)
+      this.failures === 1 ? nowMs : nowMs + backoffDelayMs(this.failures, ROLL_RETRY_MS_MIN)
   }
 
   /** Handles an applied CancelEnd: the previous attempt's end can never commit. */
@@ -515,20 +514,21 @@ class Proposal {
 
   constructor(effect: RollEffect | CancelEffect, nowMs: number) {
     this.effect = effect
-    this.dueMs = nowMs + OUTCOME_TIMEOUT_MS
+    this.dueMs = nowMs + PROPOSAL_OUTCOME_TIMEOUT_MS
   }
 
   onOutcome(outcome: ProposalOutcome, nowMs: number): void {
     this.times++
     const unknown = outcome === 'unknown'
     this.dueMs =
-      nowMs + (unknown ? backoffDelayMs(this.times, PROPOSAL_RETRY_MS) : OUTCOME_TIMEOUT_MS)
+      nowMs +
+      (unknown ? backoffDelayMs(this.times, PROPOSAL_RETRY_MS) : PROPOSAL_OUTCOME_TIMEOUT_MS)
   }
 
   /** Whether to repeat the proposal now. */
   due(nowMs: number): boolean {
     if (nowMs < this.dueMs) return false
-    this.dueMs = nowMs + OUTCOME_TIMEOUT_MS
+    this.dueMs = nowMs + PROPOSAL_OUTCOME_TIMEOUT_MS
     return true
   }
 }

@@ -1,24 +1,23 @@
 // Spreads out the rolls of a planned restart. Each costs every replica some milliseconds of CPU time,
 // so all of them at once would delay every write.
 
-/** Rolls that only add a replica start in groups, which share frames and syncs. */
-const RESTORE_INTERVAL_MS = 250
+import {
+  RESTORE_INTERVAL_MS,
+  RESTORE_RAMP_STEP_MS,
+  ROLL_PACING_RESET_MS,
+  SERIAL_ROLL_REST_MS_MIN,
+  SERIAL_ROLL_SLOT_MS_MIN,
+} from './timings.ts'
+
 const RESTORES_PER_INTERVAL = 12
 /** The interval is this many times longer while the broker is overloaded. */
 const OVERLOAD_SLOWDOWN = 8
-/** Of each group, one range may be a written one at first. That number doubles this often. */
-const RAMP_STEP_MS = 1500
-/** Rolls that are this far apart belong to different restarts. */
-const RESET_MS = 5000
 /** More ranges than this roll together, which shares their syncs and keeps the shutdown short. */
 const SERIAL_ROLLS_MAX = 32
 /** Fewer take at most this share of the shutdown time-out. */
 const SERIAL_SHARE = 0.6
-/** Each may start a coordinator's tick late, so with less time for each they roll together too. */
-const SLOT_MS_MIN = 150
 /** The pause after such a roll, as a multiple of its duration. Replicas and clients catch up in it. */
 const REST_FACTOR = 4
-const REST_MS_MIN = 75
 
 /** Gives a returning broker its replicas, and its write load gradually, while its code warms up. */
 export class RestorePacer {
@@ -33,11 +32,11 @@ export class RestorePacer {
   }
 
   onStarted(isWritten: boolean, isOverloaded: boolean, nowMs: number): void {
-    if (nowMs - this.writtenAtMs >= RESET_MS) this.rampStartMs = nowMs
+    if (nowMs - this.writtenAtMs >= ROLL_PACING_RESET_MS) this.rampStartMs = nowMs
     if (nowMs >= this.intervalEndMs) {
       this.intervalEndMs = nowMs + (isOverloaded ? OVERLOAD_SLOWDOWN : 1) * RESTORE_INTERVAL_MS
       this.left = RESTORES_PER_INTERVAL
-      const steps = Math.floor((nowMs - this.rampStartMs) / RAMP_STEP_MS)
+      const steps = Math.floor((nowMs - this.rampStartMs) / RESTORE_RAMP_STEP_MS)
       this.writtenLeft = Math.min(RESTORES_PER_INTERVAL, 2 ** steps)
     }
     this.left--
@@ -64,11 +63,11 @@ export class SerialRolls {
 
   /** `waiting` counts all ranges that wait for a roll. */
   admits(waiting: number, nowMs: number): boolean {
-    const before = nowMs - this.waitingAtMs < RESET_MS ? this.mostWaiting : 0
+    const before = nowMs - this.waitingAtMs < ROLL_PACING_RESET_MS ? this.mostWaiting : 0
     this.mostWaiting = Math.max(before, waiting, 1)
     this.waitingAtMs = nowMs
     const slotMs = this.withinMs / this.mostWaiting
-    if (this.mostWaiting > SERIAL_ROLLS_MAX || slotMs < SLOT_MS_MIN) return true
+    if (this.mostWaiting > SERIAL_ROLLS_MAX || slotMs < SERIAL_ROLL_SLOT_MS_MIN) return true
     return nowMs >= Math.min(this.restedAtMs, this.startedAtMs + slotMs)
   }
 
@@ -79,6 +78,7 @@ export class SerialRolls {
 
   /** The roll that was started last has ended. */
   onEnded(nowMs: number): void {
-    this.restedAtMs = nowMs + Math.max(REST_MS_MIN, REST_FACTOR * (nowMs - this.startedAtMs))
+    this.restedAtMs =
+      nowMs + Math.max(SERIAL_ROLL_REST_MS_MIN, REST_FACTOR * (nowMs - this.startedAtMs))
   }
 }

@@ -10,11 +10,8 @@ import { backoffDelayMs } from './broker-backoff.ts'
 import { unreachableFrom } from './leader-reach.ts'
 import type { Candidates, ReconcilerView } from './reconciler-types.ts'
 import { withoutSiblings } from './siblings.ts'
+import { NEW_BROKER_DELAY_MS, ROLL_REQUEST_BACKOFF_MS_MIN } from './timings.ts'
 import type { EndReason, SegmentTiming } from './types.ts'
-
-/** Delay before using a newly available broker, so that flapping does not cause rolls. */
-const MORE_BROKERS_FOR_MS = 2000
-const RESEND_MIN_MS = 1000
 
 export interface RollReason {
   readonly why: EndReason
@@ -160,7 +157,7 @@ export class RollRequester {
     this.sinceMs ??= nowMs
     if (nowMs - this.sinceMs >= timing.frozenTimeoutMs) {
       this.done()
-      this.afterMs = nowMs + backoffDelayMs(++this.failures, RESEND_MIN_MS)
+      this.afterMs = nowMs + backoffDelayMs(++this.failures, ROLL_REQUEST_BACKOFF_MS_MIN)
       return 'unanswered'
     }
     if (this.sentMs !== undefined && nowMs - this.sentMs < timing.retryMs) return undefined
@@ -174,6 +171,6 @@ export class RollRequester {
       return reason
     }
     this.betterSinceMs ??= stableSinceMs ?? nowMs
-    return nowMs - this.betterSinceMs >= MORE_BROKERS_FOR_MS ? reason : undefined
+    return nowMs - this.betterSinceMs >= NEW_BROKER_DELAY_MS ? reason : undefined
   }
 }

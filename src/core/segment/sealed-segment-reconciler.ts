@@ -17,15 +17,14 @@ import { Inspections } from './inspections.ts'
 import { ReconcilerLog } from './reconciler-log.ts'
 import type { Candidates, LogEffect, ProposalOutcome, ReplicaPolicy } from './reconciler-types.ts'
 import { serversIn, siblingsOf, withoutSiblings } from './siblings.ts'
+import {
+  NEW_BROKER_DELAY_MS,
+  PROPOSAL_OUTCOME_TIMEOUT_MS,
+  REPAIR_STALL_REPORT_MS_MIN,
+  REPLICA_CHANGE_RETRY_MS,
+} from './timings.ts'
 import type { InspectAnswer, SegmentTiming } from './types.ts'
 
-/** Delay before using a newly available broker, so that flapping does not move replicas. */
-const MORE_BROKERS_FOR_MS = 2000
-/** Time-out for a proposal's outcome or its applied log entry. */
-const OUTCOME_TIMEOUT_MS = 5000
-const RETRY_MS = 500
-/** A short repair_delay_ms must not report every slow response as a stall. */
-const STALL_REPORT_MIN_MS = 10_000
 const NO_REPLICA_FAULT = 'unavailable: no replica of a sealed segment is reachable'
 
 export interface SealedView {
@@ -142,11 +141,11 @@ export class SealedSegmentReconciler {
     const { proposal } = this
     if (proposal === undefined) return
     if (outcome === 'applied') {
-      proposal.dueMs = nowMs + OUTCOME_TIMEOUT_MS
+      proposal.dueMs = nowMs + PROPOSAL_OUTCOME_TIMEOUT_MS
       return
     }
     this.refusals++
-    const pause = backoffDelayMs(this.refusals, RETRY_MS)
+    const pause = backoffDelayMs(this.refusals, REPLICA_CHANGE_RETRY_MS)
     if (outcome === 'unknown') proposal.dueMs = nowMs + pause
     else {
       this.proposal = undefined
@@ -183,7 +182,7 @@ export class SealedSegmentReconciler {
 
   /** Reports each stall once, even if no spare broker can replace the replica. */
   private reportStalls(candidates: Candidates, nowMs: number): void {
-    const forMs = Math.max(this.timing.repairDelayMs, STALL_REPORT_MIN_MS)
+    const forMs = Math.max(this.timing.repairDelayMs, REPAIR_STALL_REPORT_MS_MIN)
     const reported = this.stalled
     this.stalled = this.aliveReplicas(candidates).filter((node) =>
       this.inspections.isStalled(node, nowMs, forMs),
@@ -281,7 +280,7 @@ export class SealedSegmentReconciler {
         this.underReplicatedSinceMs ?? nowMs,
         candidates.stableSince?.() ?? nowMs,
       )
-      const waitOver = lost || nowMs - sinceMs >= MORE_BROKERS_FOR_MS
+      const waitOver = lost || nowMs - sinceMs >= NEW_BROKER_DELAY_MS
       if (fresh !== undefined && waitOver) {
         return { kind: 'reassign', change: 'add', replica: fresh, seen: replicas }
       }
@@ -373,7 +372,7 @@ export class SealedSegmentReconciler {
     nowMs: number,
     out: SealedEffect[],
   ): void {
-    this.proposal = { effect, dueMs: nowMs + OUTCOME_TIMEOUT_MS }
+    this.proposal = { effect, dueMs: nowMs + PROPOSAL_OUTCOME_TIMEOUT_MS }
     if (effect.kind === 'settle') this.report.fault = undefined
     else {
       const text = this.explain(effect, candidates, nowMs)
@@ -409,7 +408,7 @@ export class SealedSegmentReconciler {
   ): void {
     if (nowMs < proposal.dueMs) return
     if (proposal.effect.kind === 'settle') {
-      proposal.dueMs = nowMs + OUTCOME_TIMEOUT_MS
+      proposal.dueMs = nowMs + PROPOSAL_OUTCOME_TIMEOUT_MS
       out.push(proposal.effect)
     } else this.proposal = undefined
   }

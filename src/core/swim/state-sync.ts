@@ -19,16 +19,17 @@ import type {
 import type { NodeId } from '../../model/ids.ts'
 import { type SwimHost, shuffled } from './host.ts'
 import { isLive } from './order.ts'
+import {
+  BOOTSTRAP_RETRY_MS,
+  JOIN_RETRY_MS_MAX,
+  JOIN_RETRY_MS_MIN,
+  RETURN_SYNC_INTERVAL_MS,
+  UNKNOWN_SENDER_DELAY_MS,
+} from './timings.ts'
 
 const AT_ONCE_MAX = 3
 /** Limit on queued syncs. */
 const PENDING_MAX = 16
-/** Delay before syncing with an unknown sender, since gossip may introduce it first. */
-const UNKNOWN_SENDER_DELAY_MS = 1000
-const RETURN_SYNC_INTERVAL_MS = 2000
-const JOIN_RETRY_MIN_MS = 500
-const JOIN_RETRY_MAX_MS = 10_000
-const BOOTSTRAP_RETRY_MS = 250
 /** A sync names every member. Above this many, the interval grows so that the traffic does not. */
 const FULL_RATE_MEMBERS_MAX = 50
 
@@ -53,7 +54,7 @@ export class StateSync {
   /** Seeds that have not been tried in this round of joining. */
   private round: Address[] = []
   private nextRound = Number.POSITIVE_INFINITY
-  private roundWaitMs = JOIN_RETRY_MIN_MS
+  private roundWaitMs = JOIN_RETRY_MS_MIN
   private lastReturn = Number.NEGATIVE_INFINITY
   private nextSync: number
   private nextSeed: number
@@ -110,7 +111,7 @@ export class StateSync {
     if (this.round.length === 0 && this.inFlight.length === 0 && now >= this.nextRound) {
       this.round = shuffled(this.host, this.candidates())
       this.nextRound = now + this.roundWaitMs
-      this.roundWaitMs = Math.min(JOIN_RETRY_MAX_MS, 2 * this.roundWaitMs)
+      this.roundWaitMs = Math.min(JOIN_RETRY_MS_MAX, 2 * this.roundWaitMs)
     }
     while (this.round.length > 0 && this.inFlight.length < AT_ONCE_MAX) {
       this.begin(this.round.pop() as Address)
@@ -151,7 +152,7 @@ export class StateSync {
 
   /** Resets the join back-off: another broker is up, so a cluster may be about to form. */
   resetBackoff(): void {
-    this.roundWaitMs = JOIN_RETRY_MIN_MS
+    this.roundWaitMs = JOIN_RETRY_MS_MIN
     this.nextRound = Math.min(this.nextRound, this.host.now + BOOTSTRAP_RETRY_MS)
   }
 

@@ -9,16 +9,12 @@ import { sentBytesOf } from '../tcp/sent-bytes.ts'
 import type { ServerTls } from '../tls/acceptor.ts'
 import { requireHttps, tlsSessionOf } from '../tls/https.ts'
 import { HttpConnections } from './connections.ts'
-
-const REQUEST_TIMEOUT_MS = 10_000
-/** Disconnects a client that has stopped reading. */
-const IDLE_TIMEOUT_MS = 60_000
-/**
- * A load balancer that reuses a connection just as the broker closes it answers 502, so it must be
- * the one to close. Their idle times go up to 600 s. At the connection limit, idle ones go first.
- */
-const KEEP_ALIVE_MS = 620_000
-const CLOSE_GRACE_MS = 1000
+import {
+  HTTP_CLOSE_GRACE_MS,
+  HTTP_IDLE_TIMEOUT_MS,
+  HTTP_KEEP_ALIVE_MS,
+  HTTP_REQUEST_TIMEOUT_MS,
+} from './timings.ts'
 
 export const nodeHttp: Http = { serve }
 
@@ -43,8 +39,8 @@ function serve(
     }
     const server = createServer(
       {
-        requestTimeout: REQUEST_TIMEOUT_MS,
-        headersTimeout: REQUEST_TIMEOUT_MS,
+        requestTimeout: HTTP_REQUEST_TIMEOUT_MS,
+        headersTimeout: HTTP_REQUEST_TIMEOUT_MS,
         ServerResponse: TrackedResponse as typeof ServerResponse,
       },
       (request, response) => void answer(handler, request, response),
@@ -52,8 +48,8 @@ function serve(
     // Before `requireHttps`, which passes the TLS socket to the listeners that it finds.
     server.on('connection', (socket) => connections.startReading(socket))
     const acceptor = tls && requireHttps(server, tls)
-    server.timeout = IDLE_TIMEOUT_MS
-    server.keepAliveTimeout = KEEP_ALIVE_MS
+    server.timeout = HTTP_IDLE_TIMEOUT_MS
+    server.keepAliveTimeout = HTTP_KEEP_ALIVE_MS
     server.prependListener('connection', (socket) => connections.add(socket))
     // Once listening, an error means one failed accept (such as EMFILE) and is ignored.
     server.on('error', (cause) => {
@@ -68,7 +64,7 @@ function serve(
           acceptor?.close()
           server.closeIdleConnections()
           // Let responses in flight finish, but do not let a stalled client block shutdown.
-          setTimeout(() => server.closeAllConnections(), CLOSE_GRACE_MS).unref()
+          setTimeout(() => server.closeAllConnections(), HTTP_CLOSE_GRACE_MS).unref()
         },
       })
     })

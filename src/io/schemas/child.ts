@@ -4,11 +4,10 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { realpathSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import { serialize } from 'node:v8'
-import { BATCH_BYTES, HEAP_MIB, JOB_TIMEOUT_MS, VALUE_BYTES_MAX } from './limits.ts'
+import { BATCH_BYTES, HEAP_MIB, VALUE_BYTES_MAX } from './limits.ts'
 import { END, FAILED, type Job } from './messages.ts'
+import { DECODER_IDLE_MS, DECODER_JOB_TIMEOUT_MS, DECODER_START_TIMEOUT_MS } from './timings.ts'
 
-const START_TIMEOUT_MS = 15_000
-const IDLE_MS = 30_000
 /** More than any batch gives. */
 const OUTPUT_LENGTH_MAX = 2 * (BATCH_BYTES + VALUE_BYTES_MAX)
 
@@ -56,7 +55,7 @@ export class DecoderChild {
   static async start(program: string): Promise<DecoderChild | string> {
     try {
       const child = new DecoderChild(realpathSync(program))
-      await child.collect(START_TIMEOUT_MS)
+      await child.collect(DECODER_START_TIMEOUT_MS)
       return child.endReason === undefined ? child : `${child.endReason} at its start`
     } catch (error) {
       return `the decoder cannot be started (${(error as NodeJS.ErrnoException).code})`
@@ -71,7 +70,7 @@ export class DecoderChild {
     length.writeUInt32BE(body.length)
     this.process.stdin?.write(length)
     this.process.stdin?.write(body)
-    return (await this.collect(JOB_TIMEOUT_MS)).slice(0, jobs.length)
+    return (await this.collect(DECODER_JOB_TIMEOUT_MS)).slice(0, jobs.length)
   }
 
   end(how: string): void {
@@ -111,7 +110,7 @@ export class DecoderChild {
     if (lines.at(-1) !== END) return
     this.batch = undefined
     clearTimeout(this.timer)
-    this.timer = setTimeout(() => this.end('was idle'), IDLE_MS).unref()
+    this.timer = setTimeout(() => this.end('was idle'), DECODER_IDLE_MS).unref()
     batch.resolve(batch.lines)
   }
 }

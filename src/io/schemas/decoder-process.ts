@@ -10,12 +10,11 @@ import { compileAvro } from './formats/avro.ts'
 import { decodeJson } from './formats/json.ts'
 import { type Decode, LimitError } from './formats/json-text.ts'
 import { compileProtobuf } from './formats/protobuf.ts'
-import { BATCH_BYTES, BATCH_MS, JOB_TIMEOUT_MS, tooLarge, VALUE_BYTES_MAX } from './limits.ts'
+import { BATCH_BYTES, tooLarge, VALUE_BYTES_MAX } from './limits.ts'
 import { DONE, END, FAILED, type Job } from './messages.ts'
+import { DECODER_BATCH_MS, DECODER_ORPHAN_TIMEOUT_MS } from './timings.ts'
 
 const REASON_LENGTH_MAX = 200
-/** Ends a job that hangs after the parent, which would have killed this process, has died. */
-const ORPHAN_TIMEOUT_MS = 3 * JOB_TIMEOUT_MS
 const COMPILERS = { avro: compileAvro, protobuf: compileProtobuf, json: () => decodeJson }
 
 /** The parent bounds it with `forget`. */
@@ -46,7 +45,7 @@ function lineFor(job: Job): string {
 }
 
 function runBatch(jobs: readonly Job[]): void {
-  const endMs = performance.now() + BATCH_MS
+  const endMs = performance.now() + DECODER_BATCH_MS
   let bytes = 0
   for (const job of jobs) {
     bytes += writeLine(lineFor(job))
@@ -76,5 +75,5 @@ const context = createContext({ runBatch })
 for (;;) {
   writeLine(END)
   context['jobs'] = deserialize(read(read(4).readUInt32BE())) as Job[]
-  script.runInContext(context, { timeout: ORPHAN_TIMEOUT_MS })
+  script.runInContext(context, { timeout: DECODER_ORPHAN_TIMEOUT_MS })
 }

@@ -11,11 +11,8 @@ export const ELEMENTS_MAX = 1_000_000
 export const SCHEMA_BYTES_MAX: number = MIB
 export const REFERENCES_MAX = 100
 export const HEAP_MIB = 128
-/** For one value, or for compiling one schema. */
-export const JOB_TIMEOUT_MS = 3000
 /** A batch ends once it has reached one of these, so that other callers get their turn. */
 export const BATCH_BYTES: number = MIB
-export const BATCH_MS = 250
 
 export function tooLarge(what: string, bytesMax: number): string {
   return `${what} is larger than ${bytesMax / MIB} MiB`

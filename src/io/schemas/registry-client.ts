@@ -6,10 +6,8 @@ import { get as getHttps } from 'node:https'
 import { SCHEMA_FORMATS, type SchemaId } from '../../base/schema-frame.ts'
 import { REFERENCES_MAX, SCHEMA_BYTES_MAX, tooLarge } from './limits.ts'
 import type { SchemaSource } from './messages.ts'
+import { REGISTRY_REQUEST_TIMEOUT_MS, SCHEMA_REFERENCES_MS } from './timings.ts'
 
-const REQUEST_TIMEOUT_MS = 5000
-/** No further reference is requested after this long. */
-const SCHEMA_TIMEOUT_MS = 15_000
 /** Leaves room for the escapes in a schema's text. */
 const RESPONSE_BYTES_MAX = 2 * SCHEMA_BYTES_MAX
 
@@ -42,7 +40,7 @@ export async function fetchSchema(
   id: SchemaId,
   closed: AbortSignal,
 ): Promise<SchemaSource> {
-  const endMs = performance.now() + SCHEMA_TIMEOUT_MS
+  const endMs = performance.now() + SCHEMA_REFERENCES_MS
   let bytes = 0
   const get = async (path: string, missing: string): Promise<Registered> => {
     if (performance.now() > endMs) throw new Error('its references took too long to fetch')
@@ -101,7 +99,7 @@ async function download(
 ): Promise<string> {
   const controller = new AbortController()
   const abort = (): void => controller.abort()
-  const timer = setTimeout(abort, closed.aborted ? 0 : REQUEST_TIMEOUT_MS)
+  const timer = setTimeout(abort, closed.aborted ? 0 : REGISTRY_REQUEST_TIMEOUT_MS)
   closed.addEventListener('abort', abort)
   let status: number
   try {
@@ -122,7 +120,7 @@ async function download(
   } catch (error) {
     throw new RegistryUnavailable(
       controller.signal.aborted
-        ? `the registry did not answer within ${REQUEST_TIMEOUT_MS / 1000} s`
+        ? `the registry did not answer within ${REGISTRY_REQUEST_TIMEOUT_MS / 1000} s`
         : `cannot reach the registry (${(error as NodeJS.ErrnoException).code ?? 'no error code'})`,
     )
   } finally {

@@ -4,15 +4,14 @@
 import type { Decoded, Frame, KeyAndValue, SchemaId } from '../../base/schema-frame.ts'
 import type { SchemaDecoder } from '../../ports/schemas.ts'
 import { DecoderChild } from './child.ts'
-import { BATCH_BYTES, BATCH_MS, SCHEMA_BYTES_MAX, tooLarge, VALUE_BYTES_MAX } from './limits.ts'
+import { BATCH_BYTES, SCHEMA_BYTES_MAX, tooLarge, VALUE_BYTES_MAX } from './limits.ts'
 import { DONE, type Job } from './messages.ts'
 import { fetchSchema, type RegistryOptions } from './registry-client.ts'
 import { type Lookup, type Schema, SchemaCache } from './schema-cache.ts'
+import { DECODER_BATCH_MS, SCHEMA_LOOKUPS_MS } from './timings.ts'
 import { Turns } from './turns.ts'
 
 const BATCH_RECORDS = 1000
-/** A call starts no further lookup after this long. */
-const LOOKUPS_MS = 2000
 /** Compiled schemas are forgotten at these limits. They take far more memory than their text. */
 const COMPILED_MAX = 200
 const COMPILED_BYTES_MAX = 2 * SCHEMA_BYTES_MAX
@@ -91,7 +90,7 @@ export class RegistryDecoder implements SchemaDecoder {
       .flatMap(framesIn)
       .map(({ schemaId }) => schemaId)
     const lookups = new Map<SchemaId, Lookup>()
-    const endMs = performance.now() + LOOKUPS_MS
+    const endMs = performance.now() + SCHEMA_LOOKUPS_MS
     let bytes = 0
     const ranked = [...counts].sort((a, b) => b[1] - a[1] || Number(a[0]) - Number(b[0]) || 0)
     for (const [id, count] of ranked) {
@@ -133,7 +132,7 @@ export class RegistryDecoder implements SchemaDecoder {
     tasks: readonly Task[],
     results: Map<Frame, Decoded>,
   ): Promise<void> {
-    const endMs = performance.now() + BATCH_MS
+    const endMs = performance.now() + DECODER_BATCH_MS
     const sent: Task[] = []
     for (const [i, task] of tasks.entries()) {
       const { frame, schema } = task

@@ -7,17 +7,18 @@ import { TokenBucket } from '../../base/limits/token-bucket.ts'
 import type { SchemaId } from '../../base/schema-frame.ts'
 import type { SchemaSource } from './messages.ts'
 import { RegistryUnavailable } from './registry-client.ts'
+import {
+  REGISTRY_OUTAGE_MS,
+  SCHEMA_MISS_INTERVAL_MS,
+  SCHEMA_MISS_TTL_MS,
+  SCHEMA_TTL_MS,
+} from './timings.ts'
 import { Turns } from './turns.ts'
 
 const ENTRIES_MAX = 1000
 const CACHE_BYTES_MAX = 8 * 1024 * 1024
-/** An id changes its meaning only if the registry is set up anew. */
-const SCHEMA_TTL_MS = 10 * 60_000
-const MISS_TTL_MS = 30_000
-const OUTAGE_MS = 5000
 /** Failed lookups: this many at once, and then one in each interval. */
 const MISSES_MAX = 20
-const MISS_INTERVAL_MS = 1000
 /** Most chance ids are larger. */
 const LIKELY_ID_MAX = 1_000_000
 
@@ -41,11 +42,11 @@ interface Entry {
 /** A failure to compile is soon retried too, because an overloaded machine may have caused it. */
 function isFresh({ found, fetchedMs }: Entry, nowMs: number): boolean {
   const hasFailed = typeof found === 'string' || found.fault !== undefined
-  return nowMs < fetchedMs + (hasFailed ? MISS_TTL_MS : SCHEMA_TTL_MS)
+  return nowMs < fetchedMs + (hasFailed ? SCHEMA_MISS_TTL_MS : SCHEMA_TTL_MS)
 }
 
 const bytesOf = ({ found }: Entry): number => (typeof found === 'string' ? 0 : found.bytes)
-const allowance = (): TokenBucket => new TokenBucket(MISSES_MAX, MISS_INTERVAL_MS)
+const allowance = (): TokenBucket => new TokenBucket(MISSES_MAX, SCHEMA_MISS_INTERVAL_MS)
 
 export class SchemaCache {
   private readonly fetch: (id: SchemaId) => Promise<SchemaSource>
@@ -100,7 +101,7 @@ export class SchemaCache {
       const now = this.nowMs()
       const reason = messageOf(error)
       if (error instanceof RegistryUnavailable) {
-        this.outage = { reason, endMs: now + OUTAGE_MS }
+        this.outage = { reason, endMs: now + REGISTRY_OUTAGE_MS }
         return this.stale(id) ?? reason
       }
       this.misses[kind].charge(now)

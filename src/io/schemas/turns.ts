@@ -1,7 +1,8 @@
 // Lets callers use something one at a time, with bounds on their number and on their wait.
 
+import { DECODER_TURN_WAIT_MS_MAX } from './timings.ts'
+
 const WAITING_MAX = 256
-const WAIT_MS_MAX = 10_000
 
 export class Turns {
   private readonly waiting = new Set<() => void>()
@@ -28,7 +29,7 @@ export class Turns {
         this.waiting.delete(end)
         resolve(hasTurn)
       }
-      const timer = setTimeout(end, WAIT_MS_MAX, false)
+      const timer = setTimeout(end, DECODER_TURN_WAIT_MS_MAX, false)
       this.waiting.add(end)
     })
   }

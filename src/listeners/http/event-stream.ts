@@ -5,8 +5,7 @@ import type { EastGuardError } from '../../base/errors.ts'
 import type { HttpRequest, HttpResponse } from '../../ports/http.ts'
 import { isCursor } from './read-cursor.ts'
 import { errorBody } from './responses.ts'
-
-const RECONNECT_MS = 1000
+import { TAIL_RECONNECT_MS } from './timings.ts'
 
 export function eventStream(body: HttpResponse['body']): HttpResponse {
   const headers = { 'x-accel-buffering': 'no' }
@@ -15,7 +14,7 @@ export function eventStream(body: HttpResponse['body']): HttpResponse {
 
 export function failureEvent(error: EastGuardError): string {
   const data = JSON.stringify({ error: errorBody(error) })
-  return `event: failure\nretry: ${RECONNECT_MS}\ndata: ${data}\n\n`
+  return `event: failure\nretry: ${TAIL_RECONNECT_MS}\ndata: ${data}\n\n`
 }
 
 /** Undefined unless the client asks for events, as an EventSource does, and a retry can succeed. */

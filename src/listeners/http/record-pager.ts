@@ -17,10 +17,9 @@ import { formatCursor, type ReadCursor } from './read-cursor.ts'
 import { checkEnd } from './read-end.ts'
 import { RecordFilter } from './record-filter.ts'
 import type { Call } from './route.ts'
+import { EMPTY_PAGE_WAIT_MS } from './timings.ts'
 
 const PAGE_DECOMPRESSED_BYTES = 64 * 1024 * 1024
-/** The least wait of an empty page before the end, so that a client's loop does not spin. */
-const HELD_WAIT_MS = 1000
 const RECORD_BYTES_MAX = 16 * 1024 * 1024
 /** A record as objects, as JSON text and as bytes. JSON can escape one byte as six. */
 const MEMORY_PER_BYTE = 8
@@ -97,7 +96,9 @@ export class RecordPager {
   async next(waitMs: number): Promise<ApiRecordPage> {
     const page = await this.readWithMemory(waitMs)
     const isHeld = page.openTransactions !== undefined && !page.atEnd && page.scanned === 0
-    return isHeld && waitMs < HELD_WAIT_MS ? this.readWithMemory(HELD_WAIT_MS - waitMs) : page
+    return isHeld && waitMs < EMPTY_PAGE_WAIT_MS
+      ? this.readWithMemory(EMPTY_PAGE_WAIT_MS - waitMs)
+      : page
   }
 
   private async readWithMemory(waitMs: number): Promise<ApiRecordPage> {

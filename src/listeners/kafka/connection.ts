@@ -33,13 +33,11 @@ import { InFlight, type Outcomes } from './in-flight.ts'
 import { UNKNOWN_CLIENT } from './known-clients.ts'
 import { measure } from './measured-request.ts'
 import { SaslState } from './sasl.ts'
-import { IDLE_MS_MAX } from './settings.ts'
+import { CONNECTION_IDLE_MS_MAX, THROTTLE_CHECK_MS } from './timings.ts'
 
 /** Reading continues up to this backlog, so that a disconnect is noticed during a long poll. */
 const BACKLOG_BYTES_MAX = 64 * 1024
 const FRAME_BYTES_BEFORE_LOGIN = 8 * 1024
-/** A quota may be raised while a producer is throttled. */
-const THROTTLE_CHECK_MS = 1000
 
 interface ConnectionEvents {
   /** The broker is closing the connection because of the client's behaviour. */
@@ -505,7 +503,7 @@ export class KafkaConnection extends ClientConnection {
     else if (this.blocked) expire(answerTimeoutMs, 'it did not read its responses in time')
     else if (this.frames.midFrame && !this.paused)
       expire(frameTimeoutMs, 'it did not finish a request in time')
-    else if (this.inFlight.size === 0 && !this.paused) expire(IDLE_MS_MAX)
+    else if (this.inFlight.size === 0 && !this.paused) expire(CONNECTION_IDLE_MS_MAX)
   }
 
   protected receiving(): Transfer {

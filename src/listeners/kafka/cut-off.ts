@@ -17,16 +17,10 @@ import { FIND_COORDINATOR } from '../../wire/kafka/messages/find-coordinator.ts'
 import { INIT_PRODUCER_ID } from '../../wire/kafka/messages/init-producer-id.ts'
 import { METADATA } from '../../wire/kafka/messages/metadata.ts'
 import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
+import { CUT_OFF_HANDSHAKE_DELAY_MS, CUT_OFF_READER_MS } from './timings.ts'
 
 export const CUT_OFF = 'this broker cannot reach a metadata quorum, so the client must try another'
 
-/** The time that a reader has between its first lookup and its first records, and between records. */
-const READER_MS = 3000
-/**
- * librdkafka connects again at once, and tries another broker only if it has no ready connection
- * at one of its checks, which are a second apart. So the next handshake from that host must wait.
- */
-const HANDSHAKE_DELAY_MS = 2000
 const DISMISSED_HOSTS_MAX = 10_000
 
 /** The requests that a client repeats while it gets nowhere. */
@@ -65,7 +59,7 @@ export class CutOffRule {
     this.deps = deps
     this.host = host
     this.handshakeAtMs =
-      (deps.dismissals.get(host) ?? Number.NEGATIVE_INFINITY) + HANDSHAKE_DELAY_MS
+      (deps.dismissals.get(host) ?? Number.NEGATIVE_INFINITY) + CUT_OFF_HANDSHAKE_DELAY_MS
   }
 
   /** Whether the request must not start yet. */
@@ -118,7 +112,7 @@ export class CutOffRule {
   }
 
   private get isStuck(): boolean {
-    return this.now() - this.progressMs >= READER_MS
+    return this.now() - this.progressMs >= CUT_OFF_READER_MS
   }
 
   private now(): number {

@@ -27,11 +27,10 @@ import {
   roleError,
 } from './leader-check.ts'
 import { onTopicFetched, rewindingBatch, successorOf } from './recreated-topics.ts'
+import { STALE_FETCH_PAUSE_MS } from './timings.ts'
 import { localTopic, openSegment } from './topics.ts'
 
 const FOLLOWER_VERSION = 11
-/** Keeps a consumer that must first refresh its metadata from polling in a loop. */
-const PAUSE_MS = 100
 
 export interface Planning {
   readonly session: KafkaClientSession
@@ -88,7 +87,7 @@ async function planTopics(
     }
   })
   onFetchRouted(session, isMisdirected)
-  if (mustRefresh) await sleep(session.ports.clock, PAUSE_MS)
+  if (mustRefresh) await sleep(session.ports.clock, STALE_FETCH_PAUSE_MS)
 }
 
 function planPartition(planning: Planning, topic: TopicView, read: PartitionRead): void {

@@ -14,13 +14,12 @@ import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import { type FetchRequest, TOPIC_ID_VERSION } from '../../wire/kafka/fetch-codec.ts'
 import { FetchedTopic, PartitionRead, type ReadOwner } from './fetch-partition.ts'
 import { isolationOf } from './isolation.ts'
+import { FETCH_SESSION_UNUSED_MS_MAX } from './timings.ts'
 
 /** A partition or a topic, with its reader, its watch and its part of a response. */
 const ITEM_BYTES = 1024
 /** Sessions give way to consume streams, which are refused when their shared pool is full. */
 const POOL_SHARE_MAX = 1 / 2
-/** The time for which Kafka protects an unused session from eviction. */
-const UNUSED_MS_MAX = 120_000
 const INT32_MAX = 0x7fff_ffff
 
 interface Connection {
@@ -114,7 +113,10 @@ export class FetchSession implements ReadOwner {
 
   /** Whether it is unused, or holds memory that consume streams may need. */
   mustBeEvicted(nowMs: number): boolean {
-    return this.isKept && (nowMs - this.unusedSinceMs >= UNUSED_MS_MAX || !this.poolHasRoom(0))
+    return (
+      this.isKept &&
+      (nowMs - this.unusedSinceMs >= FETCH_SESSION_UNUSED_MS_MAX || !this.poolHasRoom(0))
+    )
   }
 
   /** During a request, this takes effect when the request ends. */

@@ -8,14 +8,10 @@ import { type ListenerPorts, TcpListener } from '../common/tcp-listener.ts'
 import { KafkaConnection } from './connection.ts'
 import { newDismissals } from './cut-off.ts'
 import type { KafkaPorts, Services } from './handler.ts'
+import { SHUTDOWN_POLL_MS, SHUTDOWN_REDIRECT_MS, SHUTDOWN_REFRESH_WAIT_MS } from './timings.ts'
 
 const LOG_EVERY_MS = 10_000
 const LOGGED_HOSTS_MAX = 100
-/** @platformatic/kafka refreshes its metadata after 5 s, but never because a connection fails. */
-const REFRESH_MS = 5500
-/** The time that a redirected client needs to connect to the new leader and resend. */
-const REDIRECT_MS = 1500
-const POLL_MS = 100
 
 type Ports = ListenerPorts & KafkaPorts
 
@@ -43,12 +39,12 @@ export class KafkaListener extends TcpListener<KafkaConnection, Ports, Services[
     this.hasHandedOver = true
     const { clock } = this.ports
     const startMs = clock.monotonic()
-    const untilMs = startMs + Math.min(REFRESH_MS, withinMs)
-    for (const each of this.connections) each.redirectsUntil = untilMs - REDIRECT_MS
+    const untilMs = startMs + Math.min(SHUTDOWN_REFRESH_WAIT_MS, withinMs)
+    for (const each of this.connections) each.redirectsUntil = untilMs - SHUTDOWN_REDIRECT_MS
     const isUnaware = (each: KafkaConnection): boolean =>
-      each.forwardableRequestAt >= startMs - REFRESH_MS
+      each.forwardableRequestAt >= startMs - SHUTDOWN_REFRESH_WAIT_MS
     while (clock.monotonic() < untilMs && [...this.connections].some(isUnaware))
-      await sleep(clock, POLL_MS)
+      await sleep(clock, SHUTDOWN_POLL_MS)
   }
 
   protected connect(socket: Connection, onClosed: () => void): KafkaConnection | undefined {

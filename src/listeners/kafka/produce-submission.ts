@@ -8,9 +8,7 @@ import type { Clock, Timer } from '../../ports/clock.ts'
 import { batchFailure, type ValidatedWrite } from './batch-validation.ts'
 import { type Failure, failure } from './errors.ts'
 import type { SequencedBatch } from './sequence-gaps.ts'
-
-/** The shortest time-out. Kafka applies the time-out only to replication, so clients may send 0. */
-export const TIMEOUT_MS_MIN = 1000
+import { PRODUCE_TIMEOUT_MS_MIN } from './timings.ts'
 
 const TIMED_OUT = failure(
   'REQUEST_TIMED_OUT',
@@ -123,11 +121,11 @@ export class Deadlines {
     else if (at > 0) this.waiting.splice(at, 1)
   }
 
-  /** A timer of at most TIMEOUT_MS_MIN is early enough for later requests, and soon lets go of a closed connection. */
+  /** A timer of at most PRODUCE_TIMEOUT_MS_MIN is early enough for later requests, and soon lets go of a closed connection. */
   private checkBy(deadline: number): void {
     if (this.checkAtMs <= deadline) return
     const nowMs = this.clock.monotonic()
-    const waitMs = Math.min(TIMEOUT_MS_MIN, Math.max(0, Math.ceil(deadline - nowMs)))
+    const waitMs = Math.min(PRODUCE_TIMEOUT_MS_MIN, Math.max(0, Math.ceil(deadline - nowMs)))
     this.checkAtMs = Math.min(deadline, nowMs + waitMs)
     this.timer?.cancel()
     this.timer = this.clock.after(waitMs, () => this.check())

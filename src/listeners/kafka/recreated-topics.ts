@@ -9,12 +9,8 @@ import type { TopicView } from '../../model/topic/metadata.ts'
 import { currentEpoch } from './epochs.ts'
 import { type KafkaClientSession, perSession } from './handler.ts'
 import { mapInChunks } from './items.ts'
+import { FETCHED_TOPIC_MEMORY_MS, RECREATED_TOPIC_REFRESH_MS } from './timings.ts'
 import { findTopic } from './topics.ts'
-
-/** @platformatic/kafka refreshes its metadata after 5 s. */
-const REFRESH_MS_MAX = 30_000
-/** Those 5 s, and a second in which a broker may still have described the deleted topic. */
-const REFRESH_MS = 6000
 
 /** The topics that a connection has recently fetched, the least recent first. */
 const fetchedOf = perSession(() => new Map<TopicId, { name: string; untilMs: number }>())
@@ -27,7 +23,7 @@ export function onTopicFetched(session: KafkaClientSession, { topicId, name }: T
     if (untilMs > nowMs) break
     fetched.delete(id)
   }
-  fetched.set(topicId, { name, untilMs: nowMs + REFRESH_MS_MAX })
+  fetched.set(topicId, { name, untilMs: nowMs + FETCHED_TOPIC_MEMORY_MS })
 }
 
 /** The topic that the consumer of a deleted one will find when it refreshes its metadata. */
@@ -72,7 +68,9 @@ export async function unknownSuccessors(
   const kept = new Set(owned.map(({ topicId }) => topicId))
   for (const [topicId, entry] of assigned) {
     const nowMs = clock.monotonic()
-    entry.untilMs = kept.has(topicId) ? Infinity : Math.min(entry.untilMs, nowMs + REFRESH_MS_MAX)
+    entry.untilMs = kept.has(topicId)
+      ? Infinity
+      : Math.min(entry.untilMs, nowMs + FETCHED_TOPIC_MEMORY_MS)
     if (entry.untilMs <= nowMs) assigned.delete(topicId)
   }
   const dropped = [...assigned].filter(([topicId]) => !kept.has(topicId))
@@ -80,8 +78,11 @@ export async function unknownSuccessors(
     const found = await findTopic(session, { name: entry.name })
     if ('errorCode' in found || found.topicId === topicId) return []
     // The creator's clock may be ahead.
-    entry.untilMs = Math.min(entry.untilMs, clock.monotonic() + REFRESH_MS)
-    const forMs = Math.min(REFRESH_MS, found.createdAtMs + REFRESH_MS - clock.wall())
+    entry.untilMs = Math.min(entry.untilMs, clock.monotonic() + RECREATED_TOPIC_REFRESH_MS)
+    const forMs = Math.min(
+      RECREATED_TOPIC_REFRESH_MS,
+      found.createdAtMs + RECREATED_TOPIC_REFRESH_MS - clock.wall(),
+    )
     return forMs > 0 ? [{ topicId: found.topicId, forMs: Math.ceil(forMs) }] : []
   })
   return successors.flat()

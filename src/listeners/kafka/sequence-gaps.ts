@@ -5,12 +5,7 @@
 // therefore remembers the failed sequence, and lets the producer start only with that one.
 
 import { baseSequence, producerEpoch, producerId } from '../../model/batch/header.ts'
-
-/**
- * The retry may go to another broker, so a gap must expire. This is far longer than the batches
- * behind a failed one take to arrive.
- */
-const GAP_TTL_MS = 30_000
+import { SEQUENCE_GAP_TTL_MS } from './timings.ts'
 
 interface Gap {
   readonly sequence: number
@@ -53,7 +48,7 @@ export class SequenceGaps {
     this.gaps.delete(keyOf(sent))
     this.gaps.set(keyOf(sent), {
       sequence: baseSequence(sent.batch),
-      expiresAt: nowMs + GAP_TTL_MS,
+      expiresAt: nowMs + SEQUENCE_GAP_TTL_MS,
     })
   }
 

@@ -16,8 +16,6 @@ export interface KafkaSettings {
   readonly consumerTiming?: typeof CONSUMER_TIMING
 }
 
-/** The default of Kafka's connections.max.idle.ms. Clients expect it and reconnect. */
-export const IDLE_MS_MAX = 600_000
 export const CONSUMER_TIMING = { sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5000 }
 
 /** The limits that the listener has in common with the native one. */

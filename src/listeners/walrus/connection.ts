@@ -3,7 +3,7 @@
 
 import { AssertionFailed } from '../../base/assert.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
-import { type Deadline } from '../../base/timing.ts'
+import type { Deadline } from '../../base/timing.ts'
 import type { Charge, MemoryBudget, Transfer } from '../../broker/api.ts'
 import { encodeFrames, REQUEST_BYTES_MAX, WalrusFrameReader } from '../../model/walrus-frame.ts'
 import type { Connection } from '../../ports/streams.ts'
@@ -20,16 +20,14 @@ import {
   type WalrusClientSession,
   type WalrusPorts,
 } from './session.ts'
-import { REQUEST_TIMEOUT_MS, timeLeft } from './time-limits.ts'
+import { timeLeft } from './time-limits.ts'
+import { REQUEST_TIMEOUT_MS, SHARED_DEADLINE_SPREAD_MS, STARTUP_WAIT_MS } from './timings.ts'
 
 const QUEUED_BYTES_MAX = 1024 * 1024
 const RUN_REQUESTS_MAX = 2048
 const RUN_TOPICS_MAX = 16
 /** The bytes that a topic's GETs return in one run, unless a single record is larger. */
 const GET_GROUP_BYTES = 1024 * 1024
-const DEADLINE_SPREAD_MS = 100
-/** How long a request waits for a starting broker. */
-const STARTUP_WAIT_MS = 3000
 
 interface Pending {
   /** The error message, if the request is invalid. */
@@ -214,7 +212,7 @@ export class WalrusConnection extends ClientConnection {
       if (typeof request === 'string' || response !== undefined) break
       command ??= request.command
       if (request.command !== command || ++count > RUN_REQUESTS_MAX) break
-      if (receivedAt - startAt > DEADLINE_SPREAD_MS) break
+      if (receivedAt - startAt > SHARED_DEADLINE_SPREAD_MS) break
       const group = groups.get(request.topic)
       if (group !== undefined) group.push(pending)
       else if (groups.size === 0 || this.admitTopic(request, groups.size))

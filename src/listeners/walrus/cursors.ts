@@ -15,10 +15,9 @@ import type { Clock } from '../../ports/clock.ts'
 import { readFrom } from './read.ts'
 import type { WalrusClientSession } from './session.ts'
 import { limit, retry, timedOut, timeLeft } from './time-limits.ts'
+import { CURSOR_COMMIT_MS_MIN } from './timings.ts'
 
 const TOKENS_MAX = 16
-/** A commit that is started with less time left could consume records without delivering them. */
-const COMMIT_MS_MIN = 500
 /** The broker nearest to the cursor would win every race, so it pauses after some rounds. */
 const PAUSE_PROBABILITY = 1 / 16
 const PAUSE_MS_MAX = 100
@@ -122,7 +121,8 @@ async function runRound(
 
 function dropExpired(waiters: readonly Waiter[], queue: Set<Waiter>): boolean {
   const expired = waiters.filter(
-    ({ session, deadline }) => session.disconnected || timeLeft(session, deadline) < COMMIT_MS_MIN,
+    ({ session, deadline }) =>
+      session.disconnected || timeLeft(session, deadline) < CURSOR_COMMIT_MS_MIN,
   )
   for (const waiter of expired) {
     queue.delete(waiter)

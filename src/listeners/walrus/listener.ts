@@ -10,7 +10,7 @@ import { register } from './commands.ts'
 import { WalrusConnection } from './connection.ts'
 import { Cursors } from './cursors.ts'
 import { type ListenerSettings, openSession, type Services, type WalrusPorts } from './session.ts'
-import { REQUEST_TIMEOUT_MS } from './time-limits.ts'
+import { REQUEST_TIMEOUT_MS } from './timings.ts'
 
 /** Clients connect before the broker is ready, so the budget cannot come from there. */
 type Ports = ListenerPorts & WalrusPorts & { readonly memory: MemoryBudget }

@@ -3,11 +3,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { type Deadline, deadlineIn, remainingMs, sleep, within } from '../../base/timing.ts'
 import type { Services } from './session.ts'
-
-/** Leaves time to deliver the error within five seconds. */
-export const REQUEST_TIMEOUT_MS = 4500
-const ATTEMPT_MS = 1500
-const RETRY_MS = 50
+import { CALL_ATTEMPT_MS, CALL_RETRY_MS } from './timings.ts'
 
 type Caller = { readonly ports: Pick<Services['ports'], 'clock'> }
 
@@ -37,12 +33,12 @@ export async function retry<T>(
 ): Promise<T> {
   for (;;) {
     try {
-      const attemptMs = Math.min(ATTEMPT_MS, timeLeft(caller, deadline))
+      const attemptMs = Math.min(CALL_ATTEMPT_MS, timeLeft(caller, deadline))
       return await limit(caller, deadline, waitingFor, call(), attemptMs)
     } catch (error) {
       const retriable = error instanceof EastGuardError && error.retriable
-      if (!retriable || timeLeft(caller, deadline) <= RETRY_MS) throw error
-      await sleep(caller.ports.clock, RETRY_MS)
+      if (!retriable || timeLeft(caller, deadline) <= CALL_RETRY_MS) throw error
+      await sleep(caller.ports.clock, CALL_RETRY_MS)
     }
   }
 }

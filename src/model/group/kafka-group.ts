@@ -133,6 +133,3 @@ export function metadataFor(
 ): Uint8Array | undefined {
   return protocols.find(({ name }) => name === protocolName)?.metadata
 }
-
-export const SESSION_MS_MIN = 6000
-export const SESSION_MS_MAX = 1_800_000

@@ -6,6 +6,7 @@ import * as s from '../../base/schema.ts'
 import { TOPIC_ID } from '../id-bytes.ts'
 import { topicNameFault } from '../topic/name.ts'
 import { TOPIC_PARTITION, type TopicPartition } from './offsets.ts'
+import { SESSION_TIMEOUT_MS_MAX, SESSION_TIMEOUT_MS_MIN } from './timings.ts'
 
 export const GROUP_MEMBERS_MAX = 2000
 export const MEMBER_TOPICS_MAX = 1000
@@ -13,10 +14,6 @@ export const MEMBER_TOPICS_MAX = 1000
 export const GROUP_SUBSCRIPTIONS_MAX = 20_000
 export const GROUP_PARTITIONS_MAX = 32_768
 export const MEMBER_NAME_MAX = 255
-export const SESSION_TIMEOUT_MS_MIN = 300
-export const SESSION_TIMEOUT_MS_MAX = 1_800_000
-/** How long members have to reconnect after an outage before they count as timed out. */
-export const RECONNECT_MS = 5000
 
 const PER_MEMBER = { max: [GROUP_MEMBERS_MAX, 'members'] } as const
 const PER_PARTITION = { max: [GROUP_PARTITIONS_MAX, 'partitions'] } as const
@@ -146,6 +143,3 @@ export type PublishResult = s.ValueOf<typeof PUBLISH_RESULT>
 
 export const WATCH_REQUEST = s.struct({ group: s.text, version: s.i64 })
 export type WatchRequest = s.ValueOf<typeof WATCH_REQUEST>
-
-/** How long a watch waits for a change. A stopping broker waits this long for it, too. */
-export const WATCH_MS = 2000

@@ -2,15 +2,15 @@
 // partitions yet. Each restart has new ids, and an address is shared by healthy consumers, so the
 // only evidence is time: while new members keep crashing, a new member must first outlive them.
 
-/** A member that crashes within this time of getting partitions has crashed early. */
-const EARLY_MS = 60_000
-/** Members that joined or timed out closer together than this count as one crash, as of a host. */
-const SEPARATE_MS = 1000
+import {
+  CRASH_MEMORY_MS,
+  EARLY_CRASH_MS,
+  PROBATION_MS_MAX,
+  PROBATION_MS_MIN,
+  SEPARATE_CRASH_MS,
+} from './timings.ts'
+
 const LOOP_CRASHES = 2
-const PROBATION_MS_MIN = 10_000
-const PROBATION_MS_MAX = 300_000
-/** Twice the longest pause that Kubernetes makes between restarts. */
-const FORGET_MS = 600_000
 
 interface EarlyCrashes {
   readonly count: number
@@ -41,9 +41,12 @@ export class Probation<Id> {
     const before = this.recentCrashes(nowMs)
     const probationMs = before?.probationMs ?? PROBATION_MS_MIN
     const ageMs = nowMs - joinedMs
-    if (ageMs > probationMs + EARLY_MS + timeoutMs) return this.onLeft(id, nowMs)
+    if (ageMs > probationMs + EARLY_CRASH_MS + timeoutMs) return this.onLeft(id, nowMs)
     this.joinedMs.delete(id)
-    if (before && Math.min(joinedMs - before.lastJoinedMs, nowMs - before.lastMs) < SEPARATE_MS)
+    if (
+      before &&
+      Math.min(joinedMs - before.lastJoinedMs, nowMs - before.lastMs) < SEPARATE_CRASH_MS
+    )
       return
     this.crashes = {
       count: (before?.count ?? 0) + 1,
@@ -73,6 +76,6 @@ export class Probation<Id> {
 
   private recentCrashes(nowMs: number): EarlyCrashes | undefined {
     const { crashes } = this
-    return crashes !== undefined && nowMs - crashes.lastMs < FORGET_MS ? crashes : undefined
+    return crashes !== undefined && nowMs - crashes.lastMs < CRASH_MEMORY_MS ? crashes : undefined
   }
 }

@@ -13,6 +13,7 @@ import {
 import { Probation } from '../../../model/group/probation.ts'
 import { type OnRemoved, type RemovalReason, sameProtocols } from '../members.ts'
 import { Session } from '../session.ts'
+import { ASSIGNMENT_INTERVAL_MS } from '../timings.ts'
 import { assign } from './assignors.ts'
 import { type GroupSize, sizeRefusal } from './limits.ts'
 import { type ConsumerMember, ConsumerMembers, consumerProfileBytes } from './members.ts'
@@ -21,7 +22,6 @@ import { type SharedSubscription, Subscriptions, type TopicLookup } from './subs
 
 /** From this many partitions and members on, joins and departures share one assignment per interval. */
 const LARGE_GROUP = 1000
-const ASSIGNMENT_INTERVAL_MS = 500
 
 export interface GroupHost {
   readonly lookUp: TopicLookup

@@ -11,11 +11,10 @@ import { matching, PAGE, pageOf } from '../paging.ts'
 import { type Call, ENCODED, jsonRoute, PLAIN, QUERY, type Route, STATUS } from '../route.ts'
 import { findSameTopic, SAME_TOPIC, type SameTopic } from '../same-topic.ts'
 import { DELETED, GROUP, GROUPS, RESET } from '../schemas.ts'
+import { GROUP_STATUSES_TIMEOUT_MS } from '../timings.ts'
 import { FLAG } from '../validation.ts'
 
 const CONCURRENT_GROUPS = 8
-/** Groups that are not described by then have no status. */
-const STATUS_TIMEOUT_MS = 3000
 
 const LIST_QUERY = z.strictObject({
   ...PAGE,
@@ -55,7 +54,7 @@ async function listGroups(
     status: null,
   }))
   const { clock } = call.ports
-  const deadline = deadlineIn(clock, STATUS_TIMEOUT_MS, call.signal)
+  const deadline = deadlineIn(clock, GROUP_STATUSES_TIMEOUT_MS, call.signal)
   await forEachConcurrently(page.items, CONCURRENT_GROUPS, async ({ group, kind }, i) => {
     if (call.signal.aborted || remainingMs(clock, deadline) === 0) return
     try {

@@ -15,8 +15,7 @@ import { type Outcome, RecordWriter } from '../record-writer.ts'
 import { errorBody } from '../responses.ts'
 import { type Call, jsonRoute, PLAIN, type Route } from '../route.ts'
 import { PRODUCED } from '../schemas.ts'
-
-const TIMEOUT_MS = 30_000
+import { HTTP_PRODUCE_TIMEOUT_MS } from '../timings.ts'
 
 interface Written {
   readonly partition: number
@@ -69,7 +68,7 @@ async function write(
 async function produce(call: Call, records: readonly NewRecord[]): Promise<Written[]> {
   const { api, context, name, ports, request } = call
   const { topic, isFresh } = await api.topics.lookUp(context, { name })
-  const deadline = deadlineIn(ports.clock, TIMEOUT_MS)
+  const deadline = deadlineIn(ports.clock, HTTP_PRODUCE_TIMEOUT_MS)
   const hasWindow = (topic.policy.deduplicationWindowMs ?? 0) > 0
   if (hasWindow || !isFresh) {
     const key = idempotencyKey(request)

@@ -15,13 +15,11 @@ import { RecordPager } from '../record-pager.ts'
 import { invalid } from '../responses.ts'
 import { type Call, jsonRoute, PLAIN, type Route } from '../route.ts'
 import { RECORD_PAGE } from '../schemas.ts'
+import { TAIL_HEARTBEAT_MS, TAIL_LINGER_MS } from '../timings.ts'
 import { parseQuery, quantity, wholeNumber } from '../validation.ts'
 
 /** Keeps a cursor within the size limit of request headers. */
 const PARTITIONS_MAX = 512
-const HEARTBEAT_MS = 15_000
-/** A tail at the end of the log collects records for this long, instead of one event per batch. */
-const LINGER_MS = 50
 
 const SWITCH = z.stringbool({ truthy: ['true'], falsy: ['false'] }).default(false)
 
@@ -126,12 +124,12 @@ async function* events(
   first: PageEvent,
 ): AsyncIterable<Uint8Array> {
   try {
-    for (let event = first; ; event = eventOf(await pager.next(HEARTBEAT_MS))) {
+    for (let event = first; ; event = eventOf(await pager.next(TAIL_HEARTBEAT_MS))) {
       responseCharge.set(event.bytes.length)
       yield event.bytes
       event.bytes = EMPTY
       responseCharge.release()
-      await sleep(ports.clock, event.atEnd ? LINGER_MS : 0)
+      await sleep(ports.clock, event.atEnd ? TAIL_LINGER_MS : 0)
       includeAdded(pager.cursor, api.topics.local(context, { topicId: pager.topic.topicId }))
     }
   } catch (error) {

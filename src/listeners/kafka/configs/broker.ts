@@ -1,11 +1,12 @@
 // This broker's settings under Kafka's names. docs/reference/kafka-configs.md lists them.
 
 import { type Address, formatAddress } from '../../../base/address.ts'
-import { SESSION_MS_MAX, SESSION_MS_MIN } from '../../../model/group/kafka-group.ts'
+import { KAFKA_SESSION_MS_MAX, KAFKA_SESSION_MS_MIN } from '../../../model/group/timings.ts'
 import { TRANSACTION_LIMITS } from '../../../model/transaction/types.ts'
 import type { KafkaNode } from '../brokers.ts'
 import type { KafkaClientSession } from '../handler.ts'
-import { CONSUMER_TIMING, IDLE_MS_MAX } from '../settings.ts'
+import { CONSUMER_TIMING } from '../settings.ts'
+import { CONNECTION_IDLE_MS_MAX } from '../timings.ts'
 import { CONFIG_SOURCE, type DescribedConfig, describeDefaults } from './describe.ts'
 import { CONFIG_TYPE, INT_MAX } from './values.ts'
 
@@ -35,14 +36,14 @@ export function describeBroker(
     ['auto.create.topics.enable', BOOLEAN, settings.autoCreateTopics],
     ['broker.id', INT, self?.nodeId],
     ['broker.rack', STRING, self?.rack],
-    ['connections.max.idle.ms', LONG, IDLE_MS_MAX],
+    ['connections.max.idle.ms', LONG, CONNECTION_IDLE_MS_MAX],
     ['default.replication.factor', INT, defaults.replicationFactor],
     ['delete.topic.enable', BOOLEAN, true],
     ['group.consumer.heartbeat.interval.ms', INT, consumerTiming.heartbeatIntervalMs],
     ['group.consumer.session.timeout.ms', INT, consumerTiming.sessionTimeoutMs],
     ['group.initial.rebalance.delay.ms', INT, settings.initialRebalanceDelayMs ?? 0],
-    ['group.max.session.timeout.ms', INT, SESSION_MS_MAX],
-    ['group.min.session.timeout.ms', INT, SESSION_MS_MIN],
+    ['group.max.session.timeout.ms', INT, KAFKA_SESSION_MS_MAX],
+    ['group.min.session.timeout.ms', INT, KAFKA_SESSION_MS_MIN],
     ['inter.broker.protocol.version', STRING, PROTOCOL_VERSION],
     ['listener.security.protocol.map', STRING, name && `${name}:${protocol}`],
     ['listeners', LIST, listener(settings)],

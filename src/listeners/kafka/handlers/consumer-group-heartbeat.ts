@@ -8,9 +8,7 @@ import { groupFailure } from '../groups.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { onTopicsAssigned, unknownSuccessors } from '../recreated-topics.ts'
 import { CONSUMER_TIMING } from '../settings.ts'
-
-/** For a member that waits for another to release partitions. */
-const WAITING_INTERVAL_MS = 500
+import { WAITING_HEARTBEAT_INTERVAL_MS } from '../timings.ts'
 
 export const consumerGroupHeartbeat: Handler = handler(
   CONSUMER_GROUP_HEARTBEAT,
@@ -59,7 +57,10 @@ export const consumerGroupHeartbeat: Handler = handler(
       const { memberId, memberEpoch, assignment, isWaiting } = result
       if (assignment !== null && session.client.missesRecreation)
         await untilKnown(session, assignment)
-      const intervalMs = Math.min(heartbeatIntervalMs, isWaiting ? WAITING_INTERVAL_MS : Infinity)
+      const intervalMs = Math.min(
+        heartbeatIntervalMs,
+        isWaiting ? WAITING_HEARTBEAT_INTERVAL_MS : Infinity,
+      )
       return {
         memberId,
         memberEpoch,

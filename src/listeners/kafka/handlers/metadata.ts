@@ -19,15 +19,10 @@ import { authorizedOperations } from '../authorized-operations.ts'
 import { Brokers } from '../brokers.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { distinct, mapInChunks } from '../items.ts'
+import { FRESH_METADATA_WAIT_MS_MAX } from '../timings.ts'
 import { type TopicRef, topicFailure } from '../topics.ts'
 
 type TopicResponse = Item<ResponseOf<typeof METADATA>['topics']>
-
-/**
- * While a shard has no leader, each chunk of topics waits for it. After this long, the rest of a
- * request is served from the local metadata.
- */
-const FRESH_MS_MAX = 1000
 
 /** Further topics get LEADER_NOT_AVAILABLE, on which a client that needs them asks again. */
 const CREATIONS_MAX = 1000
@@ -127,7 +122,8 @@ export function topicFinder(
 ): (ref: TopicRef) => Promise<TopicSummary> {
   const { broker, context } = session
   const { clock } = session.ports
-  const freshUntilMs = clock.monotonic() + (broker.cluster.isCutOff() ? 0 : FRESH_MS_MAX)
+  const freshUntilMs =
+    clock.monotonic() + (broker.cluster.isCutOff() ? 0 : FRESH_METADATA_WAIT_MS_MAX)
   const creations = { left: CREATIONS_MAX }
   return async (ref) => {
     const local = clock.monotonic() < freshUntilMs ? undefined : broker.topics.local(context, ref)

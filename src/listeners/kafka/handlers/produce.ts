@@ -27,8 +27,9 @@ import {
   replyWith,
 } from '../handler.ts'
 import { ProducePipeline } from '../produce-pipeline.ts'
-import { type PartitionWrite, type ProduceCall, TIMEOUT_MS_MIN } from '../produce-submission.ts'
+import type { PartitionWrite, ProduceCall } from '../produce-submission.ts'
 import { addRecordErrors } from '../record-errors.ts'
+import { NO_ACKS_TIMEOUT_MS_MIN, PRODUCE_TIMEOUT_MS_MIN } from '../timings.ts'
 import { localTopic } from '../topics.ts'
 
 type Request = RequestOf<typeof PRODUCE>
@@ -36,8 +37,6 @@ type PartitionResponse = Item<Item<ResponseOf<typeof PRODUCE>['responses']>['par
 
 /** Older versions are advertised only because librdkafka otherwise disables compression. */
 const VERSION_MIN = 3
-/** Kafka ignores the time-out with acks=0, since no response is due. This is its usual value. */
-const NO_ACKS_TIMEOUT_MS_MIN = 30_000
 const NO_BATCH = failure('INVALID_RECORD', 'a partition needs exactly one record batch v2')
 const NO_PARTITION = failure('UNKNOWN_TOPIC_OR_PARTITION', 'there is no such partition')
 const ABORTABLE_VERSION = 11
@@ -86,7 +85,7 @@ class Call implements ProduceCall {
     this.transaction = transactionalId
       ? { transactionalId, addsPartition: version >= IMPLICIT_ADD_VERSION }
       : undefined
-    const leastMs = acks === 0 ? NO_ACKS_TIMEOUT_MS_MIN : TIMEOUT_MS_MIN
+    const leastMs = acks === 0 ? NO_ACKS_TIMEOUT_MS_MIN : PRODUCE_TIMEOUT_MS_MIN
     this.deadline = session.ports.clock.monotonic() + Math.max(leastMs, request.timeoutMs)
     this.throttleTimeMs = session.broker.records.chargeQuota(session.context, this.addWrites())
   }

@@ -3,9 +3,7 @@ import { sleep } from '../../../base/timing.ts'
 import { SASL_AUTHENTICATE } from '../../../wire/kafka/messages/sasl-authenticate.ts'
 import { failure } from '../errors.ts'
 import { type Handler, handler } from '../handler.ts'
-
-/** The default of Kafka's connection.failed.authentication.delay.ms. */
-const FAILURE_DELAY_MS = 100
+import { LOGIN_FAILURE_DELAY_MS } from '../timings.ts'
 
 export const saslAuthenticate: Handler = handler(SASL_AUTHENTICATE, async (request, session) => {
   if (session.sasl.phase !== 'requests') {
@@ -19,7 +17,7 @@ export const saslAuthenticate: Handler = handler(SASL_AUTHENTICATE, async (reque
   } catch (error) {
     if (!(error instanceof EastGuardError)) throw error
     session.close(error.message)
-    await sleep(session.ports.clock, FAILURE_DELAY_MS)
+    await sleep(session.ports.clock, LOGIN_FAILURE_DELAY_MS)
     // Clients give up after an error response, but reconnect after a disconnect. So only a wrong
     // credential gets a response, and a throttle, a quota or a lack of keys does not.
     // A bad JWT fails at once, without the error challenge of RFC 7628: kafkajs takes that for

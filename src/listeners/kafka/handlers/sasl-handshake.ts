@@ -2,12 +2,7 @@ import { sleep } from '../../../base/timing.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { SASL_HANDSHAKE } from '../../../wire/kafka/messages/sasl-handshake.ts'
 import { type Handler, handler } from '../handler.ts'
-
-/**
- * While it re-authenticates over TLS, the Java client takes one response each time its socket becomes
- * readable. If this one arrives together with an earlier one, it stays unread until a request times out.
- */
-const RENEWAL_PAUSE_MS = 200
+import { REAUTHENTICATION_PAUSE_MS } from '../timings.ts'
 
 export const saslHandshake: Handler = handler(
   SASL_HANDSHAKE,
@@ -25,7 +20,7 @@ export const saslHandshake: Handler = handler(
       )
     }
     if (errorCode === KAFKA_ERROR.NONE && isRenewal && session.client.stallsAtPromptRenewal)
-      await sleep(session.ports.clock, RENEWAL_PAUSE_MS)
+      await sleep(session.ports.clock, REAUTHENTICATION_PAUSE_MS)
     // kafkajs retries a disconnect here, but not one after it has sent its token.
     if (errorCode === KAFKA_ERROR.NONE && request.mechanism === 'OAUTHBEARER')
       await session.sasl.login.awaitKeys()

@@ -5,8 +5,8 @@ import { type Deadline, deadlineIn, sleep } from '../../../base/timing.ts'
 import { GroupChannel } from '../../../client/group/channel.ts'
 import { Cluster } from '../../../client/network/cluster.ts'
 import { commitOffsets, fetchOffsets } from '../../../client/offsets/committed.ts'
-import { WATCH_MS } from '../../../model/group/membership.ts'
 import type { TopicPartition } from '../../../model/group/offsets.ts'
+import { GROUP_WATCH_MS } from '../../../model/group/timings.ts'
 import { groupWatch } from '../../../wire/native/groups.ts'
 import type { GroupChecker } from '../../checkers/native-group.ts'
 import type { Context } from '../../context.ts'
@@ -60,7 +60,7 @@ export class Observer {
         groupWatch,
         { group: WORKERS, version },
         this.deadline(Infinity),
-        WATCH_MS,
+        GROUP_WATCH_MS,
       )
       if (!('changes' in response)) {
         version = response.version

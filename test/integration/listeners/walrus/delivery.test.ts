@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { REQUEST_TIMEOUT_MS } from '../../../../src/listeners/walrus/time-limits.ts'
+import { REQUEST_TIMEOUT_MS } from '../../../../src/listeners/walrus/timings.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { secured } from '../../../support/setups.ts'

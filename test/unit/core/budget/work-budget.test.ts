@@ -8,7 +8,8 @@ import {
   WORK_KINDS,
   type WorkKind,
 } from '../../../../src/core/budget/kinds.ts'
-import { WINDOW_MS, WorkBudget } from '../../../../src/core/budget/work-budget.ts'
+import { BUDGET_WINDOW_MS } from '../../../../src/core/budget/timings.ts'
+import { WorkBudget } from '../../../../src/core/budget/work-budget.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 
@@ -70,7 +71,7 @@ class Model {
       budget.onAppend((appendRate * TICK_MS) / 1000)
       budget.onWalSync(noisy(syncMs(this.rate)))
       budget.onLoopDelay(noisy(loopMs(this.rate)))
-      if (this.nowMs % WINDOW_MS === 0) budget.endWindow(this.nowMs)
+      if (this.nowMs % BUDGET_WINDOW_MS === 0) budget.endWindow(this.nowMs)
     }
     return rates
   }
@@ -157,7 +158,7 @@ test('stalls that also occur without background work do not hold it back', () =>
     let ticks = 0
     let delayMs = 0
     const syncMs = (): number => {
-      if (ticks++ % (WINDOW_MS / TICK_MS) === 0)
+      if (ticks++ % (BUDGET_WINDOW_MS / TICK_MS) === 0)
         delayMs = random.below(5) === 0 ? 5 + random.below(10) : 2
       return delayMs
     }
