@@ -5,8 +5,8 @@ import type { Scope } from './scope.ts'
 import type { Clock, Timer } from './timing.ts'
 
 export interface Schedule {
-  /** A function is called before each wait. If it returns Infinity, the task pauses. */
-  readonly intervalMs: number | (() => number)
+  /** A function is called before each wait. Without an interval, each run must be requested. */
+  readonly intervalMs?: number | (() => number)
   /**
    * Runs the task at multiples of its interval on the monotonic clock. One wake-up then serves all
    * due tasks, and their messages to a peer share one write.
@@ -98,7 +98,7 @@ export class PeriodicTask {
   }
 
   private nextDelayMs(): number {
-    const { intervalMs, aligned } = this.schedule
+    const { intervalMs = Infinity, aligned } = this.schedule
     const ms = typeof intervalMs === 'number' ? intervalMs : intervalMs()
     return aligned === true ? msUntilAlignedTick(this.scope.clock, ms) : ms
   }

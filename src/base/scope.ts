@@ -7,7 +7,10 @@
 //   2. It runs the steps of `onStop` and stops the stages, one at a time, from the last to the first.
 //   3. It waits for the children and the tracked work.
 
-import type { Clock, Timer } from './timing.ts'
+import type { Clock as MonotonicClock, Timer } from './timing.ts'
+
+/** The whole Clock port, so that a component needs no clock beside its scope. */
+type Clock = MonotonicClock & { wall(): number }
 
 /** Begins a wait that calls `done` later, and returns the function that abandons it. */
 export type Wait = (done: () => void) => () => void

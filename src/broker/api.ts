@@ -50,7 +50,6 @@ export type * from './api/offsets.ts'
 export * from './api/records.ts'
 export * from './api/request-context.ts'
 export type * from './api/topics.ts'
-export { msUntilAlignedTick } from './common/aligned-tick.ts'
 export { outdatedChange, toEastGuardError } from './common/errors.ts'
 export {
   ACKS_ALL,

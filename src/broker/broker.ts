@@ -1,5 +1,9 @@
-// Wires the broker's components together and stops them in order. Listeners use only `api`.
+// Wires the broker's components together. Listeners use only `api`.
+//
+// The components stop in two stages. Requests and background work stop first. They may be waiting
+// for a roll or a peer, so replication and the control plane keep running until they have ended.
 
+import type { Scope } from '../base/scope.ts'
 import type { NodeId, TopicId } from '../model/ids.ts'
 import type { DataMessage } from '../wire/data/messages.ts'
 import type { RecordsApi } from './api/records.ts'
@@ -42,7 +46,7 @@ import { TopicRuntime } from './range/topic-runtime.ts'
 import { TopicRuntimes } from './range/topic-runtimes.ts'
 import type { CoordinatorClient, Replicas } from './range/types.ts'
 import { FileReads } from './read/file-reads.ts'
-import { StaleReplicaMonitor } from './read/staleness.ts'
+import { watchStaleReplicas } from './read/staleness.ts'
 import { Recovery } from './recovery/recovery.ts'
 import { Scrubber } from './repair/scrubber.ts'
 import { SegmentRepairer } from './repair/segment-repairer.ts'
@@ -86,61 +90,79 @@ export class Broker {
   private readonly topicList: TopicList
   private readonly stager: Stager
   private readonly collector: StorageGarbageCollector
-  private readonly staleWatch: StaleReplicaMonitor
   private readonly repairs: SegmentRepairer
   private readonly compactor: Compactor
   private readonly objectStorage: ObjectStorage
   private readonly scrubber: Scrubber
   private readonly maintenance: MaintenanceScheduler
-  private readonly audit: AuditLog
-  private readonly jwts: JwtVerifier | undefined
   private readonly systemMaintenance: SystemMaintenance
-  private readonly unlisten: () => void
   private readonly lifecycle: TopicLifecycle
   private readonly monitor: Monitor
   private readonly recovery: Recovery | undefined
-  private stopped = false
+  /** The scope of requests and background work. */
+  private readonly scope: Scope
 
-  /** Requires caught-up metadata, a recovered store and a completed `settleRecovered`. */
-  constructor(options: BrokerOptions, parts: BrokerParts) {
+  /**
+   * Requires caught-up metadata, a recovered store and a completed `settleRecovered`. When `parent`
+   * stops, waiting requests fail with BROKER_STOPPED. The caller closes `parts` after that.
+   */
+  constructor(parent: Scope, options: BrokerOptions, parts: BrokerParts) {
+    const replication = parent.stage()
+    const scope = parent.stage()
+    this.scope = scope
     this.options = options
     this.parts = parts
     const { data = NO_PEERS, ports, metadata, wallClocks, placement } = parts
     const { clock } = ports
-    const config = new DynamicConfig(options, parts)
+    const config = new DynamicConfig(scope, options, parts)
     this.config = config
-    const channels = new Channels(data, clock, options.hwStaleMs, () => this.control.hasAllLeases())
-    this.context = this.makeContext(channels)
+    const channels = new Channels(replication, data, options.hwStaleMs, () =>
+      this.control.hasAllLeases(),
+    )
+    this.context = this.makeContext(replication, channels)
     const { context, runtimes } = this
-    this.data = new DataPlane(context, runtimes, channels)
+    replication.onStop(() => {
+      for (const runtime of runtimes.all()) runtime.stop()
+    })
+    this.data = new DataPlane(replication, context, runtimes, channels)
     const { calls } = this.data
     this.stager = new Stager(context, this.data.snapshotSender)
-    this.repairs = new SegmentRepairer(context, this.data.repairClient)
+    this.repairs = new SegmentRepairer(replication, context, this.data.repairClient)
     this.collector = new StorageGarbageCollector(context)
     this.lifecycle = new TopicLifecycle(context, runtimes, this.repairs, this.collector)
-    this.staleWatch = new StaleReplicaMonitor(clock, context.watched, options.hwStaleMs)
+    replication.onStop(() => {
+      for (const drop of this.lifecycle.dropping.values()) void replication.track(drop)
+    })
+    watchStaleReplicas(replication, context.watched, options.hwStaleMs)
     const { repairs } = this
     context.seals.onSealed = (key) => repairs.check(key)
     this.replicas = this.makeReplicas()
-    this.control = parts.control(this.replicas, () => config.autoBalance)
-    const topicList = new TopicList({ options, metadata, clock, calls })
+    this.control = parts.control(replication, this.replicas, () => config.autoBalance)
+    const topicList = new TopicList(scope, { options, metadata, clock, calls })
     this.topicList = topicList
     const objectStorage = new ObjectStorage(options, parts, context, calls)
     this.objectStorage = objectStorage
+    scope.onStop(() => void scope.track(objectStorage.stop()))
     const { reader: offloaded, connection: storeConnection } = objectStorage
     const creator = new TopicCreator(options, { ...parts, storeConnection }, this.control)
     const systemTopics = new SystemTopics(context, runtimes, creator)
-    this.groups = new GroupService(systemTopics, parts.ports)
+    this.groups = new GroupService(scope, systemTopics, parts.ports)
     const offsets = this.makeOffsetCoordinator(systemTopics, (): RecordsApi => records)
     this.offsets = offsets
     this.kafkaGroups = this.makeKafkaGroups(systemTopics)
-    this.systemMaintenance = new SystemMaintenance({ ...parts, options, systemTopics, offsets })
+    this.systemMaintenance = new SystemMaintenance({
+      ...parts,
+      scope,
+      options,
+      systemTopics,
+      offsets,
+    })
     this.lifecycle.start()
     const router = new Router(calls, clock, options.contact)
     const outcomes = new TransactionOutcomes(router, runtimes)
-    const compaction = { ...parts, control: this.control, outcomes, offloaded }
+    const compaction = { ...parts, scope, control: this.control, outcomes, offloaded }
     this.compactor = new Compactor(options, compaction, context, runtimes, calls)
-    this.unlisten = metadata.onChange((changed) => this.onTopicsChanged(changed))
+    scope.onStop(metadata.onChange((changed) => this.onTopicsChanged(changed)))
     this.scrubber = this.makeScrubber()
     const pauses = new TopicPauses(clock)
     calls.register(PAUSE_RETENTION, (request) => pauses.renew(request))
@@ -153,7 +175,7 @@ export class Broker {
     this.transactions = transactions
     this.partitions = partitions
     const totals = new TopicTotals(parts.metadata)
-    const shared = { ...parts, options, context, control: this.control, records, totals }
+    const shared = { ...parts, scope, options, context, control: this.control, records, totals }
     serveShardTotals(shared)
     this.margins =
       placement &&
@@ -169,15 +191,16 @@ export class Broker {
     this.recovery =
       parts.recovery && new Recovery({ ...shared, ...parts.recovery, calls, collector, replicas })
     const services = this.makeServices(shared, creator, systemTopics)
-    this.audit = new AuditLog(parts.auth?.auditLog ?? parts.ports.log, clock)
-    this.jwts = parts.auth?.oidc && new JwtVerifier(parts.auth.oidc, parts.ports)
+    const audit = new AuditLog(parts.auth?.auditLog ?? parts.ports.log, scope)
+    const jwts = parts.auth?.oidc && new JwtVerifier(scope, parts.auth.oidc, parts.ports)
     const measured = this.monitor.requests.measure(services)
-    this.api = secureApi(measured, parts, runtimes, this.audit, config, this.jwts)
+    this.api = secureApi(scope, measured, parts, runtimes, audit, config, jwts)
     this.start()
   }
 
-  private makeContext(replicators: Channels): RangeContext {
+  private makeContext(scope: Scope, replicators: Channels): RangeContext {
     return makeContext(this.options, this.parts, {
+      scope,
       control: () => this.control,
       replicators,
       onSegmentClosed: (key) => this.stager.cancel(key),
@@ -189,7 +212,7 @@ export class Broker {
   private makeReplicas(): Replicas {
     const { context, runtimes, stager, repairs, options, parts } = this
     return new LocalReplicas({
-      stopped: () => this.stopped,
+      scope: this.scope,
       context,
       runtimes,
       stager,
@@ -221,11 +244,20 @@ export class Broker {
     const { ports, metadata } = this.parts
     const { clock, log } = ports
     const handover = new SessionHandover({ clock, log, calls: data.calls, metadata, systemTopics })
-    return new KafkaGroupCoordinator(ports, offsets, systemTopics, metadata, topicList, handover)
+    return new KafkaGroupCoordinator(
+      this.scope,
+      ports,
+      offsets,
+      systemTopics,
+      metadata,
+      topicList,
+      handover,
+    )
   }
 
   private makeScrubber(): Scrubber {
     return new Scrubber(
+      this.scope,
       this.context,
       this.options,
       this.parts.ports,
@@ -244,7 +276,7 @@ export class Broker {
     const { reader: offloaded } = this.objectStorage
     // Limits file reads across all clients.
     const reads = new FileReads(parts.memory.limits.fileReadBytes)
-    const local = { ...parts, options, runtimes, reads, isStopped: () => this.stopped }
+    const local = { ...parts, options, runtimes, reads, scope: this.scope }
     const producerIds = new ProducerIds(parts.metadata)
     const transactions = new Transactions({
       ...local,
@@ -256,7 +288,7 @@ export class Broker {
       now: () => parts.wallClocks.now(isAlone(parts.metadata, options)),
       allocateProducerId: () => producerIds.allocate(),
       commit: () => {
-        if (!this.stopped) parts.store.commit()
+        if (!this.scope.stopped) parts.store.commit()
       },
     })
     const { verifier } = transactions
@@ -352,9 +384,13 @@ export class Broker {
     )
     this.monitor.start()
     registerGauges(parts, context, repairs)
-    this.maintenance.start()
+    this.maintenance.start(this.scope)
     this.systemMaintenance.start()
-    this.staleWatch.start()
+    // The work that the stop waits for may itself be waiting for disk space or for its budget.
+    this.scope.onStop(() => {
+      parts.store.stopWaitingForSpace()
+      parts.budget.stop()
+    })
     this.collector.collectAtStartup().catch((error: unknown) => {
       parts.ports.log.warn('could not scan for unreferenced files from earlier boots', {
         err: error,
@@ -386,7 +422,7 @@ export class Broker {
 
   /** Handles a message from a peer on the data port. */
   onDataMessage(from: NodeId, boot: number, message: DataMessage): void {
-    if (!this.stopped) this.data.receive(from, boot, message)
+    if (!this.scope.stopped) this.data.receive(from, boot, message)
   }
 
   /** Resumes the appends that were waiting for storage capacity. */
@@ -397,40 +433,5 @@ export class Broker {
       follower.resume()
     }
     this.context.blockedLeaders.resume()
-  }
-
-  /** Fails waiting requests with BROKER_STOPPED. The caller closes `parts` afterwards. */
-  async stop(): Promise<void> {
-    if (this.stopped) return
-    this.stopped = true
-    this.unlisten()
-    this.config.stop()
-    this.audit.stop()
-    this.monitor.stop()
-    this.margins?.arrival.stop()
-    this.kafkaGroups.stop()
-    this.topicList.stop()
-    this.groups.stop()
-    this.transactions.stop()
-    this.systemMaintenance.stop()
-    // The tasks awaited below may be waiting for a segment to be sealed.
-    this.parts.store.stopWaitingForSpace()
-    this.parts.budget.stop()
-    await Promise.all([
-      this.maintenance.stop(),
-      this.scrubber.stop(),
-      this.compactor.stop(),
-      this.objectStorage.stop(),
-      this.jwts?.stop(),
-      this.recovery?.stop(),
-    ])
-    this.control.stop()
-    this.repairs.stop()
-    this.staleWatch.stop()
-    this.data.stop()
-    this.context.ticker.stop()
-    for (const runtime of this.runtimes.all()) runtime.stop()
-    await this.context.seals.stop()
-    await Promise.allSettled(this.lifecycle.dropping.values())
   }
 }

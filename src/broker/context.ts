@@ -1,5 +1,6 @@
 // Creates the services that a broker's ranges share.
 
+import type { Scope } from '../base/scope.ts'
 import { FollowerFailureDetector } from '../core/segment/follower-failure-detector.ts'
 import type { Counter, Metrics } from '../ports/metrics.ts'
 import type { BrokerOptions } from './common/options.ts'
@@ -23,6 +24,7 @@ import { StagedSnapshots } from './range/staged-snapshots.ts'
 import type { CoordinatorClient } from './range/types.ts'
 
 export interface ContextHooks {
+  readonly scope: Scope
   /** A getter, because the control plane is created after the context. */
   readonly control: () => CoordinatorClient
   readonly replicators: ReplicatorFactory
@@ -34,7 +36,7 @@ export interface ContextHooks {
 export function makeContext(
   options: BrokerOptions,
   { store, metadata, ports, budget }: BrokerParts,
-  { control, replicators, onSegmentClosed, stored, damaged }: ContextHooks,
+  { scope, control, replicators, onSegmentClosed, stored, damaged }: ContextHooks,
 ): RangeContext {
   const { clock, log, metrics } = ports
   const traffic = new TrafficMeter()
@@ -57,15 +59,15 @@ export function makeContext(
     transactionalLeaders: new Set(),
     idMeter: new IdMeter(ports),
     ticker: new LeaderTicker(
-      clock,
+      scope,
       detector,
       () => store.oldestSyncAgeMs(),
       () => clusterLevel(metadata),
     ),
     staged: new StagedSnapshots(),
     replicaIndex: new ReplicaIndex((topicId) => metadata.shardOf(topicId)),
-    seals: new SegmentSealer(clock, log),
-    partitionMeter: new PartitionMeter(clock, (key, written) => control().reportLoad(key, written)),
+    seals: new SegmentSealer(scope, log),
+    partitionMeter: new PartitionMeter(scope, (key, written) => control().reportLoad(key, written)),
     hooks: {
       onEndProposed: (key, proposed) => control().hooks.onEndProposed(key, proposed),
       onStaged: (key, token, report) => control().hooks.onStaged(key, token, report),

@@ -1,5 +1,6 @@
 // Dispatches data port messages and link events to replication, staging, repair and calls.
 
+import type { Scope } from '../base/scope.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { DataMessage } from '../wire/data/messages.ts'
 import type { RangeContext } from './range/context.ts'
@@ -19,11 +20,11 @@ export class DataPlane {
   private readonly received: SnapshotReceiver
   private readonly served: RepairServer
 
-  constructor(context: RangeContext, runtimes: TopicRuntimes, channels: Channels) {
+  constructor(scope: Scope, context: RangeContext, runtimes: TopicRuntimes, channels: Channels) {
     const { links } = channels
     const bulk = links.bulk ?? links
     this.channels = channels
-    this.calls = new PeerCalls(context.nodeId, context.clock, links)
+    this.calls = new PeerCalls(context.nodeId, scope, links)
     this.snapshotSender = new SnapshotSender(context, links)
     this.repairClient = new RepairClient(context, bulk)
     this.replicationReceiver = new ReplicationReceiver(context, runtimes, links)
@@ -86,10 +87,5 @@ export class DataPlane {
       case 'fetched':
         return this.repairClient.receive(from, message)
     }
-  }
-
-  stop(): void {
-    this.calls.stop()
-    this.channels.stop()
   }
 }

@@ -1,5 +1,6 @@
 // The components from which a broker is assembled. The caller opens and closes them.
 
+import type { Scope } from '../base/scope.ts'
 import type { DiskSpace } from '../ports/disk.ts'
 import { type ObjectStore } from '../ports/object-store.ts'
 import type { AuthOptions } from './auth/options.ts'
@@ -18,7 +19,11 @@ export interface BrokerParts extends Uses<'ports' | 'wallClocks' | 'metadata' | 
   /** The data port transport, which must deliver to `Broker.received`. Defaults to `NO_PEERS`. */
   readonly data?: DataLinks
   /** Creates the control plane for this broker's replicas. */
-  readonly control: (replicas: Replicas, autoBalance: () => boolean) => CoordinatorClient
+  readonly control: (
+    scope: Scope,
+    replicas: Replicas,
+    autoBalance: () => boolean,
+  ) => CoordinatorClient
   readonly process?: ProcessParts | undefined
   readonly memory: MemoryBudget
   /** The one that `store` was opened with. */

@@ -1,5 +1,6 @@
 // Builds the BrokerApi that listeners use by wrapping each service call in its rule.
 
+import type { Scope } from '../base/scope.ts'
 import type { BrokerApi } from './api.ts'
 import { ACCESS_RULES, accessApi } from './auth/access.ts'
 import type { AuditLog } from './auth/audit.ts'
@@ -34,6 +35,7 @@ const RULES: { readonly [Area in keyof Guarded]-?: Rules<Guarded[Area]> } = {
 }
 
 export function secureApi(
+  scope: Scope,
   services: Services,
   { auth, metadata, ports, wallClocks }: BrokerParts,
   runtimes: TopicRuntimes,
@@ -42,7 +44,7 @@ export function secureApi(
   jwts?: JwtVerifier,
 ): BrokerApi {
   if (auth === undefined) return { ...services, login: DISABLED_LOGIN, access: DISABLED_ACCESS }
-  const deps = { auth, metadata, ports, defaultQuota: () => config.defaultQuota }
+  const deps = { scope, auth, metadata, ports, defaultQuota: () => config.defaultQuota }
   const guard = new Guard(deps, runtimes, services, audit)
   const access = accessApi(deps, wallClocks)
   const areas = (Object.keys(RULES) as (keyof Guarded)[]).map((area) => [

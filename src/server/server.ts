@@ -4,6 +4,7 @@
 // The admin listener opens first, so that a long recovery reports as alive but not ready.
 
 import { assert } from '../base/assert.ts'
+import { Scope } from '../base/scope.ts'
 import { deadlineIn, remainingMs } from '../base/timing.ts'
 import type { Broker } from '../broker/broker.ts'
 import { WallClocks } from '../broker/common/wall-clocks.ts'
@@ -27,7 +28,6 @@ import { DecommissionWatcher } from './lifecycle/decommission-watcher.ts'
 import { explainFullStart } from './lifecycle/disk-failure.ts'
 import { recordFailedAssertions } from './lifecycle/failed-assertions.ts'
 import { FatalErrorHandler } from './lifecycle/fatal-error-handler.ts'
-import { ShutdownStack } from './lifecycle/shutdown-stack.ts'
 import { reportStalls } from './lifecycle/stall-watchdog.ts'
 import { ensureAdminUser } from './startup/admin-user.ts'
 import { type StartedBroker, startBroker } from './startup/broker.ts'
@@ -52,12 +52,12 @@ const AWAIT_CLIENTS_SHARE = 0.6
 
 /** If a phase fails, closes everything opened so far and rejects with that phase's error. */
 export async function startServer(options: ServerOptions): Promise<RunningBroker> {
-  const shutdown = new ShutdownStack()
+  const shutdown = new Scope(options.ports.clock)
   recordFailedAssertions(options.ports, shutdown)
   const fatal = new FatalErrorHandler(options.ports.log, options.hooks)
   void options.stopping?.then(() => fatal.abortStartup())
   const limits = options.settings.memory ?? memoryLimits(DEFAULT_MEMORY_BYTES)
-  const memory = new MemoryBudget(options.ports.clock, limits)
+  const memory = new MemoryBudget(shutdown.stage(), limits)
   try {
     return await runPhases({
       ...options,
@@ -67,7 +67,7 @@ export async function startServer(options: ServerOptions): Promise<RunningBroker
       notReady: 'the broker is starting',
     })
   } catch (error) {
-    await shutdown.close().catch(() => undefined)
+    await shutdown.stop().catch(() => undefined)
     throw explainFullStart(error, options.settings.walDir)
   }
 }
@@ -99,7 +99,7 @@ async function runPhases(startup: Startup): Promise<RunningBroker> {
     reload: (options) => started.broker.config.reload(options),
     stop: () => {
       startup.notReady ??= 'the broker is stopping'
-      stopped ??= reportStalls(startup, 'shutdown', startup.shutdown.close())
+      stopped ??= reportStalls(startup, 'shutdown', startup.shutdown.stop())
       return stopped
     },
   }
@@ -121,7 +121,7 @@ async function startAdminListener(startup: Startup): Promise<Address> {
       hasBrokenLink: () => startup.hasBrokenLink?.() === true,
     },
   )
-  shutdown.add(() => {
+  shutdown.onStop(() => {
     ports.schemaDecoder?.close()
     return http.close()
   })
@@ -142,7 +142,7 @@ async function openDataDirectory(startup: Startup): Promise<DataDir> {
   })
   if (place !== undefined)
     startup.settings = { ...settings, server: { id: dataDir.cores.serverId, ...place } }
-  shutdown.add(() => dataDir.close())
+  shutdown.onStop(() => dataDir.close())
   if (dataDir.walDisk !== undefined) await watchWalDevice(startup, dataDir.walDisk)
   return dataDir
 }
@@ -159,7 +159,7 @@ async function joinCluster(startup: Startup, dataDir: DataDir): Promise<Discover
     onFailed: (error) => fatal.onDiskFailed(error),
     unlessEnded: (work) => fatal.unlessAborted(work),
   })
-  shutdown.add(() => discovery.stop())
+  shutdown.onStop(() => discovery.stop())
   return discovery
 }
 
@@ -201,7 +201,7 @@ async function loadJournal(
 async function catchUpMetadata(startup: Startup, member: MetadataOptions): Promise<OpenedMetadata> {
   const { dataDir, discovery } = member
   const metadata = await openMetadata(member)
-  startup.shutdown.add(() => whileLeaving(discovery, () => metadata.close()))
+  startup.shutdown.onStop(() => whileLeaving(discovery, () => metadata.close()))
   const { log, cluster } = metadata
   startup.ports.log.control?.nameBrokers(brokerNames(startup.settings, dataDir, discovery, log))
   startup.notReady = 'the broker is waiting for a metadata quorum'
@@ -224,12 +224,12 @@ async function finishRecovery(
   broker: Broker,
 ): Promise<void> {
   // Hand over shard leadership before the final flush, so that peers keep a coordinator during it.
-  shutdown.add(() => whileLeaving(discovery, () => metadata.transferLeadership()))
+  shutdown.onStop(() => whileLeaving(discovery, () => metadata.transferLeadership()))
   // Sweep after the Broker has subscribed to deletions, and before peers can stage segments that
   // the local metadata does not list yet.
   await finishDeletions(broker.parts)
   metadata.log.finishRecovery((topicId) => broker.needsTopic(topicId))
-  shutdown.add(
+  shutdown.onStop(
     activateDeferredShards(metadata.log, broker.parts, broker, (error) =>
       fatal.onDiskFailed(error),
     ),
@@ -244,7 +244,7 @@ async function serve(
   listeners: Listeners,
 ): Promise<void> {
   const { shutdown, fatal } = startup
-  shutdown.add(() => stopServing(startup, discovery, listeners))
+  shutdown.onStop(() => stopServing(startup, discovery, listeners))
   // Together, because a peer's call that finds no handler would mean that there are no listeners.
   await Promise.all([listeners.announce(started.broker), started.listenForPeers()])
   listeners.all.open(started.broker.api)
@@ -254,9 +254,8 @@ async function serve(
   startup.contact = metadata.log.shards.contact
   startup.hasBrokenLink = () => metadata.degraded.isExcludedForLink(dataDir.nodeId)
   startup.removal = watchRemoval(startup, dataDir, metadata.log)
-  shutdown.add(async () => startup.removal?.stop())
   // The first shutdown step transfers range leadership, so that no produce request fails.
-  shutdown.add(async () => {
+  shutdown.onStop(async () => {
     if (fatal.reason === undefined) await started.drain()
   })
   startup.notReady = undefined
@@ -284,14 +283,14 @@ async function whileLeaving(discovery: Discovery, work: () => Promise<void>): Pr
 
 /** Watches for this broker's removal from the cluster. Undefined without an `onRemoved` hook. */
 function watchRemoval(
-  { ports, hooks, place }: ServerOptions,
+  { ports, hooks, place, shutdown }: Startup,
   { nodeId }: DataDir,
   metadata: ShardedLog,
 ): DecommissionWatcher | undefined {
   if (hooks.onRemoved === undefined) return undefined
   const { state, shards, deferred } = metadata
   return new DecommissionWatcher({
-    clock: ports.clock,
+    scope: shutdown.stage(),
     log: ports.log,
     isFurtherCore: place !== undefined && place.core > 0,
     removed: () => state.nodes.get(nodeId)?.role === 'removed',

@@ -248,7 +248,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
       test: 'tail latency',
     },
     file: 'src/broker/replication/channels.js',
-    find: 'this.clock.after(WATERMARK_DELAY_MS,',
-    replace: 'this.clock.after(15,',
+    find: 'intervalMs: WATERMARK_DELAY_MS,',
+    replace: 'intervalMs: 15,',
   },
 ]

@@ -6,8 +6,9 @@
 
 import { utf8 } from '../../base/bytes.ts'
 import { getOrAdd } from '../../base/collections/maps.ts'
+import { PeriodicTask } from '../../base/periodic-task.ts'
 import { printableJson } from '../../base/printable.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { Log, LogFields } from '../../ports/log.ts'
 import type { RequestContext } from '../api/request-context.ts'
 
@@ -57,14 +58,17 @@ interface Period {
 
 export class AuditLog {
   private readonly log: Log
-  private readonly clock: Clock
+  private readonly scope: Scope
   private periods = new Map<AuditKind, Period>()
-  private timer: Timer | undefined
-  private isStopped = false
+  private readonly flusher: PeriodicTask
 
-  constructor(log: Log, clock: Clock) {
+  constructor(log: Log, scope: Scope) {
     this.log = log
-    this.clock = clock
+    this.scope = scope
+    const schedule = { intervalMs: FLUSH_MS, repeatWhile: () => this.periods.size > 0 }
+    this.flusher = new PeriodicTask(scope, schedule, () => this.flush())
+    // Records that arrive after the stop are written at once.
+    scope.onStop(() => this.flush())
   }
 
   record(kind: AuditKind, context: RequestContext, supplied: LogFields): void {
@@ -81,8 +85,8 @@ export class AuditLog {
       token: principal?.tokenId,
       ...(shorten(supplied, itemsMax) as LogFields),
     }
-    if (isDetailed && !this.isStopped) this.periodOf(kind).bytes += lineBytes(fields)
-    if (kind === 'change' || this.isStopped) return this.write(kind, fields)
+    if (isDetailed && !this.scope.stopped) this.periodOf(kind).bytes += lineBytes(fields)
+    if (kind === 'change' || this.scope.stopped) return this.write(kind, fields)
     const request = kind === 'routine_change' ? undefined : fields['request']
     const key = JSON.stringify({ ...fields, client: remote?.host, request })
     const period = this.periodOf(kind)
@@ -95,15 +99,8 @@ export class AuditLog {
     }
   }
 
-  /** Writes the pending counts. Later records are written at once. */
-  stop(): void {
-    this.isStopped = true
-    this.timer?.cancel()
-    this.flush()
-  }
-
   private periodOf(kind: AuditKind): Period {
-    this.timer ??= this.clock.after(FLUSH_MS, () => this.flush())
+    this.flusher.start()
     const period = this.periods.get(kind) ?? {
       bytes: 0,
       byKey: new Map(),
@@ -116,13 +113,12 @@ export class AuditLog {
   private flush(): void {
     const { periods } = this
     this.periods = new Map()
-    this.timer = undefined
     for (const [kind, { byKey, sampledByUser }] of periods) {
       for (const [key, { count, last }] of byKey) {
         if (count === 0) continue
         this.write(kind, last, count - 1)
         // This line opens the next period, so that a steady stream of repeats takes one per second.
-        if (!this.isStopped) track(this.periodOf(kind), key, last)
+        if (!this.scope.stopped) track(this.periodOf(kind), key, last)
       }
       for (const { count, last } of sampledByUser.values())
         this.write(kind, { ...last, sampled: true }, count - 1)

@@ -1,6 +1,7 @@
 // Settings and dependencies shared by the files of this folder.
 
 import type { Hashes } from '../../base/hashes.ts'
+import type { Scope } from '../../base/scope.ts'
 import { waitAtMost } from '../../base/timing.ts'
 import type { Quota } from '../../model/access/types.ts'
 import type { Disk } from '../../ports/disk.ts'
@@ -43,6 +44,7 @@ export function allowsAnonymous({ mode }: AuthOptions, { listener }: RequestCont
 }
 
 export interface AuthDependencies {
+  readonly scope: Scope
   readonly auth: AuthOptions
   readonly metadata: MetadataLog
   readonly ports: BrokerPorts

@@ -5,10 +5,10 @@
 // further ones, and the sweep has them end streams and long polls.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { PeriodicTask } from '../../base/periodic-task.ts'
 import type { AccessState } from '../../core/metadata/types.ts'
 import { ADMINISTER, findGrant } from '../../model/access/grants.ts'
 import type { Quota, User } from '../../model/access/types.ts'
-import type { Timer } from '../../ports/clock.ts'
 import type { Principal } from '../api/request-context.ts'
 import type { Watcher } from '../common/sinks.ts'
 import type { PartitionReader } from '../read/partition-reader.ts'
@@ -111,10 +111,12 @@ export class LoginSessions {
   private readonly deps: AuthDependencies
   private readonly open = new Map<LoginSession, { swept: User; readonly events: SessionEvents }>()
   private readonly usage = new Map<string, Usage>()
-  private timer: Timer | undefined
+  private readonly sweeper: PeriodicTask
 
   constructor(deps: AuthDependencies) {
     this.deps = deps
+    const schedule = { intervalMs: SWEEP_MS, repeatWhile: () => this.open.size > 0 }
+    this.sweeper = new PeriodicTask(deps.scope, schedule, () => this.sweep())
   }
 
   /** Throws CONNECTION_QUOTA, or AUTHENTICATION_FAILED if the credential is no longer valid. */
@@ -138,20 +140,12 @@ export class LoginSessions {
     usage.connections++
     this.usage.set(name, usage)
     this.open.set(session, { swept: user, events })
-    this.schedule()
+    this.sweeper.start()
     return session
   }
 
   remove(session: LoginSession): void {
     if (this.open.delete(session)) session.usage.connections--
-  }
-
-  private schedule(): void {
-    this.timer ??= this.deps.ports.clock.after(SWEEP_MS, () => {
-      this.timer = undefined
-      this.sweep()
-      if (this.open.size > 0) this.schedule()
-    })
   }
 
   private sweep(): void {

@@ -1,11 +1,11 @@
-// An aligned periodic timer that slows down while its owner is idle. Wake-ups, rather than the work
-// done in them, are most of an idle broker's CPU time.
+// A periodic task for failure detection that slows down while its owner is idle. Wake-ups, rather
+// than the work done in them, are most of an idle broker's CPU time.
 
-import type { Clock, Timer } from '../../ports/clock.ts'
-import { afterPendingIo } from './after-pending-io.ts'
+import { PeriodicTask } from '../../base/periodic-task.ts'
+import type { Scope } from '../../base/scope.ts'
 
 export interface AdaptiveTickerOptions {
-  readonly clock: Clock
+  readonly scope: Scope
   readonly busyMs: number
   /** A multiple of `busyMs`. */
   readonly idleMs: number
@@ -15,35 +15,25 @@ export interface AdaptiveTickerOptions {
 
 export class AdaptiveTicker {
   private readonly options: AdaptiveTickerOptions
-  private timer: Timer | undefined
-  private dueMs = Number.POSITIVE_INFINITY
-  private stopped = false
+  private readonly task: PeriodicTask
 
   constructor(options: AdaptiveTickerOptions) {
+    const { scope, busyMs, idleMs } = options
     this.options = options
+    this.task = new PeriodicTask(scope, { detectsFailures: true }, (lateMs) =>
+      this.tickAtMultipleOf(options.tick(lateMs) ? busyMs : idleMs),
+    )
   }
 
   /** Starts the ticker, or brings its next tick forward to the busy interval. */
   wake(): void {
-    this.schedule(this.options.busyMs)
+    this.tickAtMultipleOf(this.options.busyMs)
   }
 
-  stop(): void {
-    this.stopped = true
-    this.timer?.cancel()
-  }
-
-  private schedule(everyMs: number): void {
-    const { clock, busyMs, idleMs } = this.options
-    const nowMs = clock.monotonic()
+  private tickAtMultipleOf(intervalMs: number): void {
+    const { scope, busyMs } = this.options
     // The margin keeps a late tick from being followed immediately by another.
-    const dueMs = Math.ceil((nowMs + busyMs / 2) / everyMs) * everyMs
-    if (this.stopped || dueMs >= this.dueMs) return
-    this.timer?.cancel()
-    this.dueMs = dueMs
-    this.timer = afterPendingIo(clock, dueMs - nowMs, () => {
-      this.dueMs = Number.POSITIVE_INFINITY
-      this.schedule(this.options.tick(clock.monotonic() - dueMs) ? busyMs : idleMs)
-    })
+    const earliestMs = scope.clock.monotonic() + busyMs / 2
+    this.task.runBy(Math.ceil(earliestMs / intervalMs) * intervalMs)
   }
 }

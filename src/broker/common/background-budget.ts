@@ -1,6 +1,8 @@
 // Runs the budget for background work (core/budget) on a clock: it samples the event loop's delay
 // while clients write, and wakes the steps that wait. An idle broker has no timer here.
 
+import { PeriodicTask } from '../../base/periodic-task.ts'
+import { Scope } from '../../base/scope.ts'
 import { WORK_KINDS, type WorkCaps, type WorkKind } from '../../core/budget/kinds.ts'
 import { BUDGET_WINDOW_MS } from '../../core/budget/timings.ts'
 import { WorkBudget } from '../../core/budget/work-budget.ts'
@@ -25,14 +27,16 @@ export class BackgroundBudget implements StoreBudget {
   catchUpMinRate: number = CATCH_UP_MIN_DEFAULT
   private readonly clock: Clock
   private readonly core = new WorkBudget<WaitingStep>()
-  private sampler: Timer | undefined
+  private readonly sampler: PeriodicTask
   private windowEndMs = 0
   private waker: Timer | undefined
   private wakeMs = Infinity
-  private stopped = false
+  private readonly scope: Scope
 
   constructor({ clock, metrics }: { readonly clock: Clock; readonly metrics: Metrics }) {
     this.clock = clock
+    this.scope = new Scope(clock)
+    this.sampler = new PeriodicTask(this.scope, {}, (lateMs) => this.sample(lateMs))
     exportBudget(metrics, this.core)
   }
 
@@ -92,11 +96,11 @@ export class BackgroundBudget implements StoreBudget {
 
   onAppend(bytes: number): void {
     this.core.onAppend(bytes)
-    if (this.sampler !== undefined || this.stopped) return
+    if (!this.sampler.isPaused) return
     const nowMs = this.clock.monotonic()
     this.core.beginWindow(nowMs)
     this.windowEndMs = nowMs + BUDGET_WINDOW_MS
-    this.scheduleSample(nowMs)
+    this.sampler.runWithin(SAMPLE_MS)
   }
 
   onWalSync(ms: number): void {
@@ -105,9 +109,7 @@ export class BackgroundBudget implements StoreBudget {
 
   /** Lets all work go on, now and later. */
   stop(): void {
-    this.stopped = true
-    this.sampler?.cancel()
-    this.waker?.cancel()
+    void this.scope.stop()
     for (const { waiting } of Object.values(this.core.queues)) {
       for (const step of waiting) step.resume()
       waiting.clear()
@@ -116,7 +118,7 @@ export class BackgroundBudget implements StoreBudget {
 
   /** Returns the function that abandons the wait, or undefined if there is no wait. */
   private enqueue(kind: WorkKind, step: WaitingStep): (() => void) | undefined {
-    if (this.stopped || this.core.add(kind, step, this.clock.monotonic())) return undefined
+    if (this.scope.stopped || this.core.add(kind, step, this.clock.monotonic())) return undefined
     this.scheduleWake()
     return () => {
       if (this.core.queues[kind].remove(step, this.clock.monotonic())) this.scheduleWake()
@@ -125,27 +127,25 @@ export class BackgroundBudget implements StoreBudget {
 
   private scheduleWake(): void {
     const { dueMs } = this.core
-    if (this.stopped || (dueMs >= this.wakeMs && dueMs < Infinity)) return
+    if (dueMs >= this.wakeMs && dueMs < Infinity) return
     this.waker?.cancel()
     this.wakeMs = dueMs
     if (dueMs === Infinity) return
-    this.waker = this.clock.after(Math.max(1, Math.ceil(dueMs - this.clock.monotonic())), () => {
+    this.waker = this.scope.after(Math.max(1, Math.ceil(dueMs - this.clock.monotonic())), () => {
       this.wakeMs = Infinity
       for (const step of this.core.takeDue(this.clock.monotonic())) step.resume()
       this.scheduleWake()
     })
   }
 
-  private scheduleSample(fromMs: number): void {
-    this.sampler = this.clock.after(SAMPLE_MS, () => {
-      const nowMs = this.clock.monotonic()
-      this.sampler = undefined
-      this.core.onLoopDelay(Math.max(0, nowMs - fromMs - SAMPLE_MS))
-      if (nowMs < this.windowEndMs) return this.scheduleSample(nowMs)
-      this.windowEndMs = nowMs + BUDGET_WINDOW_MS
-      if (this.core.endWindow(nowMs)) this.scheduleSample(nowMs)
-      this.scheduleWake()
-    })
+  /** Measures the delay of the event loop, for as long as clients write. */
+  private sample(lateMs: number): void {
+    const nowMs = this.clock.monotonic()
+    this.core.onLoopDelay(Math.max(0, lateMs))
+    if (nowMs < this.windowEndMs) return this.sampler.runWithin(SAMPLE_MS)
+    this.windowEndMs = nowMs + BUDGET_WINDOW_MS
+    if (this.core.endWindow(nowMs)) this.sampler.runWithin(SAMPLE_MS)
+    this.scheduleWake()
   }
 }
 

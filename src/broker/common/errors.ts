@@ -1,4 +1,5 @@
 import { EastGuardError, messageOf } from '../../base/errors.ts'
+import type { Scope } from '../../base/scope.ts'
 import { DiskError } from '../../ports/disk.ts'
 
 /** Converts any thrown value to the error reported to clients. */
@@ -14,6 +15,10 @@ export function toEastGuardError(error: unknown): EastGuardError {
 
 export function brokerStopping(): EastGuardError {
   return new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+}
+
+export function throwIfStopped(scope: Scope): void {
+  if (scope.stopped) throw brokerStopping()
 }
 
 export function outdatedChange(): EastGuardError {

@@ -2,6 +2,7 @@
 // partition.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import { PeriodicTask } from '../../base/periodic-task.ts'
 import { firstDirtyOffset } from '../../core/metadata/compaction.ts'
 import { lastSegment } from '../../core/metadata/topic.ts'
 import type { Topic } from '../../core/metadata/types.ts'
@@ -16,7 +17,6 @@ import { compactionLagLimit, isCompacted, MIB } from '../../model/topic/policy.t
 import { TRANSACTIONS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
-import { PacedTask } from '../common/background-budget.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
@@ -81,13 +81,20 @@ export class Compactor {
   private readonly completed: Counter
   private draining = false
   private job: Job | undefined
-  private timer: Timer | undefined
+  private readonly checker: PeriodicTask
 
   constructor(
     options: BrokerOptions,
     parts: Pick<
       JobDeps,
-      'control' | 'memory' | 'metadata' | 'offloaded' | 'outcomes' | 'ports' | 'wallClocks'
+      | 'control'
+      | 'memory'
+      | 'metadata'
+      | 'offloaded'
+      | 'outcomes'
+      | 'ports'
+      | 'scope'
+      | 'wallClocks'
     >,
     context: RangeContext,
     runtimes: TopicRuntimes,
@@ -95,14 +102,14 @@ export class Compactor {
   ) {
     const { memoryBytes } = options.compaction ?? DEFAULTS
     const { clock, metrics } = parts.ports
-    const task = new PacedTask(clock, context.budget, 'compaction')
-    const replica = new CompactionReplica(context, calls, task)
-    const worker = new OnDemandWorker(clock, parts.ports.compactionWorker)
+    const { scope } = parts
+    const replica = new CompactionReplica(context, calls, scope)
+    const worker = new OnDemandWorker(scope, parts.ports.compactionWorker)
     this.deps = {
       ...parts,
       runtimes,
       calls,
-      task,
+      budget: context.budget,
       replica,
       worker,
       buffer: new ChunkBuffer(),
@@ -110,6 +117,14 @@ export class Compactor {
     }
     this.options = options
     this.runtimes = runtimes
+    const schedule = {
+      intervalMs: options.retentionCheckMs,
+      repeatWhile: () => this.topics.size > 0,
+    }
+    this.checker = new PeriodicTask(scope, schedule, () => {
+      for (const topicId of this.topics.keys()) this.queue.add(topicId)
+      void this.drain()
+    })
     this.completed = metrics.counter('eastguard_compactions_total', 'Completed compaction jobs')
     metrics.gauge(
       'eastguard_compactions_failing',
@@ -146,15 +161,8 @@ export class Compactor {
       return
     }
     if (!this.topics.has(topicId)) this.topics.set(topicId, { requested: [], failures: new Map() })
-    this.schedule()
+    this.checker.start()
     if (this.watchLag(topicId) <= 0) this.checkSoon(topicId)
-  }
-
-  stop(): Promise<void> {
-    this.timer?.cancel()
-    for (const { lagTimer } of this.topics.values()) lagTimer?.cancel()
-    this.deps.task.stop()
-    return this.deps.worker.stop()
   }
 
   private topic(topicId: TopicId): Topic | undefined {
@@ -185,7 +193,7 @@ export class Compactor {
    */
   private watchLag(topicId: TopicId): number {
     const [topic, tracked] = [this.topic(topicId), this.topics.get(topicId)]
-    if (topic === undefined || tracked === undefined || this.deps.task.stopped) return Infinity
+    if (topic === undefined || tracked === undefined || this.deps.scope.stopped) return Infinity
     tracked.lagTimer?.cancel()
     tracked.missedAtMs = Infinity
     if (compactionLagLimit(topic.policy) === Infinity) return Infinity
@@ -197,28 +205,19 @@ export class Compactor {
     const { dueInMs, missedInMs } = lagDeadline(topic, ranges, this.now())
     tracked.missedAtMs = clock.monotonic() + missedInMs
     if (dueInMs < this.options.retentionCheckMs)
-      tracked.lagTimer = clock.after(dueInMs > 0 ? dueInMs : RETRY_MS, () =>
+      tracked.lagTimer = this.deps.scope.after(dueInMs > 0 ? dueInMs : RETRY_MS, () =>
         this.checkSoon(topicId),
       )
     return dueInMs
   }
 
-  private schedule(): void {
-    this.timer ??= this.deps.ports.clock.after(this.options.retentionCheckMs, () => {
-      this.timer = undefined
-      for (const topicId of this.topics.keys()) this.queue.add(topicId)
-      void this.drain()
-      if (this.topics.size > 0) this.schedule()
-    })
-  }
-
   private async drain(): Promise<void> {
     if (this.draining) return
     this.draining = true
-    const { task, ports } = this.deps
+    const { scope, ports } = this.deps
     for (const topicId of this.queue) {
-      await task.sleep(0)
-      if (task.stopped) return
+      await scope.sleep(0)
+      if (scope.stopped) return
       this.queue.delete(topicId)
       await this.check(topicId).catch((err: unknown) => {
         ports.log.info('a compaction check failed and will be repeated', { topicId, err })
@@ -256,7 +255,7 @@ export class Compactor {
       const isTaken = plan.topic.compaction?.jobs.some((job) => overlap(job, plan)) ?? false
       if (isTaken || this.deps.ports.clock.monotonic() < retryAtMs) continue
       await this.run(plan, tracked)
-      if (this.deps.task.stopped) return
+      if (this.deps.scope.stopped) return
       await this.abortOrphans(topicId)
     }
   }
@@ -304,7 +303,7 @@ export class Compactor {
         bytesAfter: this.job.bytesWritten,
       })
     } catch (thrown) {
-      if (this.deps.task.stopped) return
+      if (this.deps.scope.stopped) return
       const error = toEastGuardError(thrown)
       const isAlert = needsOperator(error)
       if (isAlert)

@@ -1,6 +1,7 @@
 // Runs one plan: reserves generation numbers, writes the outputs and commits the switch.
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { CompactedSegment, Replacement } from '../../core/metadata/commands.ts'
 import {
   checkpointOf,
@@ -22,7 +23,7 @@ import { isLost, OFFSET_GAP } from '../../model/segment/lost.ts'
 import { type CleanerCheckpoint, partitionsOf } from '../../model/topic/compaction.ts'
 import { isCompacted } from '../../model/topic/policy.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
-import type { PacedTask } from '../common/background-budget.ts'
+import type { BackgroundBudget } from '../common/background-budget.ts'
 import type { FilterRequest, FilterResponse, FilterState } from '../common/filter-messages.ts'
 import type { TransactionOutcomes } from '../forwarding/transaction-outcomes.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
@@ -55,7 +56,8 @@ export interface JobDeps extends Uses<'ports' | 'wallClocks' | 'metadata' | 'run
   readonly control: Pick<CoordinatorClient, 'degradedBrokers'>
   readonly outcomes: TransactionOutcomes
   readonly offloaded: OffloadedReads
-  readonly task: PacedTask
+  readonly scope: Scope
+  readonly budget: BackgroundBudget
   readonly replica: CompactionReplica
   readonly worker: OnDemandWorker<FilterRequest, FilterResponse>
   readonly buffer: ChunkBuffer
@@ -319,16 +321,16 @@ export class Job {
   /** Applies the rate limit, and throws if the job can no longer commit. */
   private async pause(bytesRead: number): Promise<void> {
     this.addProgress(bytesRead)
-    await this.deps.task.afterStep(bytesRead)
+    await this.deps.scope.wait(this.deps.budget.afterStep('compaction', bytesRead))
     this.currentTopic()
   }
 
   /** Throws if the job can no longer commit. */
   private currentTopic(): Topic {
-    const { task, metadata } = this.deps
+    const { scope, metadata } = this.deps
     const topic = ifPresent(metadata.topic(this.plan.topic.topicId))
     const isListed = topic?.compaction?.jobs.some((job) => job.generation === this.generation)
-    if (task.stopped || topic === undefined || isListed !== true || !isCompacted(topic.policy)) {
+    if (scope.stopped || topic === undefined || isListed !== true || !isCompacted(topic.policy)) {
       throw new EastGuardError('METADATA_CONFLICT', 'the job was cancelled')
     }
     if (!this.members.every((node) => this.isMember(node))) throw replicaLeft()

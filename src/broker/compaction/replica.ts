@@ -1,12 +1,12 @@
 // A replica's part in a job: it serves inputs, and stores and verifies outputs.
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { Scope } from '../../base/scope.ts'
 import { isObsolete, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
-import type { PacedTask } from '../common/background-budget.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import { isPastForcedEnd } from '../range/segment-sealer.ts'
@@ -20,19 +20,19 @@ import {
   WRITE_OUTPUT,
 } from './methods.ts'
 
-type ReplicaDeps = Pick<RangeContext, 'store' | 'metadata' | 'damaged'>
+type ReplicaDeps = Pick<RangeContext, 'budget' | 'store' | 'metadata' | 'damaged'>
 
 const CAPACITY_POLL_MS = 20
 
 export class CompactionReplica {
   private readonly context: ReplicaDeps
-  private readonly task: PacedTask
+  private readonly scope: Scope
   /** The outputs that were started in this boot. */
   private readonly outputs = new WeakSet<SegmentLog>()
 
-  constructor(context: ReplicaDeps, calls: PeerCalls, task: PacedTask) {
+  constructor(context: ReplicaDeps, calls: PeerCalls, scope: Scope) {
     this.context = context
-    this.task = task
+    this.scope = scope
     calls.register(READ_INPUT, async (at) => {
       const entries = await this.read(at)
       await this.afterStep(entriesBytes(entries))
@@ -74,7 +74,7 @@ export class CompactionReplica {
         )
         return await this.afterStep(entriesBytes(entries))
       }
-      await this.task.sleep(CAPACITY_POLL_MS)
+      await this.scope.sleep(CAPACITY_POLL_MS)
     }
   }
 
@@ -85,7 +85,7 @@ export class CompactionReplica {
       topic === undefined ||
       isObsolete(topic, key) ||
       store.find(key) !== undefined ||
-      this.task.stopped
+      this.scope.stopped
     )
       throw notStored(key)
     const log = store.create(key, { durable: () => {} })
@@ -104,12 +104,12 @@ export class CompactionReplica {
   }
 
   private afterStep(bytes: number): Promise<void> {
-    return this.task.afterStep(bytes, 'compaction_replica')
+    return this.scope.wait(this.context.budget.afterStep('compaction_replica', bytes))
   }
 
   private output(key: SegmentKey): SegmentLog {
     const log = this.context.store.find(key)
-    if (log === undefined || !this.outputs.has(log) || this.task.stopped) throw notStored(key)
+    if (log === undefined || !this.outputs.has(log) || this.scope.stopped) throw notStored(key)
     return log
   }
 }

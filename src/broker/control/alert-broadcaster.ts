@@ -1,9 +1,8 @@
 // Broadcasts unresolved range faults so that every broker reports the same cluster health. No
 // decision depends on them. Alerts are repeated while active and cleared with one empty list.
 
+import { repeat } from '../../base/periodic-task.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Timer } from '../../ports/clock.ts'
-import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import type { ControlOptions, RangeAlert } from '../coordinator/types.ts'
 import type { MessageBatcher } from './message-batcher.ts'
 
@@ -26,7 +25,6 @@ export class AlertBroadcaster {
   private readonly own: () => readonly RangeAlert[]
   private readonly byNode = new Map<NodeId, PeerAlerts>()
   private hadAlerts = false
-  private timer: Timer
 
   constructor(
     options: ControlOptions,
@@ -36,7 +34,10 @@ export class AlertBroadcaster {
     this.options = options
     this.send = send
     this.own = own
-    this.timer = this.arm()
+    repeat(options.scope, { intervalMs: EVERY_MS, aligned: true }, () => {
+      this.forgetOld()
+      this.broadcast()
+    })
   }
 
   /** All active alerts, local ones first. */
@@ -52,22 +53,9 @@ export class AlertBroadcaster {
     this.byNode.set(from, { alerts, atMs: this.options.ports.clock.monotonic() })
   }
 
-  stop(): void {
-    this.timer.cancel()
-  }
-
   private forgetOld(): void {
     const now = this.options.ports.clock.monotonic()
     for (const [node, { atMs }] of this.byNode) if (now - atMs >= TTL_MS) this.byNode.delete(node)
-  }
-
-  private arm(): Timer {
-    const { clock } = this.options.ports
-    return clock.after(msUntilAlignedTick(clock, EVERY_MS), () => {
-      this.timer = this.arm()
-      this.forgetOld()
-      this.broadcast()
-    })
   }
 
   private broadcast(): void {

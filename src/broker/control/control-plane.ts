@@ -42,13 +42,12 @@ export class ControlPlane implements CoordinatorClient {
   private readonly requestHandler: CoordinatorRequestHandler
   private readonly coordinator: Coordinator
   private readonly alertBroadcaster: AlertBroadcaster
-  private stopped = false
 
   constructor(options: ControlOptions) {
-    const { ports, nodeId } = options
+    const { scope, nodeId } = options
     this.options = options
     this.batcher = new MessageBatcher({
-      clock: ports.clock,
+      scope,
       nodeId,
       send: (to, messages) => options.send(to, messages),
       receive: (from, messages) => this.receive(from, messages),
@@ -128,7 +127,7 @@ export class ControlPlane implements CoordinatorClient {
   /** Dispatches segment messages and ignores metadata shard messages. */
   receive(from: NodeId, messages: readonly PeerMessage[]): void {
     for (const message of messages) {
-      if (this.stopped) return
+      if (this.options.scope.stopped) return
       if (!('shard' in message || isHeartbeatMessage(message))) this.dispatch(from, message)
     }
   }
@@ -179,7 +178,7 @@ export class ControlPlane implements CoordinatorClient {
     let left = this.countOpen()
     let movedMs = startMs
     this.leases.drain()
-    while (!this.stopped && left > 0 && this.liveOnOtherServers().length > 0) {
+    while (!this.options.scope.stopped && left > 0 && this.liveOnOtherServers().length > 0) {
       const now = clock.monotonic()
       if (now - startMs >= withinMs) return
       if (now - movedMs >= DRAIN_STALL_MS && this.countOpen(this.countEligibleServers()) === 0)
@@ -234,13 +233,5 @@ export class ControlPlane implements CoordinatorClient {
   loadOf(node: NodeId): NodeLoad {
     const { held, led } = this.coordinator.placer.cluster.of(node)
     return { held, led }
-  }
-
-  stop(): void {
-    this.stopped = true
-    this.leases.stop()
-    this.coordinator.stop()
-    this.alertBroadcaster.stop()
-    this.batcher.stop()
   }
 }

@@ -58,13 +58,11 @@ export class LeaseRenewer {
   private seq: number
   private readonly idleMs: number
   private readonly ticker: AdaptiveTicker
-  private stopped = false
   /** A producer is blocked and the coordinator has not been notified yet. */
   private urgent = false
   private lastRequestMs = Number.NEGATIVE_INFINITY
   /** Shards in which this broker may lead its first segment now. */
   private readonly fresh = new Set<number>()
-  private readonly unlisten: () => void
   private roundScheduled = false
   private draining = false
   private coordinators = 0
@@ -75,24 +73,16 @@ export class LeaseRenewer {
     this.send = send
     this.table = new LeaseTable(options.timing.leaseTtlMs)
     this.seq = Math.floor(options.ports.random.float() * FIRST_SEQ_MAX)
-    this.unlisten = options.metadata.onChange((_, shard) => this.onShardChanged(shard))
+    options.scope.onStop(options.metadata.onChange((_, shard) => this.onShardChanged(shard)))
     this.idleMs = idleIntervalMs(options)
     this.ticker = new AdaptiveTicker({
-      clock: options.ports.clock,
+      scope: options.scope,
       busyMs: options.leaseSyncMs,
       idleMs: Math.min(this.idleMs, 2 * options.leaseSyncMs),
       tick: () => this.round(),
     })
     this.ticker.wake()
-    options.ports.clock.nextTurn(() => {
-      if (!this.stopped) this.round()
-    })
-  }
-
-  stop(): void {
-    this.stopped = true
-    this.ticker.stop()
-    this.unlisten()
+    options.scope.nextTurn(() => this.round())
   }
 
   /** Cached by key identity, because it runs for every batch. */
@@ -130,11 +120,10 @@ export class LeaseRenewer {
   }
 
   private scheduleRound(): void {
-    if (this.roundScheduled || this.stopped) return
+    if (this.roundScheduled) return
     this.roundScheduled = true
-    this.options.ports.clock.nextTurn(() => {
+    this.options.scope.nextTurn(() => {
       this.roundScheduled = false
-      if (this.stopped) return
       if (this.urgent) this.round()
       else this.requestFresh()
     })

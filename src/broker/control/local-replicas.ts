@@ -2,6 +2,7 @@
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
+import type { Scope } from '../../base/scope.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
@@ -11,7 +12,6 @@ import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import { contentsOf } from '../../storage/segment/digest.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { RangeRate, ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
-import { PacedTask } from '../common/background-budget.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
 import type { RangeContext } from '../range/context.ts'
 import { RangeFollower } from '../range/follower.ts'
@@ -45,7 +45,7 @@ export interface LocalReplicasOptions {
   readonly boot: number
   /** Returns the shard with its locally applied index. */
   shardAt(shard: number): ShardAt
-  stopped(): boolean
+  readonly scope: Scope
 }
 
 export class LocalReplicas implements Replicas {
@@ -53,13 +53,11 @@ export class LocalReplicas implements Replicas {
   private readonly digesting = new PrioritySemaphore(DIGESTS_MAX)
   /** For entries that no flush has hashed yet. A restart seals many such segments at once. */
   private readonly hashing = new PrioritySemaphore(1)
-  private readonly task: PacedTask
   private blocksDigested = 0
   private readonly answered = new WeakSet<SegmentLog>()
 
   constructor(options: LocalReplicasOptions) {
     this.options = options
-    this.task = new PacedTask(options.context.clock, options.context.budget, 'digest')
   }
 
   /** The local replica whose open segment is `key`, if any. */
@@ -152,7 +150,7 @@ export class LocalReplicas implements Replicas {
   /** After a failure, the read that follows gives the answer. */
   private async knownDigest(log: SegmentLog): Promise<string | undefined> {
     const paced = (): Promise<string | undefined> =>
-      log.knownDigest((bytes) => this.task.afterStep(bytes, 'flush'))
+      log.knownDigest((bytes) => this.afterStep('flush', bytes))
     const known = log.bytes <= TINY_SEGMENT_BYTES_MAX ? log.knownDigest() : this.hashing.run(paced)
     const digest = await known.catch((error: unknown) => {
       if (!(error instanceof EastGuardError)) throw error
@@ -164,14 +162,17 @@ export class LocalReplicas implements Replicas {
 
   private async computeDigest(key: SegmentKey): Promise<InspectAnswer> {
     // Check again: the wait for the semaphore may have been long.
-    if (this.options.stopped()) throw new EastGuardError('NOT_READY', 'the broker is shutting down')
+    if (this.options.scope.stopped)
+      throw new EastGuardError('NOT_READY', 'the broker is shutting down')
     const found = this.inspectWithoutReading(key)
     if ('kind' in found) return found
     try {
       const digest = await found.digest(
         () => this.blocksDigested++,
         (bytes) =>
-          found.bytes <= TINY_SEGMENT_BYTES_MAX ? Promise.resolve() : this.task.afterStep(bytes),
+          found.bytes <= TINY_SEGMENT_BYTES_MAX
+            ? Promise.resolve()
+            : this.afterStep('digest', bytes),
       )
       return { kind: 'whole', digest, bytes: found.bytes }
     } catch (error) {
@@ -244,6 +245,11 @@ export class LocalReplicas implements Replicas {
       ? [...among].filter((shard) => replicaIndex.leadsIn(shard))
       : [...replicaIndex.shards]
     return shards.map((shard) => this.options.shardAt(shard))
+  }
+
+  private afterStep(kind: 'digest' | 'flush', bytes: number): Promise<void> {
+    const { scope, context } = this.options
+    return scope.wait(context.budget.afterStep(kind, bytes))
   }
 }
 

@@ -2,12 +2,12 @@
 // looped back, so local and remote replicas are handled alike.
 
 import { appendTo } from '../../base/collections/maps.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Clock } from '../../ports/clock.ts'
 import type { SegmentMessage } from '../../wire/peer/segments.ts'
 
 export interface MessageBatcherOptions {
-  readonly clock: Pick<Clock, 'nextTurn'>
+  readonly scope: Scope
   readonly nodeId: NodeId
   /** Sends to a peer, best effort. */
   send(to: NodeId, messages: readonly SegmentMessage[]): void
@@ -19,7 +19,6 @@ export class MessageBatcher {
   private readonly options: MessageBatcherOptions
   private outgoing = new Map<NodeId, SegmentMessage[]>()
   private scheduled = false
-  private stopped = false
 
   constructor(options: MessageBatcherOptions) {
     this.options = options
@@ -29,21 +28,16 @@ export class MessageBatcher {
     appendTo(this.outgoing, to, message)
     if (this.scheduled) return
     this.scheduled = true
-    this.options.clock.nextTurn(() => this.deliver())
+    this.options.scope.nextTurn(() => this.deliver())
   }
 
   private deliver(): void {
     this.scheduled = false
-    if (this.stopped) return
     const { outgoing, options } = this
     this.outgoing = new Map()
     for (const [to, messages] of outgoing) {
       if (to === options.nodeId) options.receive(to, messages)
       else options.send(to, messages)
     }
-  }
-
-  stop(): void {
-    this.stopped = true
   }
 }

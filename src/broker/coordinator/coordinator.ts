@@ -90,7 +90,6 @@ export class Coordinator {
   private readonly unscanned = new Set<LedShard>()
   /** Brokers that report a stalled disk. */
   private readonly stuck = new Set<NodeId>()
-  private readonly unlisten: readonly (() => void)[]
   private readonly ticker: AdaptiveTicker
   private checkedPeriod = -1
   private overloadEndMs = Number.NEGATIVE_INFINITY
@@ -99,12 +98,12 @@ export class Coordinator {
   private lostBrokers: ReadonlySet<NodeId> = new Set()
 
   constructor(options: ControlOptions, send: (to: NodeId, message: SegmentMessage) => void) {
-    const { ports, metadata, timing } = options
+    const { scope, ports, metadata, timing } = options
     this.options = options
     this.send = send
     this.grantor = new LeaseGrantor(timing)
     this.ticker = new AdaptiveTicker({
-      clock: ports.clock,
+      scope,
       busyMs: this.tickMs,
       idleMs: this.tickMs * IDLE_TICKS,
       tick: (lateMs) => this.tick(lateMs),
@@ -145,6 +144,9 @@ export class Coordinator {
       candidatesOf: forAny('sealed'),
       perform: (task, effect) => effects.sealed(task, effect),
     })
+    scope.onStop(() => {
+      for (const led of Array.from(this.led.values())) this.dropShard(led)
+    })
     this.resizer = new Resizer(options, {
       send,
       candidatesOf: forAny('open'),
@@ -157,13 +159,13 @@ export class Coordinator {
     const coordinates = (topicId: TopicId): boolean => this.ledOfTopic(topicId) !== undefined
     this.autoscaler = new Autoscaler(options, this.resizer, this.placer.work, coordinates)
     this.pendingSplits = new PendingSplits(options, this.resizer, coordinates)
-    this.unlisten = [
-      metadata.onChange((changed, shard) => this.onMetadataChanged(changed, shard)),
+    scope.onStop(metadata.onChange((changed, shard) => this.onMetadataChanged(changed, shard)))
+    scope.onStop(
       options.degraded.onChange(() => {
         this.brokers.stableSinceMs = this.now
         this.brokersChanged()
       }),
-    ]
+    )
     this.registerGauges()
     this.ticker.wake()
   }
@@ -229,13 +231,6 @@ export class Coordinator {
   /** Undefined if this broker does not coordinate the topic. */
   resize(topic: Topic, request: ResizeRequest): Promise<readonly number[]> | undefined {
     return this.ledOfTopic(topic.topicId) && this.resizer.run(topic, request)
-  }
-
-  stop(): void {
-    this.resizer.stop()
-    this.ticker.stop()
-    for (const unlisten of this.unlisten) unlisten()
-    for (const led of Array.from(this.led.values())) this.dropShard(led)
   }
 
   // Time.

@@ -1,5 +1,6 @@
 // Dependencies of the coordinator and the control plane.
 
+import type { Scope } from '../../base/scope.ts'
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { RingNode } from '../../model/cluster/ring.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -31,6 +32,7 @@ export interface SeenBroker extends RingNode {
 type ControlPorts = Pick<BrokerPorts, 'clock' | 'random' | 'log' | 'metrics'>
 
 export interface ControlOptions {
+  readonly scope: Scope
   readonly ports: ControlPorts
   readonly wallClocks: Pick<WallClocks, 'latest'>
   readonly nodeId: NodeId

@@ -5,6 +5,7 @@
 //   asking     something was slow: sends its report to a few peers, which answer with theirs
 //   degraded   goes on asking, probes its disk, and tells every broker once a second
 
+import type { Scope } from '../../base/scope.ts'
 import { Degradation } from '../../core/degradation/degradation.ts'
 import { isSuspect, showSlowness } from '../../core/degradation/slowness.ts'
 import type { DelayReport } from '../../model/cluster/delays.ts'
@@ -44,6 +45,7 @@ export interface Peer {
 }
 
 export interface DegradationMonitorOptions {
+  readonly scope: Scope
   readonly ports: Pick<BrokerPorts, 'clock' | 'log' | 'metrics'>
   readonly nodeId: NodeId
   /** `degraded_delay_ms`. With 0, this broker only follows the announcements of others. */
@@ -84,7 +86,6 @@ export class DegradationMonitor {
   private activeUntilMs = Number.NEGATIVE_INFINITY
   private askedUntilMs = Number.NEGATIVE_INFINITY
   private confirmingSinceMs = Number.NEGATIVE_INFINITY
-  private stopped = false
 
   constructor(options: DegradationMonitorOptions) {
     const { ports, floorMs } = options
@@ -108,7 +109,7 @@ export class DegradationMonitor {
       cpuMs: metrics.cpuMs?.() ?? 0,
     }))
     this.ticker = new AdaptiveTicker({
-      clock,
+      scope: options.scope,
       busyMs: TICK_MS,
       idleMs: IDLE_TICK_MS,
       tick: (lateMs) => this.tick(Math.max(0, lateMs)),
@@ -119,13 +120,8 @@ export class DegradationMonitor {
     this.ticker.wake()
   }
 
-  stop(): void {
-    this.stopped = true
-    this.ticker.stop()
-  }
-
   receive(from: NodeId, { evidence, isAsking, report }: BrokerDelays): void {
-    if (this.stopped || !this.options.isRegistered(from)) return
+    if (this.options.scope.stopped || !this.options.isRegistered(from)) return
     const { now } = this
     this.reports.set(from, { report, atMs: now })
     this.options.degraded.setSlow(from, evidence)

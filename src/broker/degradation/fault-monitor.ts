@@ -5,6 +5,7 @@
 // from both of them misses it.
 
 import * as s from '../../base/schema.ts'
+import type { Scope } from '../../base/scope.ts'
 import { sleep } from '../../base/timing.ts'
 import { Exclusion } from '../../core/degradation/exclusion.ts'
 import { OwnFaults } from '../../core/degradation/own-faults.ts'
@@ -30,6 +31,7 @@ const CHECKED_PEERS = 4
 export const CHECK_FAULTS = { name: 'faults.check', request: s.empty, response: FAULT_REPORT }
 
 export interface FaultMonitorOptions {
+  readonly scope: Scope
   readonly ports: Pick<BrokerPorts, 'clock' | 'log' | 'metrics'>
   readonly nodeId: NodeId
   /** A disk hangs once a sync has run for this long. */
@@ -67,17 +69,17 @@ export class FaultMonitor {
   private announceUntilMs = Number.NEGATIVE_INFINITY
   /** When this process started, or last ended a stall. */
   private resumedAtMs: number
-  private stopped = false
 
   constructor(options: FaultMonitorOptions) {
-    const { clock, metrics } = options.ports
+    const { scope } = options
+    const { metrics } = options.ports
     this.options = options
     this.resumedAtMs = this.now
     this.own = new OwnFaults(options.hungMs)
-    this.prober = new LinkProber(clock, options.calls, (to, message) => options.send(to, message))
+    this.prober = new LinkProber(scope, options.calls, (to, message) => options.send(to, message))
     options.calls.register(CHECK_FAULTS, () => this.check())
     const tick = (lateMs: number): boolean => this.tick(lateMs)
-    this.ticker = new AdaptiveTicker({ clock, busyMs: TICK_MS, idleMs: ANNOUNCE_MS, tick })
+    this.ticker = new AdaptiveTicker({ scope, busyMs: TICK_MS, idleMs: ANNOUNCE_MS, tick })
     metrics.gauge('eastguard_disk_hung', 'Whether a sync of this broker does not return', () =>
       Number(this.own.report().disk === 'hung'),
     )
@@ -89,14 +91,8 @@ export class FaultMonitor {
     this.ticker.wake()
   }
 
-  stop(): void {
-    this.stopped = true
-    this.ticker.stop()
-    this.prober.stop()
-  }
-
   receive(from: NodeId, message: BrokerFaults | LinkProbe): void {
-    if (this.stopped) return
+    if (this.options.scope.stopped) return
     if (message.kind === 'link-probe') return this.prober.receive(message)
     const before = this.reports.get(from)?.report ?? NO_REPORT
     this.reports.set(from, { report: message.report, atMs: this.now })

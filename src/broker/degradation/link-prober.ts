@@ -4,9 +4,9 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { PeerPort } from '../../model/cluster/faults.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Clock } from '../../ports/clock.ts'
 import type { LinkProbe } from '../../wire/peer/segments.ts'
 import type { PeerMessage } from '../../wire/peer/shards.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
@@ -26,21 +26,24 @@ export function answersToProbes(messages: readonly PeerMessage[]): readonly Link
 }
 
 export class LinkProber {
-  private readonly clock: Clock
+  private readonly scope: Scope
   private readonly calls: Pick<PeerCalls, 'call'>
   private readonly send: (to: NodeId, message: LinkProbe) => void
   private readonly waiting = new Map<number, (isAnswered: boolean) => void>()
   private nextId = 0
 
   constructor(
-    clock: Clock,
+    scope: Scope,
     calls: Pick<PeerCalls, 'call' | 'register'>,
     send: (to: NodeId, message: LinkProbe) => void,
   ) {
-    this.clock = clock
+    this.scope = scope
     this.calls = calls
     this.send = send
     calls.register(ECHO, () => PADDING)
+    scope.onStop(() => {
+      for (const settle of this.waiting.values()) settle(false)
+    })
   }
 
   /** Resolves with the ports that did not answer. */
@@ -53,10 +56,6 @@ export class LinkProber {
     if (isAnswer) this.waiting.get(id)?.(true)
   }
 
-  stop(): void {
-    for (const settle of this.waiting.values()) settle(false)
-  }
-
   private clusterPort(node: NodeId): Promise<boolean> {
     const id = this.nextId++
     return new Promise((resolve) => {
@@ -65,7 +64,7 @@ export class LinkProber {
         this.waiting.delete(id)
         resolve(isAnswered)
       }
-      const timer = this.clock.after(PROBE_TIMEOUT_MS, () => settle(false))
+      const timer = this.scope.after(PROBE_TIMEOUT_MS, () => settle(false))
       this.waiting.set(id, settle)
       this.send(node, { kind: 'link-probe', id, isAnswer: false })
     })

@@ -5,6 +5,8 @@ import { utf8 } from '../../base/bytes.ts'
 import { appendTo } from '../../base/collections/maps.ts'
 import { ByteWriter } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { repeat } from '../../base/periodic-task.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { GroupState } from '../../core/group/group-state.ts'
 import { GROUPS_SECTION, type GroupTable } from '../../core/group/group-table.ts'
 import { HeartbeatAges } from '../../core/group/heartbeat-ages.ts'
@@ -22,9 +24,7 @@ import type { GroupMember } from '../../model/group/summary.ts'
 import { GROUP_WATCH_MS, MEMBER_RECONNECT_MS } from '../../model/group/timings.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import { ASSIGNMENTS_TOPIC, groupPartition } from '../../model/topic/system-topics.ts'
-import type { Timer } from '../../ports/clock.ts'
 import type { GroupsApi } from '../api/groups.ts'
-import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import { timeoutCounter } from '../common/timeouts.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
@@ -55,17 +55,16 @@ export class GroupService {
   private readonly watchers = new Map<string, Set<Watcher>>()
   /** By partition. */
   private readonly ages = Array.from({ length: SYSTEM_PARTITIONS }, () => new HeartbeatAges())
-  private timer: Timer
 
-  constructor(topics: SystemTopics, ports: BrokerPorts) {
+  constructor(scope: Scope, topics: SystemTopics, ports: BrokerPorts) {
     this.topics = topics
     this.ports = ports
-    this.timer = this.scheduleCheck()
-  }
-
-  stop(): void {
-    this.timer.cancel()
-    for (const watchers of this.watchers.values()) for (const { end } of watchers) end()
+    repeat(scope, { intervalMs: LEADING_CHECK_MS, aligned: true }, () =>
+      this.observeLedPartitions(),
+    )
+    scope.onStop(() => {
+      for (const watchers of this.watchers.values()) for (const { end } of watchers) end()
+    })
   }
 
   /** The members whose session has not timed out. Rejects with NOT_LEADER on other brokers. */
@@ -247,15 +246,12 @@ export class GroupService {
   }
 
   /** Dates the heartbeats from before a restart or fail-over, even if no request arrives. */
-  private scheduleCheck(): Timer {
+  private observeLedPartitions(): void {
     const { clock } = this.ports
-    return clock.after(msUntilAlignedTick(clock, LEADING_CHECK_MS), () => {
-      for (const [partition, ages] of this.ages.entries()) {
-        if (!this.topics.leads(ASSIGNMENTS_TOPIC, partition)) continue
-        ages.onLeading(clock.monotonic())
-        ages.observe(this.topics.firstOpenOffset(ASSIGNMENTS_TOPIC, partition), clock.monotonic())
-      }
-      this.timer = this.scheduleCheck()
-    })
+    for (const [partition, ages] of this.ages.entries()) {
+      if (!this.topics.leads(ASSIGNMENTS_TOPIC, partition)) continue
+      ages.onLeading(clock.monotonic())
+      ages.observe(this.topics.firstOpenOffset(ASSIGNMENTS_TOPIC, partition), clock.monotonic())
+    }
   }
 }

@@ -1,6 +1,7 @@
 // Lists the user topics of the whole cluster, without watching them. Complete shards are read from
 // the local metadata, and the others are gathered.
 
+import type { Scope } from '../../base/scope.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type HeldTopic, heldBy, type TopicSummary } from '../../model/topic/summary.ts'
@@ -38,10 +39,11 @@ export class TopicList {
   private last: Listing | undefined
   private building: Promise<Listing> | undefined
   private idleTimer: Timer | undefined
-  private isStopped = false
+  private readonly scope: Scope
 
-  constructor(deps: ListingDeps) {
+  constructor(scope: Scope, deps: ListingDeps) {
     const { metadata, calls, clock } = deps
+    this.scope = scope
     this.deps = deps
     this.index = new LocalIndex(metadata, clock)
     calls.register(SUMMARIES, (request) =>
@@ -91,11 +93,6 @@ export class TopicList {
     for (let shard = shardCount(metadata) - 1; shard >= 0; shard--)
       if (!metadata.isComplete(shard)) return false
     return true
-  }
-
-  stop(): void {
-    this.isStopped = true
-    this.idleTimer?.cancel()
   }
 
   private shards(): number[] {
@@ -170,10 +167,9 @@ export class TopicList {
       shards[shard] = { index: low, atMs: clock.monotonic() }
       this.listedUpTo.set(shard, high)
     }
-    if (this.isStopped) return { topics, shards }
     this.last = { topics, shards }
     this.idleTimer?.cancel()
-    this.idleTimer = clock.after(IDLE_MS, () => {
+    this.idleTimer = this.scope.after(IDLE_MS, () => {
       this.last = undefined
     })
     return this.last

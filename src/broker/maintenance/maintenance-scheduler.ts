@@ -1,6 +1,8 @@
 // Periodic tasks: produce request time-outs, segment rolls by age, and retention. A pass covers
 // the topics of which this broker leads a range, and yields to the event loop between batches.
 
+import { PeriodicTask, repeat } from '../../base/periodic-task.ts'
+import type { Scope } from '../../base/scope.ts'
 import { nextTurn } from '../../base/timing.ts'
 import { redundantSegments } from '../../core/metadata/empty-segments.ts'
 import { lastSegment } from '../../core/metadata/topic.ts'
@@ -8,7 +10,6 @@ import type { Topic } from '../../core/metadata/types.ts'
 import { serverOfPeer } from '../../model/cluster/servers.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { retentionLimits } from '../../model/topic/policy.ts'
-import type { Timer } from '../../ports/clock.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import type { ClusterTime, WallClocks } from '../common/wall-clocks.ts'
 import type { RangeContext } from '../range/context.ts'
@@ -24,14 +25,7 @@ const EMPTY_SEGMENTS_MIN = 7
 
 type SchedulerDeps = Pick<
   RangeContext,
-  | 'clock'
-  | 'blockedLeaders'
-  | 'log'
-  | 'metadata'
-  | 'nodeId'
-  | 'partitionMeter'
-  | 'producerIdExpiryMs'
-  | 'store'
+  'clock' | 'blockedLeaders' | 'log' | 'metadata' | 'nodeId' | 'producerIdExpiryMs' | 'store'
 >
 
 type SchedulerOptions = Pick<BrokerOptions, 'retentionCheckMs' | 'others' | 'nodeId' | 'server'>
@@ -45,10 +39,6 @@ export class MaintenanceScheduler {
   private readonly wallClocks: WallClocks
   private readonly context: SchedulerDeps
   private readonly pauses: TopicPauses
-  private deadlineTimer: Timer | undefined
-  private passTimer: Timer | undefined
-  private passing: Promise<void> = Promise.resolve()
-  private stopped = false
 
   constructor(
     context: SchedulerDeps,
@@ -64,38 +54,29 @@ export class MaintenanceScheduler {
     this.context = context
   }
 
-  start(): void {
-    this.context.blockedLeaders.onFirst = () => this.scheduleDeadlineCheck()
-    this.schedulePass()
+  start(scope: Scope): void {
+    const { blockedLeaders, clock } = this.context
+    const whileQueued = {
+      intervalMs: DEADLINE_CHECK_MS,
+      repeatWhile: () => blockedLeaders.size > 0,
+    }
+    const deadlines = new PeriodicTask(scope, whileQueued, () =>
+      blockedLeaders.expire(clock.monotonic()),
+    )
+    blockedLeaders.onFirst = () => deadlines.start()
+    repeat(scope, { intervalMs: this.options.retentionCheckMs }, () =>
+      scope.track(this.pass(scope)),
+    )
   }
 
-  /** Checks deadlines periodically for as long as any produce request is queued. */
-  private scheduleDeadlineCheck(): void {
-    if (this.stopped) return
-    this.deadlineTimer ??= this.context.clock.after(DEADLINE_CHECK_MS, () => {
-      const now = this.context.clock.monotonic()
-      this.deadlineTimer = undefined
-      this.context.blockedLeaders.expire(now)
-      if (this.context.blockedLeaders.size > 0) this.scheduleDeadlineCheck()
-    })
-  }
-
-  private schedulePass(): void {
-    this.passTimer = this.context.clock.after(this.options.retentionCheckMs, () => {
-      this.passing = this.pass().then(() => {
-        if (!this.stopped) this.schedulePass()
-      })
-    })
-  }
-
-  private async pass(): Promise<void> {
+  private async pass(scope: Scope): Promise<void> {
     const { wallClocks } = this
     wallClocks.logSkew()
     const now = wallClocks.now(isAlone(this.context.metadata, this.options))
     let count = 0
     let keepsRecords = false
     for (const runtime of Array.from(this.runtimes.all())) {
-      if (this.stopped) return
+      if (scope.stopped) return
       if (this.leads(runtime)) await this.maintainTopic(runtime, now)
       keepsRecords ||= wallClocks.isHolding && hasHeldRecords(runtime, now)
       if (++count % TOPICS_PER_TURN === 0) await nextTurn(this.context.clock)
@@ -150,14 +131,6 @@ export class MaintenanceScheduler {
     if (policy.producerIdExpiryMs !== undefined || runtime.leaderOf(0) === undefined) return
     const { metadata, producerIdExpiryMs } = this.context
     await metadata.propose({ kind: 'AlterTopic', topicId, changes: { producerIdExpiryMs } })
-  }
-
-  async stop(): Promise<void> {
-    this.stopped = true
-    this.deadlineTimer?.cancel()
-    this.passTimer?.cancel()
-    this.context.partitionMeter.stop()
-    await this.passing
   }
 }
 

@@ -1,11 +1,11 @@
 // Periodic tasks: adapting replication to the size of the cluster, repairing the policy of system
 // topics, recording a lone broker's time, and expiring offsets.
 
+import { repeat } from '../../base/periodic-task.ts'
 import { nextTurn } from '../../base/timing.ts'
 import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import { systemPolicyRepair } from '../../model/topic/system-policy.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
-import type { Timer } from '../../ports/clock.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
 import { expireOffsets, expiryCheckMs } from '../groups/offset-expiry.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
@@ -18,15 +18,13 @@ import { isAlone } from './maintenance-scheduler.ts'
 const POLICY_CHECK_MS = 5000
 const CLOCK_RECORD_MS = 600_000
 
-interface Dependencies extends Uses<'options' | 'ports' | 'wallClocks' | 'metadata'> {
+interface Dependencies extends Uses<'scope' | 'options' | 'ports' | 'wallClocks' | 'metadata'> {
   readonly systemTopics: SystemTopics
   readonly offsets: OffsetCoordinator
 }
 
 export class SystemMaintenance {
   private readonly deps: Dependencies
-  private readonly timers = new Map<string, Timer>()
-  private stopped = false
 
   constructor(deps: Dependencies) {
     this.deps = deps
@@ -37,30 +35,21 @@ export class SystemMaintenance {
 
   start(): void {
     const topics = new AutoReplication(this.deps.metadata, this.deps.options)
-    this.repeat('adapting topic policies', POLICY_CHECK_MS, async () => {
+    this.every('adapting topic policies', POLICY_CHECK_MS, async () => {
       await this.repairSystemTopics()
       await this.adaptReplication(topics)
     })
-    this.repeat('recording the time', POLICY_CHECK_MS, () => this.recordClock())
+    this.every('recording the time', POLICY_CHECK_MS, () => this.recordClock())
     const { offsetsRetentionMs } = this.deps.options
     if (offsetsRetentionMs === undefined) return
     const intervalMs = expiryCheckMs(offsetsRetentionMs)
-    this.repeat('expiring offsets', intervalMs, () => this.expire(offsetsRetentionMs))
+    this.every('expiring offsets', intervalMs, () => this.expire(offsetsRetentionMs))
   }
 
-  stop(): void {
-    this.stopped = true
-    for (const timer of this.timers.values()) timer.cancel()
-  }
-
-  private repeat(task: string, intervalMs: number, run: () => Promise<void>): void {
-    if (this.stopped) return
-    const timer = this.deps.ports.clock.after(intervalMs, () => {
-      void run()
-        .catch((err: unknown) => this.warn(task, err))
-        .then(() => this.repeat(task, intervalMs, run))
-    })
-    this.timers.set(task, timer)
+  private every(task: string, intervalMs: number, run: () => Promise<void>): void {
+    repeat(this.deps.scope, { intervalMs }, () =>
+      run().catch((err: unknown) => this.warn(task, err)),
+    )
   }
 
   private async recordClock(): Promise<void> {
@@ -102,7 +91,7 @@ export class SystemMaintenance {
     const now = wallClocks.now(isAlone(metadata, options))
     let failure: unknown
     for (const state of await offsets.localGroups()) {
-      if (this.stopped || metadata.isCollectionSuspended) return
+      if (this.deps.scope.stopped || metadata.isCollectionSuspended) return
       try {
         if (await expireOffsets(offsets, state, now, retentionMs)) {
           ports.log.info('the offsets of an inactive group expired', { group: state.header.group })
@@ -116,6 +105,7 @@ export class SystemMaintenance {
   }
 
   private warn(task: string, err: unknown): void {
-    if (!this.stopped) this.deps.ports.log.warn(`${task} failed and will be retried`, { err })
+    if (!this.deps.scope.stopped)
+      this.deps.ports.log.warn(`${task} failed and will be retried`, { err })
   }
 }

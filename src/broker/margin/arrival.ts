@@ -5,6 +5,7 @@
 
 import { Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { PeriodicTask } from '../../base/periodic-task.ts'
 import * as s from '../../base/schema.ts'
 import { catchUpObstacle } from '../../core/margin/catch-up.ts'
 import { isLive } from '../../core/margin/survey.ts'
@@ -13,8 +14,6 @@ import { isCounted } from '../../core/metadata/voters.ts'
 import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import { NODE_ID } from '../../model/id-bytes.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Timer } from '../../ports/clock.ts'
-import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
 import type { VoterPlacement } from '../metadata/types.ts'
 import type { ClusterState } from '../monitoring/cluster-state.ts'
@@ -37,7 +36,7 @@ const PROGRESS = {
   response: s.struct({ obstacle: s.optional(s.text), live: s.list(NODE_ID) }),
 }
 
-interface Dependencies extends Uses<'options' | 'ports' | 'metadata' | 'calls'> {
+interface Dependencies extends Uses<'scope' | 'options' | 'ports' | 'metadata' | 'calls'> {
   readonly placement: VoterPlacement
   readonly surveyor: Surveyor
   readonly repairs: SegmentRepairer
@@ -52,8 +51,6 @@ export class Arrival {
   private readonly contemporaries = new Set<NodeId>()
   private readonly startedMs: number
   private confirmations = 0
-  private timer: Timer | undefined
-  private stopped = false
 
   constructor(deps: Dependencies) {
     this.deps = deps
@@ -64,12 +61,8 @@ export class Arrival {
       const judged = ignoresSilence ? { ...survey, silentShards: 0 } : survey
       return { obstacle: catchUpObstacle(judged, from, isNew), live }
     })
-    this.schedule(0)
-  }
-
-  stop(): void {
-    this.stopped = true
-    this.timer?.cancel()
+    const schedule = { intervalMs: CHECK_MS, aligned: true }
+    new PeriodicTask(deps.scope, schedule, () => this.check()).runWithin(0)
   }
 
   private get record(): NodeRecord | undefined {
@@ -83,10 +76,6 @@ export class Arrival {
   /** A shard may have lost its quorum for good, which must not keep restarted brokers out of service. */
   private get hasWaitedForShards(): boolean {
     return this.deps.ports.clock.monotonic() - this.startedMs >= STALLED_MS
-  }
-
-  private schedule(delayMs: number): void {
-    if (!this.stopped) this.timer = this.deps.ports.clock.after(delayMs, () => void this.check())
   }
 
   private async check(): Promise<void> {
@@ -103,7 +92,6 @@ export class Arrival {
       if (!(error instanceof EastGuardError || error instanceof Truncated)) throw error
       if (this.obstacle !== undefined) this.obstacle = error.message
     }
-    this.schedule(msUntilAlignedTick(ports.clock, CHECK_MS))
   }
 
   private async recordProfile(): Promise<void> {

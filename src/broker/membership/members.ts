@@ -16,6 +16,7 @@ import { assert } from '../../base/assert.ts'
 import { getU32, toHex } from '../../base/bytes.ts'
 import { Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { Scope } from '../../base/scope.ts'
 import { Bootstrap } from '../../core/swim/bootstrap.ts'
 import { Swim } from '../../core/swim/swim.ts'
 import {
@@ -78,12 +79,19 @@ export class Members {
   private notifiedVersion = 0
   private notifiedStableSince: number | undefined
   private viewMayDiffer = true
-  private stopped = false
+  private readonly scope: Scope
 
   constructor(options: MembersOptions) {
     const { ports, nodeId, bootCount, cluster, peers, profile } = options
     const settings = { ...SWIM_SETTINGS, ...options.settings }
     this.options = options
+    this.scope = new Scope(ports.clock)
+    this.scope.onStop(() => {
+      this.joining?.reject(stopped())
+      this.departed?.()
+      this.syncs.stop()
+      return this.port?.close()
+    })
     this.swim = new Swim(
       {
         node: nodeId,
@@ -136,7 +144,7 @@ export class Members {
       address,
     )
     this.port = port
-    if (this.stopped) await port.close()
+    if (this.scope.stopped) await port.close()
     const bound = port.address ?? address
     const { cluster } = this.profile
     if (cluster.port === 0) this.setProfile({ cluster: { ...cluster, port: bound.port } })
@@ -166,7 +174,7 @@ export class Members {
     }
     return new Promise((resolve, reject) => {
       this.joining = { resolve, reject }
-      if (this.stopped) reject(stopped())
+      if (this.scope.stopped) reject(stopped())
       this.step((now) => this.swim.join(seeds, now))
     })
   }
@@ -177,19 +185,14 @@ export class Members {
       this.departed = resolve
       this.step((now) => this.swim.leave(now))
       // An inactive member has nothing to announce.
-      if (this.stopped || this.swim.nextTick === Number.POSITIVE_INFINITY) resolve()
+      if (this.scope.stopped || this.swim.nextTick === Number.POSITIVE_INFINITY) resolve()
     })
     return this.leaving
   }
 
   /** Stops without notifying peers, like a crash. Transport links stay open. */
-  async stop(): Promise<void> {
-    this.stopped = true
-    this.timer?.cancel()
-    this.joining?.reject(stopped())
-    this.departed?.()
-    this.syncs.stop()
-    await this.port?.close()
+  stop(): Promise<void> {
+    return this.scope.stop()
   }
 
   // Announcements.
@@ -292,7 +295,7 @@ export class Members {
   }
 
   private onSync(bytes: Uint8Array): Uint8Array | undefined {
-    if (this.writing || this.stopped) return undefined
+    if (this.writing || this.scope.stopped) return undefined
     const request = this.tryDecode(() => readSyncRequest(bytes))
     if (request === undefined) return undefined
     const answer = this.swim.answerSync(request, this.options.ports.clock.monotonic())
@@ -309,7 +312,7 @@ export class Members {
     }
     if (this.awaits(to)) this.seedLogger.onResponse(to, answer, this.bootstrap)
     this.step((now) => this.swim.syncAnswered(to, answer, now))
-    if (this.cluster !== undefined || this.writing || this.stopped) return
+    if (this.cluster !== undefined || this.writing || this.scope.stopped) return
     this.bootstrap?.record(to, answer)
     if (this.bootstrap?.elected === true) this.found()
   }
@@ -327,7 +330,7 @@ export class Members {
   // Effects.
 
   private step(act: (now: number) => void): void {
-    if (this.stopped) return
+    if (this.scope.stopped) return
     act(this.options.ports.clock.monotonic())
     this.perform()
   }
@@ -337,7 +340,7 @@ export class Members {
     if (this.performing) return
     this.performing = true
     try {
-      while (!this.writing && !this.stopped) {
+      while (!this.writing && !this.scope.stopped) {
         const effects = this.deferredEffects ?? this.swim.take()
         this.deferredEffects = undefined
         if (isEmpty(effects)) break
@@ -374,7 +377,7 @@ export class Members {
     this.options.hooks.onCluster(cluster, founder).then(
       () => {
         this.writing = false
-        if (this.stopped) return
+        if (this.scope.stopped) return
         onWritten()
         this.perform()
       },
@@ -459,14 +462,13 @@ export class Members {
   }
 
   private arm(): void {
-    const due = this.writing || this.stopped ? Number.POSITIVE_INFINITY : this.swim.nextTick
+    const due = this.writing || this.scope.stopped ? Number.POSITIVE_INFINITY : this.swim.nextTick
     if (due === this.timerDue) return
     this.timer?.cancel()
     this.timer = undefined
     this.timerDue = due
     if (due === Number.POSITIVE_INFINITY) return
-    const { clock } = this.options.ports
-    this.timer = clock.after(due - clock.monotonic(), () => {
+    this.timer = this.scope.after(due - this.scope.clock.monotonic(), () => {
       this.timerDue = Number.POSITIVE_INFINITY
       this.step((now) => this.swim.tick(now))
     })

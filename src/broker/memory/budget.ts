@@ -5,8 +5,9 @@
 // while a pool is exhausted, such clients are disconnected, and long polls are answered early.
 
 import { DecompressionBudget } from '../../base/compression/budget.ts'
+import { PeriodicTask } from '../../base/periodic-task.ts'
+import type { Scope } from '../../base/scope.ts'
 import { type MemoryLimits, POOL_NAMES, type PoolName } from '../../model/memory-limits.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
 import {
   ClientMemory,
   type MemoryClient,
@@ -34,19 +35,19 @@ export class MemoryBudget {
   readonly pools: Readonly<Record<PoolName, MemoryPool>>
   readonly decompression: DecompressionBudget
   evictions = 0
-  private readonly clock: Clock
   private readonly shared: SharedMemory
   /** Each client's transfers at the latest checks, oldest first. */
   private readonly clients = new Map<ClientMemory, (readonly Transfer[])[]>()
-  private timer: Timer | undefined
+  private readonly checker: PeriodicTask
 
-  constructor(clock: Clock, limits: MemoryLimits) {
-    this.clock = clock
+  constructor(scope: Scope, limits: MemoryLimits) {
+    const { clock } = scope
+    this.checker = new PeriodicTask(scope, {}, () => this.check())
     this.limits = limits
     this.decompression = new DecompressionBudget(limits.decompressedBytes)
     const pools = POOL_NAMES.map((name) => [
       name,
-      new MemoryPool(limits.pools[name], () => this.scheduleCheck()),
+      new MemoryPool(limits.pools[name], () => this.checker.runWithin(CHECK_MS)),
     ])
     this.pools = Object.fromEntries(pools) as Record<PoolName, MemoryPool>
     this.shared = {
@@ -73,13 +74,6 @@ export class MemoryBudget {
     return new Charge(new MemoryAccount(this.pools[pool]))
   }
 
-  private scheduleCheck(): void {
-    this.timer ??= this.clock.after(CHECK_MS, () => {
-      this.timer = undefined
-      this.check()
-    })
-  }
-
   private check(): void {
     const exhausted = POOL_NAMES.filter(
       (name) => this.pools[name].waiting > 0 || this.pools[name].isOverLimit,
@@ -89,7 +83,7 @@ export class MemoryBudget {
       else if (samples.push(client.transfers()) > READER_STALL_CHECKS) samples.shift()
     }
     for (const name of exhausted) this.reclaim(name)
-    if (exhausted.length > 0) this.scheduleCheck()
+    if (exhausted.length > 0) this.checker.runWithin(CHECK_MS)
   }
 
   /** Takes memory from the clients that hold the most, until the waiters can be served. */

@@ -1,5 +1,6 @@
 // The values of the dynamic keys on this broker: the cluster's where it has one, otherwise its own.
 
+import type { Scope } from '../../base/scope.ts'
 import type { WorkCaps } from '../../core/budget/kinds.ts'
 import { NO_QUOTA, type Quota } from '../../model/access/types.ts'
 import {
@@ -32,20 +33,24 @@ export class DynamicConfig {
   values: ReadonlyMap<DynamicKey, EffectiveValue> = new Map()
   /** For the limits that a user does not have itself. */
   defaultQuota: Quota = NO_QUOTA
-  readonly stop: () => void
   private readonly deps: Dependencies
   private readonly cores: number
   private own: ReloadableOptions
   private stored: readonly ClusterConfigEntry[] | undefined
 
-  constructor(own: ReloadableOptions & Pick<BrokerOptions, 'cores'>, deps: Dependencies) {
+  constructor(
+    scope: Scope,
+    own: ReloadableOptions & Pick<BrokerOptions, 'cores'>,
+    deps: Dependencies,
+  ) {
     this.cores = own.cores ?? 1
     this.deps = deps
     this.own = own
     this.update()
-    this.stop = deps.metadata.onChange(() => {
+    const unlisten = deps.metadata.onChange(() => {
       if (deps.metadata.state.cluster?.config !== this.stored) this.update()
     })
+    scope.onStop(unlisten)
   }
 
   get autoBalance(): boolean {

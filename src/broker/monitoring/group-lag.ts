@@ -1,6 +1,7 @@
 // Measures the lag of the groups that this broker coordinates.
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { GroupState } from '../../core/offsets/rules.ts'
 import { backlogOf, hasBacklog } from '../../model/group/lag.ts'
@@ -33,7 +34,7 @@ interface Dependencies {
   readonly clock: Clock
   readonly offsets: Pick<OffsetCoordinator, 'localGroups' | 'topicsOf' | 'read'>
   readonly records: Pick<RecordsApi, 'findOffsets' | 'openReader'>
-  readonly isStopped: () => boolean
+  readonly scope: Scope
 }
 
 export class GroupLagMeter {
@@ -49,14 +50,14 @@ export class GroupLagMeter {
   }
 
   async measure(): Promise<void> {
-    const { offsets, clock, isStopped } = this.deps
+    const { offsets, clock, scope } = this.deps
     const groups = (await offsets.localGroups()).filter(({ header }) => hasBacklog(header.group))
     const names = new Set(groups.map(({ header }) => header.group))
     for (const name of this.groups.keys()) if (!names.has(name)) this.groups.delete(name)
     const first = this.next % Math.max(1, groups.length)
     let partitions = 0
     for (const group of [...groups.slice(first), ...groups.slice(0, first)]) {
-      if (partitions >= ROUND_PARTITIONS_MAX || isStopped()) return
+      if (partitions >= ROUND_PARTITIONS_MAX || scope.stopped) return
       partitions += Math.max(1, group.positions.size)
       this.next++
       const found = await this.lagOf(group)

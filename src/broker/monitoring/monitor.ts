@@ -1,16 +1,16 @@
 // Takes this broker's periodic measurements and evaluates the alert rules on them.
 
+import { repeat } from '../../base/periodic-task.ts'
 import type {
   Alert,
   BrokerResources,
   BrokerSample,
   EventLoopTime,
 } from '../../model/cluster/monitoring.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { RecordsApi } from '../api/records.ts'
-import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import { timeoutCounter } from '../common/timeouts.ts'
 import type { TrafficMeter } from '../common/traffic.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
@@ -50,7 +50,8 @@ const QUEUE_GAUGES = [
 /** A scan visits every segment, so a broker with more segments does it less often. */
 const RESCAN_MS_PER_SEGMENT = 5
 
-interface Dependencies extends Uses<'options' | 'ports' | 'metadata' | 'store' | 'runtimes'> {
+interface Dependencies
+  extends Uses<'scope' | 'options' | 'ports' | 'metadata' | 'store' | 'runtimes'> {
   readonly memory: MemoryBudget
   readonly totals: TopicTotals
   readonly control: CoordinatorClient
@@ -79,7 +80,6 @@ export class Monitor {
   private readonly tracker: AlertTracker
   private readonly queueTrend = new Trend()
   private readonly startedMs: number
-  private timer: Timer | undefined
   private isMeasuringLag = false
 
   constructor(deps: Dependencies) {
@@ -88,7 +88,7 @@ export class Monitor {
     this.startedMs = clock.monotonic()
     this.traffic = deps.context.traffic
     this.requests = new RequestMeter(clock, this.traffic, deps.runtimes)
-    this.lag = new GroupLagMeter({ ...deps, clock, isStopped: () => this.timer === undefined })
+    this.lag = new GroupLagMeter({ ...deps, clock })
     this.cluster = clusterStateOf(deps)
     this.storage = storageStateOf(deps.store, deps.metadata, clock)
     const countTimeout = timeoutCounter(metrics)
@@ -104,13 +104,8 @@ export class Monitor {
   }
 
   start(): void {
-    this.schedule()
+    repeat(this.deps.scope, { intervalMs: TICK_MS, aligned: true }, () => this.tick())
     void this.measureDisk()
-  }
-
-  stop(): void {
-    this.timer?.cancel()
-    this.timer = undefined
   }
 
   /** Metadata changes in flight, plus the ranges and segments that wait for the coordinator. */
@@ -192,17 +187,14 @@ export class Monitor {
     }
   }
 
-  private schedule(): void {
+  private tick(): void {
     const { clock } = this.deps.ports
-    this.timer = clock.after(msUntilAlignedTick(clock, TICK_MS), () => {
-      this.schedule()
-      this.queueTrend.add(this.queueDepth(), clock.monotonic())
-      this.traffic.forgetDeleted()
-      this.alerts()
-      void this.measureDisk()
-      void this.deps.margin?.measure()
-      if (!this.isMeasuringLag) void this.measureLag()
-    })
+    this.queueTrend.add(this.queueDepth(), clock.monotonic())
+    this.traffic.forgetDeleted()
+    this.alerts()
+    void this.measureDisk()
+    void this.deps.margin?.measure()
+    if (!this.isMeasuringLag) void this.measureLag()
   }
 
   private async measureDisk(): Promise<void> {

@@ -3,10 +3,11 @@
 // the delay does not count against followers. Each tick also reports local delays to the detector.
 
 import { RoundRobin } from '../../base/collections/round-robin.ts'
+import { PeriodicTask } from '../../base/periodic-task.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { FollowerFailureDetector } from '../../core/segment/follower-failure-detector.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import { type SegmentKey } from '../../model/segment/key.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
 
 const TICK_MS = 25
 /** The interval grows by TICK_MS for this many waiting leaders, up to the limit below. */
@@ -25,16 +26,16 @@ export interface Tickable {
 
 export class LeaderTicker {
   readonly detector: FollowerFailureDetector
-  private readonly clock: Clock
+  private readonly scope: Scope
   private readonly syncAgeMs: () => number
   private readonly featureLevel: () => number
   private readonly replicating = new Set<Tickable>()
   private readonly frozen = new RoundRobin<Tickable>()
-  private timer: Timer | undefined
-  private stopped = false
+  private readonly task: PeriodicTask
+  private intervalMs = TICK_MS
 
   constructor(
-    clock: Clock,
+    scope: Scope,
     detector: FollowerFailureDetector,
     syncAgeMs: () => number,
     featureLevel: () => number,
@@ -42,21 +43,26 @@ export class LeaderTicker {
     this.featureLevel = featureLevel
     this.detector = detector
     this.syncAgeMs = syncAgeMs
-    this.clock = clock
+    this.scope = scope
+    const schedule = {
+      intervalMs: () => this.nextIntervalMs(),
+      repeatWhile: () => this.replicating.size + this.frozen.size > 0,
+    }
+    this.task = new PeriodicTask(scope, schedule, (lateMs) => this.tick(lateMs))
   }
 
   /** Registers a leader that waits for acknowledgements. */
   add(tickable: Tickable): void {
     this.frozen.delete(tickable)
     this.replicating.add(tickable)
-    this.schedule()
+    this.task.start()
   }
 
   /** Registers a leader that waits for its roll. It may miss ticks. */
   addFrozen(tickable: Tickable): void {
     this.replicating.delete(tickable)
     this.frozen.add(tickable)
-    this.schedule()
+    this.task.start()
   }
 
   delete(tickable: Tickable): void {
@@ -69,29 +75,20 @@ export class LeaderTicker {
     for (const tickable of this.frozen.values()) tickable.onNewCoordinator?.(isAffected)
   }
 
-  stop(): void {
-    this.stopped = true
-    this.timer?.cancel()
+  private nextIntervalMs(): number {
+    const ticks = Math.max(1, Math.ceil(this.replicating.size / LEADERS_PER_TICK))
+    this.intervalMs = Math.min(TICK_MS_MAX, TICK_MS * ticks)
+    return this.intervalMs
   }
 
-  private schedule(): void {
-    const { size } = this.replicating
-    if (this.stopped || this.timer !== undefined || size + this.frozen.size === 0) return
-    const ms = Math.min(TICK_MS_MAX, TICK_MS * Math.max(1, Math.ceil(size / LEADERS_PER_TICK)))
-    const dueMs = this.clock.monotonic() + ms
-    this.timer = this.clock.after(ms, () => {
-      this.timer = undefined
-      const now = this.clock.monotonic()
-      const lateMs = now - dueMs
-      const stalledMs = lateMs >= TICK_MS ? lateMs : 0
-      this.detector.onLocalSample(now, stalledMs, this.syncAgeMs(), this.replicating.size)
-      const share = this.featureLevel() < FEATURE_LEVEL_2 ? (ms + lateMs) / LEVEL_1_ROUND_MS : 0
-      const frozen = this.frozen.next(
-        Math.max(FROZEN_PER_TICK, Math.ceil(share * this.frozen.size)),
-      )
-      for (const tickable of [...this.replicating, ...frozen])
-        if (!tickable.tick(now, stalledMs)) this.delete(tickable)
-      this.schedule()
-    })
+  private tick(lateMs: number): void {
+    const now = this.scope.clock.monotonic()
+    const stalledMs = lateMs >= TICK_MS ? lateMs : 0
+    this.detector.onLocalSample(now, stalledMs, this.syncAgeMs(), this.replicating.size)
+    const share =
+      this.featureLevel() < FEATURE_LEVEL_2 ? (this.intervalMs + lateMs) / LEVEL_1_ROUND_MS : 0
+    const frozen = this.frozen.next(Math.max(FROZEN_PER_TICK, Math.ceil(share * this.frozen.size)))
+    for (const tickable of [...this.replicating, ...frozen])
+      if (!tickable.tick(now, stalledMs)) this.delete(tickable)
   }
 }

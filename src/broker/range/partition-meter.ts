@@ -1,12 +1,13 @@
 // Counts the bytes that local leaders append to each partition and reports them to the topics'
 // coordinators. The timer runs only while there are writes.
 
+import { PeriodicTask } from '../../base/periodic-task.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { isCold } from '../../core/placement/range-scaling.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import { scalesByLoad, scalingPolicy } from '../../model/topic/policy.ts'
 import type { PartitionBytes } from '../../model/topic/resize.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
 
 export const REPORT_INTERVAL_MS = 500
 /** A report with more partitions than this sums up neighbours. */
@@ -20,35 +21,27 @@ interface MeteredRange {
 type Report = (key: SegmentKey, written: readonly PartitionBytes[]) => void
 
 export class PartitionMeter {
-  private readonly clock: Clock
   private readonly report: Report
   private readonly ranges = new Map<MeteredRange, Map<number, number>>()
-  private timer: Timer | undefined
-  private stopped = false
+  private readonly reporter: PeriodicTask
 
-  constructor(clock: Clock, report: Report) {
-    this.clock = clock
+  constructor(scope: Scope, report: Report) {
+    this.reporter = new PeriodicTask(scope, {}, () => this.flush())
     this.report = report
   }
 
   record(range: MeteredRange, partition: number, bytes: number): void {
-    if (this.stopped || !scalesByLoad(range.topic.policy)) return
+    if (!scalesByLoad(range.topic.policy)) return
     let counts = this.ranges.get(range)
     if (counts === undefined) {
       counts = new Map()
       this.ranges.set(range, counts)
-      this.timer ??= this.clock.after(REPORT_INTERVAL_MS, () => this.flush())
+      this.reporter.runWithin(REPORT_INTERVAL_MS)
     }
     counts.set(partition, (counts.get(partition) ?? 0) + bytes)
   }
 
-  stop(): void {
-    this.stopped = true
-    this.timer?.cancel()
-  }
-
   private flush(): void {
-    this.timer = undefined
     for (const [{ topic, key }, counts] of this.ranges) {
       let total = 0
       for (const bytes of counts.values()) total += bytes

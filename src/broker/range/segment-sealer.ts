@@ -1,8 +1,8 @@
 // Writes seal records for segments that the metadata has sealed. The roll is already committed, so
 // a failed write, for example on a full disk, is retried with back-off.
 
+import type { Scope } from '../../base/scope.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 
@@ -19,16 +19,15 @@ export function isPastForcedEnd(segment: SegmentLog, end: number): boolean {
 
 export class SegmentSealer {
   private readonly log: Log
-  private readonly clock: Clock
-  private readonly running = new Map<string, Promise<void>>()
-  /** Retry timers by segment. */
-  private readonly waiting = new Map<string, Timer>()
-  private stopped = false
+  private readonly scope: Scope
+  private readonly running = new Set<string>()
+  /** The segments whose seal has failed and will be tried again. */
+  private readonly waiting = new Set<string>()
   /** Called when a seal is written, or is skipped because the copy is missing or unusable. */
   onSealed: (key: SegmentKey) => void = () => {}
 
-  constructor(clock: Clock, log: Log) {
-    this.clock = clock
+  constructor(scope: Scope, log: Log) {
+    this.scope = scope
     this.log = log
   }
 
@@ -73,23 +72,15 @@ export class SegmentSealer {
         )
       },
     )
-    this.running.set(text, work)
+    this.running.add(text)
+    void this.scope.track(work)
   }
 
   private scheduleRetry(text: string, ms: number, seal: () => void): void {
-    if (this.stopped) return
-    const timer = this.clock.after(ms, () => {
+    this.scope.after(ms, () => {
       this.waiting.delete(text)
       seal()
     })
-    this.waiting.set(text, timer)
-  }
-
-  /** Cancels retries and waits for the writes in flight. */
-  async stop(): Promise<void> {
-    this.stopped = true
-    for (const timer of this.waiting.values()) timer.cancel()
-    this.waiting.clear()
-    await Promise.all(this.running.values())
+    this.waiting.add(text)
   }
 }

@@ -122,5 +122,4 @@ export interface CoordinatorClient {
   /** The number of open segments that `node` holds and leads. */
   loadOf(node: NodeId): NodeLoad
   usageOf(node: NodeId): BrokerUsage
-  stop(): void
 }

@@ -18,7 +18,7 @@ export interface RecoveryParts {
 
 export interface Dependencies
   extends RecoveryParts,
-    Uses<'options' | 'ports' | 'wallClocks' | 'metadata' | 'store' | 'calls'> {
+    Uses<'scope' | 'options' | 'ports' | 'wallClocks' | 'metadata' | 'store' | 'calls'> {
   readonly collector: StorageGarbageCollector
   readonly context: LoadDeps
   readonly replicas: Pick<Replicas, 'fence'>

@@ -4,11 +4,10 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
+import { repeat } from '../../base/periodic-task.ts'
 import type { Contact } from '../../core/metadata/recovery/shard-plan.ts'
-import type { Timer } from '../../ports/clock.ts'
 import { isDiskFullError } from '../../ports/disk.ts'
 import { readChecked, writeChecked } from '../../storage/checked-file.ts'
-import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import { decodeBody, encodeBody } from '../rpc/method.ts'
 import type { Dependencies } from './dependencies.ts'
 import { CONTACT, LAST_CONTACT } from './methods.ts'
@@ -18,32 +17,17 @@ const INTERVAL_MS = 60_000
 
 export class LastContact {
   private readonly deps: Dependencies
-  private timer: Timer | undefined
-  private writing: Promise<void> = Promise.resolve()
 
   constructor(deps: Dependencies) {
     this.deps = deps
     deps.calls.register(LAST_CONTACT, () => this.read())
-    this.schedule()
-  }
-
-  async stop(): Promise<void> {
-    this.timer?.cancel()
-    this.timer = undefined
-    await this.writing
-  }
-
-  private schedule(): void {
-    const { clock } = this.deps.ports
-    this.timer = clock.after(msUntilAlignedTick(clock, INTERVAL_MS), () => void this.record())
+    repeat(deps.scope, { intervalMs: INTERVAL_MS, aligned: true }, () => this.record())
   }
 
   private async record(): Promise<void> {
+    const { scope } = this.deps
     const contact = await this.confirm()
-    if (this.timer === undefined) return
-    if (contact !== undefined) this.writing = this.write(contact)
-    await this.writing
-    if (this.timer !== undefined) this.schedule()
+    if (contact !== undefined && !scope.stopped) await scope.track(this.write(contact))
   }
 
   /** Undefined if a shard does not answer, or if there is no other broker to lose. */

@@ -53,10 +53,6 @@ export class Recovery {
     serveOpenCopies(deps)
   }
 
-  stop(): Promise<void> {
-    return this.lastContact.stop()
-  }
-
   async recover(names: readonly string[], dryRun: boolean): Promise<RecoveryReport> {
     if (names.length === 0) throw new EastGuardError('INVALID_ARGUMENT', 'name the lost brokers')
     return await this.runs.run(async () => {

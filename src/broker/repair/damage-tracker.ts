@@ -1,18 +1,16 @@
 // Starts the repair of each damaged copy that a check finds, and counts it once however many
 // checks see it.
 
+import { PeriodicTask } from '../../base/periodic-task.ts'
+import type { Scope } from '../../base/scope.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment } from '../../core/metadata/types.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
-import type { Timer } from '../../ports/clock.ts'
 import type { Counter, Metrics } from '../../ports/metrics.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 
-type DamageTrackerDeps = Pick<
-  RangeContext,
-  'clock' | 'damaged' | 'log' | 'metadata' | 'nodeId' | 'store'
->
+type DamageTrackerDeps = Pick<RangeContext, 'damaged' | 'log' | 'metadata' | 'nodeId' | 'store'>
 
 const REFRESH_MS = 1000
 
@@ -21,9 +19,9 @@ export class DamageTracker {
   private readonly unrepaired = new Map<string, SegmentKey>()
   private readonly found: Counter
   private readonly repaired: Counter
-  private timer: Timer | undefined
+  private readonly refresher: PeriodicTask
 
-  constructor(context: DamageTrackerDeps, metrics: Metrics) {
+  constructor(scope: Scope, context: DamageTrackerDeps, metrics: Metrics) {
     this.context = context
     this.found = metrics.counter('eastguard_scrub_damaged_total', 'Damaged segment copies found')
     this.repaired = metrics.counter(
@@ -35,6 +33,8 @@ export class DamageTracker {
       'Damaged segment copies that are not repaired yet',
       () => this.unrepaired.size,
     )
+    const schedule = { intervalMs: REFRESH_MS, repeatWhile: () => this.unrepaired.size > 0 }
+    this.refresher = new PeriodicTask(scope, schedule, () => this.refresh())
   }
 
   /** Acts on the result of a verification. Returns what is wrong with the copy, if anything. */
@@ -47,7 +47,7 @@ export class DamageTracker {
       this.found.add(1)
       const topic = ifPresent(metadata.topic(key.topicId))?.name
       log.error('the scrub found a damaged segment', { topic, ...key, damage })
-      this.scheduleRefresh()
+      this.refresher.start()
     }
     // The only copy stays in service: its other records are still readable.
     if (this.hasOtherReplicas(key)) {
@@ -99,17 +99,5 @@ export class DamageTracker {
       this.unrepaired.delete(text)
       if (this.assigned(key) !== undefined) this.repaired.add(1)
     }
-  }
-
-  private scheduleRefresh(): void {
-    this.timer ??= this.context.clock.after(REFRESH_MS, () => {
-      this.timer = undefined
-      this.refresh()
-      if (this.unrepaired.size > 0) this.scheduleRefresh()
-    })
-  }
-
-  stop(): void {
-    this.timer?.cancel()
   }
 }

@@ -1,6 +1,7 @@
 // Looks for deleted and truncated segment files before a topic is described. No file is read.
 
 import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
+import type { Scope } from '../../base/scope.ts'
 import { waitAtMost } from '../../base/timing.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -21,9 +22,10 @@ export class FileChecker {
   private readonly lanes = new PrioritySemaphore(1)
   private readonly running = new Map<TopicId, Promise<void>>()
   private readonly nextCheckMs = new WeakMap<Topic, number>()
-  private stopped = false
+  private readonly scope: Scope
 
-  constructor(context: FileCheckerDeps, tracker: DamageTracker) {
+  constructor(scope: Scope, context: FileCheckerDeps, tracker: DamageTracker) {
+    this.scope = scope
     this.context = context
     this.tracker = tracker
   }
@@ -35,7 +37,7 @@ export class FileChecker {
     const work =
       this.running.get(topicId) ??
       this.lanes.run(() => this.checkTopic(topic)).finally(() => this.running.delete(topicId))
-    this.running.set(topicId, work)
+    this.running.set(topicId, this.scope.track(work))
     await waitAtMost(clock, WAIT_MS_MAX, work)
   }
 
@@ -43,7 +45,7 @@ export class FileChecker {
     const { store, clock } = this.context
     const startMs = clock.monotonic()
     for (const key of store.keys(topic.topicId)) {
-      if (this.stopped) return
+      if (this.scope.stopped) return
       const log = store.find(key)
       if (log !== undefined && log.damage === undefined) await this.checkFile(log)
     }
@@ -57,11 +59,6 @@ export class FileChecker {
     } catch (error) {
       this.context.log.warn('a segment file could not be checked', { ...key, err: error })
     }
-    if (verifier.fault !== undefined && !this.stopped) this.tracker.report(key)
-  }
-
-  async stop(): Promise<void> {
-    this.stopped = true
-    await Promise.allSettled(this.running.values())
+    if (verifier.fault !== undefined && !this.scope.stopped) this.tracker.report(key)
   }
 }

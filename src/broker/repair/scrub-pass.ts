@@ -2,17 +2,17 @@
 // requested pass also verifies uploads, each of which counts as one more copy.
 
 import { EastGuardError, messageOf } from '../../base/errors.ts'
+import type { Scope } from '../../base/scope.ts'
 import { rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Topic } from '../../core/metadata/types.ts'
 import { type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { SCRUB_OUTCOMES, type ScrubFinding, type ScrubStatus } from '../../model/segment/scrub.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { Throttle } from '../../storage/types.ts'
-import type { PacedTask } from '../common/background-budget.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { DamageTracker } from './damage-tracker.ts'
 
-type ScrubDeps = Pick<RangeContext, 'clock' | 'log' | 'metadata' | 'nodeId' | 'store'>
+type ScrubDeps = Pick<RangeContext, 'budget' | 'clock' | 'log' | 'metadata' | 'nodeId' | 'store'>
 
 const FINDINGS_MAX = 100
 const PROBLEM_LENGTH_MAX = 1000
@@ -39,7 +39,7 @@ export type UploadsOf = (topic: Topic) => readonly UploadToScrub[]
 export interface ScrubEnv {
   readonly context: ScrubDeps
   readonly tracker: DamageTracker
-  readonly task: PacedTask
+  readonly scope: Scope
   readonly counters: Readonly<Record<'bytes' | 'segments' | 'unchecked', Counter>>
   /** Grows while any repair on this broker advances. */
   repairProgress(): number
@@ -102,7 +102,7 @@ export class ScrubPass {
   }
 
   get cancelled(): boolean {
-    return this.env.task.stopped || this.env.context.clock.monotonic() >= this.expiresAtMs
+    return this.env.scope.stopped || this.env.context.clock.monotonic() >= this.expiresAtMs
   }
 
   /** Rejects if cancelled. */
@@ -186,7 +186,7 @@ export class ScrubPass {
   private async throttle(bytes: number): Promise<void> {
     this.counts.bytesRead += bytes
     this.env.counters.bytes.add(bytes)
-    await this.env.task.afterStep(bytes)
+    await this.env.scope.wait(this.env.context.budget.afterStep('scrub', bytes))
     this.throwIfCancelled()
   }
 
@@ -216,7 +216,7 @@ export class ScrubPass {
   }
 
   private async sleep(ms: number): Promise<void> {
-    await this.env.task.sleep(ms)
+    await this.env.scope.sleep(ms)
     this.throwIfCancelled()
   }
 

@@ -4,11 +4,12 @@
 
 import { getU32 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { PeriodicTask } from '../../base/periodic-task.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { ScrubStatus } from '../../model/segment/scrub.ts'
 import type { Random } from '../../ports/random.ts'
-import { PacedTask } from '../common/background-budget.ts'
-import { brokerStopping } from '../common/errors.ts'
+import { throwIfStopped } from '../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { RangeContext } from '../range/context.ts'
 import { DamageTracker } from './damage-tracker.ts'
@@ -31,18 +32,17 @@ export class Scrubber {
   private readonly env: ScrubEnv
   private readonly uploadsOf: UploadsOf
   private readonly requested = new Map<string, ScrubPass>()
-  private readonly running = new Set<Promise<void>>()
   private lastCompletedMs = 0
 
   constructor(
+    scope: Scope,
     context: ScrubberDeps,
     { scrub }: Pick<BrokerOptions, 'scrub'>,
     { metrics, random }: Pick<BrokerPorts, 'metrics' | 'random'>,
     repairProgress: () => number,
     uploadsOf: UploadsOf,
   ) {
-    const tracker = new DamageTracker(context, metrics)
-    const task = new PacedTask(context.clock, context.budget, 'scrub')
+    const tracker = new DamageTracker(scope, context, metrics)
     const counters = {
       bytes: metrics.counter('eastguard_scrub_bytes_total', 'Bytes verified by the scrub'),
       segments: metrics.counter('eastguard_scrub_segments_total', 'Segment copies checked'),
@@ -56,26 +56,26 @@ export class Scrubber {
       'When the last scrub of all topics ended; 0 if none has since the broker started',
       () => Math.floor(this.lastCompletedMs / 1000),
     )
-    this.env = { context, tracker, task, counters, repairProgress }
+    this.env = { context, tracker, scope, counters, repairProgress }
     this.uploadsOf = uploadsOf
-    this.files = new FileChecker(context, tracker)
-    if (scrub !== undefined && scrub.intervalMs > 0) {
-      this.track(this.runPeriodically(scrub.intervalMs, random))
-    }
+    this.files = new FileChecker(scope, context, tracker)
+    if (scrub !== undefined && scrub.intervalMs > 0) this.runPeriodically(scrub.intervalMs, random)
   }
 
-  private async runPeriodically(intervalMs: number, random: Random): Promise<void> {
-    const { task, context } = this.env
+  private runPeriodically(intervalMs: number, random: Random): void {
+    const { scope, context } = this.env
     const fraction = (): number => getU32(random.bytes(4), 0) / 2 ** 32
-    await task.sleep((Math.min(intervalMs, FIRST_PASS_MS_MAX) * (1 + fraction())) / 2)
-    // The position is not stored. A random start keeps restarts from starving the same segments.
-    const startAt = fraction()
-    for (let newSinceMs = context.clock.wall() - intervalMs; !task.stopped; ) {
-      const order = { newSinceMs, startAt }
-      newSinceMs = context.clock.wall()
-      await this.run(new ScrubPass(this.env), undefined, order)
-      await task.sleep(intervalMs)
-    }
+    let startAt: number | undefined
+    let lastPassMs: number | undefined
+    const task = new PeriodicTask(scope, { intervalMs }, () => {
+      const nowMs = context.clock.wall()
+      // The position is not stored. A random start keeps restarts from starving the same segments.
+      startAt ??= fraction()
+      const order = { newSinceMs: lastPassMs ?? nowMs - intervalMs, startAt }
+      lastPassMs = nowMs
+      return scope.track(this.run(new ScrubPass(this.env), undefined, order))
+    })
+    task.runWithin((Math.min(intervalMs, FIRST_PASS_MS_MAX) * (1 + fraction())) / 2)
   }
 
   /** The status of a requested pass; undefined if the id is unknown or has expired. */
@@ -86,7 +86,7 @@ export class Scrubber {
 
   /** Starts a pass over one topic or all, unless one with this id exists. */
   start(scrubId: string, topic: Topic | undefined): ScrubStatus {
-    if (this.env.task.stopped) throw brokerStopping()
+    throwIfStopped(this.env.scope)
     const existing = this.poll(scrubId)
     if (existing !== undefined) return existing
     for (const [id, { cancelled, phase }] of this.requested) {
@@ -99,7 +99,7 @@ export class Scrubber {
     }
     const pass = this.renew(new ScrubPass(this.env, this.uploadsOf))
     this.requested.set(scrubId, pass)
-    this.track(this.run(pass, topic, { newSinceMs: Infinity, startAt: 0 }))
+    void this.env.scope.track(this.run(pass, topic, { newSinceMs: Infinity, startAt: 0 }))
     return pass.status()
   }
 
@@ -121,16 +121,5 @@ export class Scrubber {
     const { segmentsDone: segments, bytesRead: bytes, damaged, repaired, unchecked } = pass.status()
     const counts = { segments, bytes, damaged, repaired, unchecked }
     log.info('a scrub finished', { topic: topic?.name, ...counts })
-  }
-
-  private track(work: Promise<void>): void {
-    this.running.add(work)
-    void work.finally(() => this.running.delete(work))
-  }
-
-  async stop(): Promise<void> {
-    this.env.task.stop()
-    this.env.tracker.stop()
-    await Promise.all([this.files.stop(), ...this.running])
   }
 }

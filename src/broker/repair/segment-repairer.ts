@@ -6,6 +6,7 @@
 //                                                    └── back-off ───┘ no source available
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { Scope } from '../../base/scope.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -14,11 +15,9 @@ import type { InspectAnswer } from '../../model/segment/ends.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { keyText, type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
-import type { Timer } from '../../ports/clock.ts'
 import type { LogFields } from '../../ports/log.ts'
 import type { SegmentLog, Throttle } from '../../storage/types.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
-import { PacedTask } from '../common/background-budget.ts'
 import { changedSegments } from '../metadata/changed-segments.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
@@ -55,7 +54,6 @@ interface RepairJob {
   copied: number
   readonly sources: Set<NodeId>
   retryMs: number
-  timer: Timer | undefined
 }
 
 interface Fetched {
@@ -76,12 +74,12 @@ export class SegmentRepairer {
   /** Entries received from other replicas, whether to verify or to copy them. */
   fetched = 0
   private progressMs = 0
-  private readonly task: PacedTask
+  private readonly scope: Scope
 
-  constructor(context: RepairerDeps, repairClient: RepairClient) {
+  constructor(scope: Scope, context: RepairerDeps, repairClient: RepairClient) {
     this.context = context
     this.repairClient = repairClient
-    this.task = new PacedTask(context.clock, context.budget, 'repair')
+    this.scope = scope
   }
 
   get pendingCount(): number {
@@ -155,7 +153,6 @@ export class SegmentRepairer {
       copied: 0,
       sources: new Set(),
       retryMs: RETRY_MS_MIN,
-      timer: undefined,
     }
     if (this.jobs.size === 0) this.progressMs = this.context.clock.monotonic()
     this.jobs.set(text, job)
@@ -176,7 +173,7 @@ export class SegmentRepairer {
 
   private pump(queue: CopyQueue): void {
     for (const job of queue.ready) {
-      if (queue.freeSlots === 0 || this.task.stopped) return
+      if (queue.freeSlots === 0 || this.scope.stopped) return
       queue.ready.delete(job)
       queue.freeSlots--
       void this.run(job)
@@ -196,9 +193,9 @@ export class SegmentRepairer {
       })
     }
     job.queue.freeSlots++
-    if (done || this.task.stopped) this.jobs.delete(keyText(key))
+    if (done || this.scope.stopped) this.jobs.delete(keyText(key))
     else {
-      job.timer = this.context.clock.after(job.retryMs, () => this.enqueue(job))
+      this.scope.after(job.retryMs, () => this.enqueue(job))
       job.retryMs = Math.min(RETRY_MS_MAX, 2 * job.retryMs)
     }
     this.pump(job.queue)
@@ -210,7 +207,7 @@ export class SegmentRepairer {
     const { key } = job
     for (;;) {
       const segment = this.segmentOf(key)
-      if (this.task.stopped || segment?.endEntry === undefined) return true
+      if (this.scope.stopped || segment?.endEntry === undefined) return true
       if (!segment.replicas.includes(this.context.nodeId)) return true
       const { endEntry } = segment
       const found = store.find(key)
@@ -221,7 +218,7 @@ export class SegmentRepairer {
       ) {
         // An operator may have forced the end to a point before the damage.
         if (
-          !(await mayBeWhole(found, endEntry, (bytes) => this.task.afterStep(bytes))) ||
+          !(await mayBeWhole(found, endEntry, (bytes) => this.afterStep(bytes))) ||
           !(await store.clearDamageIfIntact(key, endEntry))
         )
           return false
@@ -247,7 +244,7 @@ export class SegmentRepairer {
     { source, entries }: Fetched,
   ): Promise<void> {
     const { store, budget, clock } = this.context
-    for (let at = 0; at < entries.length && store.find(job.key) === log && !this.task.stopped; ) {
+    for (let at = 0; at < entries.length && store.find(job.key) === log && !this.scope.stopped; ) {
       const step = firstEntries(
         entries.slice(at),
         budget.isYielding ? YIELDING_INSTALL_BYTES : Infinity,
@@ -296,10 +293,10 @@ export class SegmentRepairer {
   private async servesAll(node: NodeId, key: SegmentKey, below: number): Promise<boolean> {
     for (let from = 0; from < below; ) {
       const entries = await this.ask(node, key, undefined, from, below)
-      if (entries.length === 0 || this.task.stopped) return false
+      if (entries.length === 0 || this.scope.stopped) return false
       from += entries.length
       this.progressMs = this.context.clock.monotonic()
-      await this.task.afterStep(entriesBytes(entries))
+      await this.afterStep(entriesBytes(entries))
     }
     return true
   }
@@ -399,14 +396,13 @@ export class SegmentRepairer {
     let bytes = 0
     for (const { batch } of entries) bytes += batch.length
     for (;;) {
-      if (this.task.stopped || this.context.store.capacity(bytes) === 'ok') return
-      await this.task.sleep(RETRY_MS_MIN)
+      if (this.scope.stopped || this.context.store.capacity(bytes) === 'ok') return
+      await this.scope.sleep(RETRY_MS_MIN)
     }
   }
 
-  stop(): void {
-    this.task.stop()
-    for (const { timer } of this.jobs.values()) timer?.cancel()
+  private afterStep(bytes: number): Promise<void> {
+    return this.scope.wait(this.context.budget.afterStep('repair', bytes))
   }
 }
 

@@ -2,10 +2,11 @@
 // they go out with the next append or after a short delay. Periodic heartbeats let the followers of
 // idle segments know that they are up to date.
 
+import { PeriodicTask } from '../../base/periodic-task.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { Acks, Opened, Refuse } from '../../wire/data/messages.ts'
-import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import type { ReplicatedLeader, Replicator, ReplicatorFactory } from '../range/replicator.ts'
 import type { DataLinks } from '../transport/data/types.ts'
 import {
@@ -34,16 +35,26 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
   /** Boot counts of connected peers. */
   private readonly boots = new Map<NodeId, number>()
   private readonly pendingWatermarks = new Map<NodeId, Set<FollowerStream>>()
-  private watermarkTimer: Timer | undefined
-  private heartbeatTimer: Timer | undefined
+  private readonly watermarks: PeriodicTask
+  private readonly heartbeats: PeriodicTask
   private lastChannel = 0
   private hasSkippedHeartbeat = false
 
-  constructor(links: DataLinks, clock: Clock, hwStaleMs: number, hasAllLeases: () => boolean) {
+  constructor(scope: Scope, links: DataLinks, hwStaleMs: number, hasAllLeases: () => boolean) {
     this.hasAllLeases = hasAllLeases
     this.links = links
-    this.clock = clock
+    this.clock = scope.clock
     this.heartbeatMs = hwStaleMs / HEARTBEATS_PER_STALE_PERIOD
+    this.watermarks = new PeriodicTask(
+      scope,
+      { intervalMs: WATERMARK_DELAY_MS, repeatWhile: () => this.pendingWatermarks.size > 0 },
+      () => this.flushAll(),
+    )
+    this.heartbeats = new PeriodicTask(
+      scope,
+      { intervalMs: this.heartbeatMs, aligned: true, repeatWhile: () => this.byNode.size > 0 },
+      () => this.sendHeartbeats(),
+    )
   }
 
   create(leader: ReplicatedLeader): Replicator {
@@ -64,7 +75,7 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
     this.streams.set(this.lastChannel, stream)
     const ofNode = this.byNode.get(stream.node) ?? new Set()
     this.byNode.set(stream.node, ofNode.add(stream))
-    this.scheduleHeartbeats()
+    this.heartbeats.start()
     return this.lastChannel
   }
 
@@ -109,11 +120,10 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
     const pending = this.pendingWatermarks.get(node)
     if (pending === undefined) this.pendingWatermarks.set(node, new Set([stream]))
     else pending.add(stream)
-    this.watermarkTimer ??= this.clock.after(WATERMARK_DELAY_MS, () => this.flushAll())
+    this.watermarks.start()
   }
 
   private flushAll(): void {
-    this.watermarkTimer = undefined
     for (const node of Array.from(this.pendingWatermarks.keys())) this.flushWatermarks(node)
   }
 
@@ -148,7 +158,6 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
    * takes a scan, and under load a lease is often missing for a moment, so every other one is skipped.
    */
   private sendHeartbeats(): void {
-    this.heartbeatTimer = undefined
     const allLeased = this.hasAllLeases()
     if (allLeased) this.allLeasedAtMs = this.clock.monotonic()
     const skips = !allLeased && !this.hasSkippedHeartbeat && this.streams.size > SCAN_FREE_STREAMS
@@ -158,23 +167,11 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
       else if (this.boots.has(node) && !skips)
         this.sendHeartbeat(node, allLeased ? [] : Array.from(streams))
     }
-    if (this.byNode.size > 0) this.scheduleHeartbeats()
-  }
-
-  private scheduleHeartbeats(): void {
-    this.heartbeatTimer ??= this.clock.after(msUntilAlignedTick(this.clock, this.heartbeatMs), () =>
-      this.sendHeartbeats(),
-    )
   }
 
   private sendHeartbeat(node: NodeId, doubtful: readonly FollowerStream[]): void {
     const withLease = doubtful.filter(({ hasLease: leased }) => leased)
     if (withLease.length < doubtful.length) this.sendWatermarks(node, withLease)
     else this.links.send(node, { kind: 'watermarks', of: [] })
-  }
-
-  stop(): void {
-    this.watermarkTimer?.cancel()
-    this.heartbeatTimer?.cancel()
   }
 }

@@ -3,11 +3,12 @@
 // client is connected to authorises the request before it calls another.
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
+import type { Timer } from '../../ports/clock.ts'
 import { dataFrame } from '../../wire/data/codec.ts'
 import type { Call, Reply } from '../../wire/data/messages.ts'
-import { brokerStopping, toEastGuardError } from '../common/errors.ts'
+import { brokerStopping, throwIfStopped, toEastGuardError } from '../common/errors.ts'
 import type { Flow, Lane } from '../transport/data/types.ts'
 import { CALL_BYTES_MAX, CALLS_MAX, CallServer, checkBodySize } from './call-server.ts'
 import { decodeBody, ERROR_CODEC, encodeBody, type PeerHandler, type PeerMethod } from './method.ts'
@@ -38,25 +39,29 @@ interface Target {
 
 export class PeerCalls {
   readonly nodeId: NodeId
-  private readonly clock: Clock
+  private readonly scope: Scope
   private readonly links: Lane
   private readonly server: CallServer
   private readonly bulk: PeerCalls | undefined
   private readonly targets = new Map<NodeId, Target>()
   private readonly connected = new Set<NodeId>()
   private nextId = 0
-  private stopped = false
 
-  constructor(nodeId: NodeId, clock: Clock, links: Lane) {
+  constructor(nodeId: NodeId, scope: Scope, links: Lane) {
     this.nodeId = nodeId
-    this.clock = clock
+    this.scope = scope
     this.links = links
     this.server = new CallServer(links)
-    this.bulk = links.bulk && new PeerCalls(nodeId, clock, links.bulk)
+    this.bulk = links.bulk && new PeerCalls(nodeId, scope, links.bulk)
     links.onLink((node, direction, up) => {
       if (direction === 'in') this.server.onLinkChanged(node)
       else if (up) this.connected.add(node)
       else this.onDisconnected(node)
+    })
+    scope.onStop(() => {
+      for (const [node, { calls }] of this.targets) {
+        for (const id of calls.keys()) this.settle(node, id, brokerStopping())
+      }
     })
   }
 
@@ -101,22 +106,14 @@ export class PeerCalls {
   }
 
   throwIfStopped(): void {
-    if (this.stopped) throw brokerStopping()
-  }
-
-  stop(): void {
-    this.stopped = true
-    this.bulk?.stop()
-    for (const [node, { calls }] of this.targets) {
-      for (const id of calls.keys()) this.settle(node, id, brokerStopping())
-    }
+    throwIfStopped(this.scope)
   }
 
   private send(to: NodeId, method: string, body: Uint8Array, timeoutMs: number): Promise<Outcome> {
     const target = this.targets.get(to) ?? this.addTarget(to)
     const id = this.nextId++
-    const deadline = this.clock.monotonic() + timeoutMs
-    const timer = this.clock.after(timeoutMs, () => {
+    const deadline = this.scope.clock.monotonic() + timeoutMs
+    const timer = this.scope.after(timeoutMs, () => {
       const message = `broker ${to} did not respond to ${method} within ${timeoutMs} ms`
       this.settle(to, id, new EastGuardError('TIMEOUT', message))
     })
@@ -143,7 +140,7 @@ export class PeerCalls {
     const fill = (budgetBytes: number): Uint8Array[] => this.takeUnsent(target, budgetBytes)
     target.flow = this.links.flow(node, { direction: 'out', bulk: false, fill })
     if (this.connected.has(node)) return target
-    target.connectTimer = this.clock.after(CONNECT_MS, () => {
+    target.connectTimer = this.scope.after(CONNECT_MS, () => {
       if (!this.connected.has(node)) this.onDisconnected(node)
     })
     return target
@@ -151,7 +148,7 @@ export class PeerCalls {
 
   private takeUnsent({ unsent }: Target, budgetBytes: number): Uint8Array[] {
     const frames: Uint8Array[] = []
-    const now = this.clock.monotonic()
+    const now = this.scope.clock.monotonic()
     let bytes = 0
     for (const call of unsent) {
       unsent.delete(call)

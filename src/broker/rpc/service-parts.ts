@@ -1,5 +1,6 @@
 // The parts of a broker that most of its services use. Each service names those that it needs.
 
+import type { Scope } from '../../base/scope.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
@@ -8,6 +9,7 @@ import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { PeerCalls } from './peer-calls.ts'
 
 interface ServiceParts {
+  readonly scope: Scope
   readonly options: BrokerOptions
   readonly ports: BrokerPorts
   readonly wallClocks: WallClocks

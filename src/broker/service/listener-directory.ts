@@ -11,10 +11,10 @@
 import * as z from 'zod'
 import type { Address } from '../../base/address.ts'
 import { hasCode } from '../../base/has-code.ts'
+import { repeat } from '../../base/periodic-task.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
-import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import type { BrokerOptions, PeerInfo } from '../common/options.ts'
 import { JSON_NODE_ID, json } from '../rpc/json.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
@@ -51,7 +51,7 @@ const EXCHANGE = {
 }
 
 export interface DirectoryDeps {
-  readonly clock: Clock
+  readonly scope: Scope
   readonly log: Log
   readonly calls: Pick<PeerCalls, 'call' | 'register'>
   readonly options: Pick<BrokerOptions, 'nodeId' | 'boot' | 'others'>
@@ -62,8 +62,6 @@ export class ListenerDirectory {
   private readonly own: Entry
   private readonly entries = new Map<NodeId, Entry>()
   private rounds = 0
-  private timer: Timer | undefined
-  private stopped = false
 
   constructor(deps: DirectoryDeps, listeners: readonly AdvertisedListener[]) {
     const { nodeId, boot } = deps.options
@@ -88,22 +86,20 @@ export class ListenerDirectory {
     return peer === undefined || !this.isUnheard(peer)
   }
 
-  /** Resolves after one round of calls. Further rounds follow until `stop`. */
-  async refresh(): Promise<void> {
-    const { clock, options } = this.deps
+  /** Resolves after one round of calls. Further rounds follow until the scope stops. */
+  async start(): Promise<void> {
+    await this.refresh()
+    repeat(this.deps.scope, { intervalMs: CHECK_MS, aligned: true }, () => this.refresh())
+  }
+
+  private async refresh(): Promise<void> {
+    const { options } = this.deps
     const peers = options.others()
     const known = new Set(peers.map(({ nodeId }) => nodeId))
     for (const node of this.entries.keys()) if (!known.has(node)) this.entries.delete(node)
     const live = peers.filter(({ state }) => state === 'alive' || state === 'suspect')
     await Promise.all(live.filter(this.isUnheard).map((peer) => this.exchange(peer, [])))
     await this.askAnother(live)
-    if (this.stopped) return
-    this.timer = clock.after(msUntilAlignedTick(clock, CHECK_MS), () => void this.refresh())
-  }
-
-  stop(): void {
-    this.stopped = true
-    this.timer?.cancel()
   }
 
   private readonly isUnheard = ({ nodeId, boot = 0 }: PeerInfo): boolean =>

@@ -2,6 +2,7 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { ProducerStatus } from '../../core/producers/types.ts'
 import { BATCH_HEADER_BYTES, batchFault, isTransactional } from '../../model/batch/header.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -32,7 +33,7 @@ interface Dependencies extends Uses<'options' | 'ports' | 'metadata' | 'runtimes
   readonly memory: MemoryBudget
   readonly outcomes: OutcomeSource
   readonly verifier: Pick<BatchVerifier, 'admit'>
-  isStopped(): boolean
+  readonly scope: Scope
 }
 
 export class LocalPartitions {
@@ -45,7 +46,7 @@ export class LocalPartitions {
     this.deps = deps
     this.seeks = new FileReads(deps.memory.limits.fileReadBytes / 2)
     this.checker = new RecordChecker(deps.ports, deps.memory.decompression, () => {
-      if (!deps.isStopped()) deps.context.store.commit()
+      if (!deps.scope.stopped) deps.context.store.commit()
     })
   }
 
@@ -99,7 +100,7 @@ export class LocalPartitions {
     { sink, slot }: ProduceRequest,
   ): RangeLeader | undefined {
     const leader =
-      runtime.deleted || this.deps.isStopped() ? undefined : runtime.leaderOf(partition)
+      runtime.deleted || this.deps.scope.stopped ? undefined : runtime.leaderOf(partition)
     if (leader !== undefined) return leader
     const error = this.routingError(runtime, partition)
     sink.refused(slot, error.code, error.message, redirectIn(error))
@@ -138,7 +139,7 @@ export class LocalPartitions {
     isolation: Isolation = 'uncommitted',
     reads: FileReads = this.deps.reads,
   ): Cursor | EastGuardError {
-    if (this.deps.isStopped()) return brokerStopping()
+    if (this.deps.scope.stopped) return brokerStopping()
     const runtime = this.deps.runtimes.get(topicId)
     if (runtime === undefined) {
       return this.unknownTopic(topicId)

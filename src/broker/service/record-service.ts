@@ -4,6 +4,7 @@
 import { toHex } from '../../base/bytes.ts'
 import { getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import type { Scope } from '../../base/scope.ts'
 import { nextTurn } from '../../base/timing.ts'
 import { isTransactional } from '../../model/batch/header.ts'
 import { ID_BYTES } from '../../model/id-bytes.ts'
@@ -45,7 +46,7 @@ interface Dependencies extends Uses<'options' | 'metadata' | 'store' | 'runtimes
   readonly outcomes: OutcomeSource
   readonly reads: FileReads
   readonly memory: MemoryBudget
-  isStopped(): boolean
+  readonly scope: Scope
 }
 
 export function recordsApi(deps: Dependencies): RecordsApi {
@@ -113,10 +114,10 @@ function orderedDeps(deps: Dependencies): OrderedDeps {
     hasBrokenLink: () => links?.isExcludedForLink(options.nodeId) === true,
     isUnreachable: (peer) =>
       links?.isExcludedForLink(peer) === true && links.unreachableFrom(options.nodeId).has(peer),
-    isStopped: () => deps.isStopped(),
+    scope: deps.scope,
     produceLocally: (request) => partitions.produce(request),
     commit: () => {
-      if (!deps.isStopped()) store.commit()
+      if (!deps.scope.stopped) store.commit()
     },
   }
 }

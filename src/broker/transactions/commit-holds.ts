@@ -6,7 +6,8 @@
 // have been written since the hold settled, which includes every change of the coordinator.
 
 import { EastGuardError } from '../../base/errors.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
+import type { Scope } from '../../base/scope.ts'
+import type { Timer } from '../../ports/clock.ts'
 
 export const HOLD_MS = 2000
 /** An expired hold is still good if no commit follows it. */
@@ -32,16 +33,19 @@ export interface HeldLog {
 }
 
 export class CommitHolds {
-  private readonly clock: Clock
+  private readonly scope: Scope
   private readonly log: HeldLog
   /** By the backup's token and the partition. */
   private readonly holds = new Map<string, Hold>()
   /** The commit requests that are running, with their partitions. */
   private readonly commits = new Map<Promise<unknown>, number>()
 
-  constructor(clock: Clock, log: HeldLog) {
-    this.clock = clock
+  constructor(scope: Scope, log: HeldLog) {
+    this.scope = scope
     this.log = log
+    scope.onStop(() => {
+      for (const key of this.holds.keys()) this.remove(key)
+    })
   }
 
   /** Rejects with NOT_READY if the earlier commits do not finish in time. */
@@ -92,10 +96,6 @@ export class CommitHolds {
       if (hold.partition === partition) hold.phase = 'unsettled'
   }
 
-  stop(): void {
-    for (const key of this.holds.keys()) this.remove(key)
-  }
-
   private blocking(partition: number): Promise<void> | undefined {
     for (const hold of this.holds.values())
       if (hold.partition === partition && hold.blocking !== undefined) return hold.blocking
@@ -116,9 +116,9 @@ export class CommitHolds {
         hold.blocking = undefined
         resolve()
       },
-      timer: this.clock.after(HOLD_MS, () => {
+      timer: this.scope.clock.after(HOLD_MS, () => {
         hold.unblock()
-        hold.timer = this.clock.after(REMEMBERED_MS, () => this.remove(key))
+        hold.timer = this.scope.clock.after(REMEMBERED_MS, () => this.remove(key))
       }),
     }
     this.holds.set(key, hold)

@@ -4,6 +4,7 @@
 import { assert } from '../../base/assert.ts'
 import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import type { Scope } from '../../base/scope.ts'
 import { waitAtMost } from '../../base/timing.ts'
 import { hasLossSince } from '../../core/metadata/recovery/losses.ts'
 import { encodeCommand, type TransactionCommand } from '../../core/transactions/commands.ts'
@@ -47,6 +48,7 @@ const MARKERS_WAIT_MS = 1500
 const ABORT_HINT = 'list-transactions shows the open transactions'
 
 export interface CoordinatorDeps extends MarkerSenderDeps {
+  readonly scope: Scope
   readonly systemTopics: SystemTopics
   readonly wallClocks: Pick<WallClocks, 'latest'>
   readonly log: Log
@@ -68,11 +70,10 @@ export class TransactionCoordinator {
   readonly holds: CommitHolds
   private readonly deps: CoordinatorDeps
   private readonly endings = new Map<string, Ending>()
-  private isStopped = false
 
   constructor(deps: CoordinatorDeps) {
     this.deps = deps
-    this.holds = new CommitHolds(deps.clock, {
+    this.holds = new CommitHolds(deps.scope, {
       openSegment: async (partition) => {
         await this.read(partition, () => undefined)
         return (await deps.systemTopics.leaderOf(TRANSACTIONS_TOPIC, partition)).segment
@@ -84,11 +85,6 @@ export class TransactionCoordinator {
             .map((state) => this.finish(state).completed),
         ),
     })
-  }
-
-  stop(): void {
-    this.isStopped = true
-    this.holds.stop()
   }
 
   async init(request: InitRequest & { readonly user: string | undefined }): Promise<ProducerEpoch> {
@@ -216,7 +212,7 @@ export class TransactionCoordinator {
     const { systemTopics, log, committed, aborted } = this.deps
     const partition = groupPartition(transactionalId)
     const isWanted = (): boolean =>
-      !this.isStopped &&
+      !this.deps.scope.stopped &&
       systemTopics.leads(TRANSACTIONS_TOPIC, partition) &&
       (this.endings.get(transactionalId)?.serial ?? serial) <= serial
     if (commits(state.header)) this.holds.onMarkers(partition)

@@ -3,12 +3,12 @@
 
 import { getOrAdd } from '../../base/collections/maps.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
+import { repeat } from '../../base/periodic-task.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { Header, TransactionState } from '../../core/transactions/rules.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import { TRANSACTIONS_TOPIC } from '../../model/topic/system-topics.ts'
 import { isEnding, isOpen } from '../../model/transaction/types.ts'
-import type { Timer } from '../../ports/clock.ts'
-import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
@@ -49,30 +49,24 @@ interface LogPartition {
 export class TransactionDeadlines {
   private readonly deps: Dependencies
   private readonly led = new Map<number, LogPartition>()
-  private timer: Timer
   private livePeers = new Set<string>()
   /** Monotonic. */
   private peerDownAtMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: Dependencies) {
     this.deps = deps
-    this.timer = this.schedule()
   }
 
-  stop(): void {
-    this.timer.cancel()
+  start(scope: Scope): void {
+    repeat(scope, { intervalMs: CHECK_MS, aligned: true }, () => this.tick())
   }
 
-  private schedule(): Timer {
-    const { clock } = this.deps.ports
-    return clock.after(msUntilAlignedTick(clock, CHECK_MS), () => {
-      this.timer = this.schedule()
-      this.watchPeers()
-      for (let partition = 0; partition < SYSTEM_PARTITIONS; partition++) {
-        if (this.deps.systemTopics.leads(TRANSACTIONS_TOPIC, partition)) void this.check(partition)
-        else this.led.delete(partition)
-      }
-    })
+  private tick(): void {
+    this.watchPeers()
+    for (let partition = 0; partition < SYSTEM_PARTITIONS; partition++) {
+      if (this.deps.systemTopics.leads(TRANSACTIONS_TOPIC, partition)) void this.check(partition)
+      else this.led.delete(partition)
+    }
   }
 
   private watchPeers(): void {

@@ -39,7 +39,8 @@ import { reportStalls } from './stalls.ts'
 
 const ABORT_HANGING_MS = 10_000
 
-interface Dependencies extends Uses<'options' | 'ports' | 'wallClocks' | 'metadata' | 'runtimes'> {
+interface Dependencies
+  extends Uses<'scope' | 'options' | 'ports' | 'wallClocks' | 'metadata' | 'runtimes'> {
   readonly transactionalLeaders: Set<RangeLeader>
   readonly router: Router
   readonly systemTopics: SystemTopics
@@ -59,9 +60,7 @@ export class Transactions {
   readonly verifier: BatchVerifier
   readonly holds: CommitHolds
   private readonly deps: Dependencies
-  private readonly coordinator: TransactionCoordinator
   private readonly coordinators: CoordinatorCalls
-  private readonly deadlines: TransactionDeadlines
 
   constructor(deps: Dependencies) {
     const { ports, systemTopics } = deps
@@ -88,17 +87,11 @@ export class Transactions {
     calls.register(ABORT_HANGING, (partition) => markers.abortHanging(partition))
     reportStalls(ports, deps.transactionalLeaders, timeoutMsMax, () => deps.now())
     this.deps = deps
-    this.coordinator = coordinator
     this.holds = coordinator.holds
     this.coordinators = coordinators
     this.verifier = new BatchVerifier({ ...deps, coordinators })
-    this.deadlines = new TransactionDeadlines({ ...deps, coordinator, idExpiryMs })
+    new TransactionDeadlines({ ...deps, coordinator, idExpiryMs }).start(deps.scope)
     this.api = { ...this.producerCalls(), ...this.offsetCalls(), ...this.adminCalls() }
-  }
-
-  stop(): void {
-    this.coordinator.stop()
-    this.deadlines.stop()
   }
 
   private retrying<R>(context: RequestContext, call: () => Promise<R>): Promise<R> {

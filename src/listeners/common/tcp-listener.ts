@@ -4,8 +4,10 @@
 //   listen ──> port bound ── open ──> clients served ── stop ──> closed
 
 import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
-import { type BrokerApi, msUntilAlignedTick, type NamedListener } from '../../broker/api.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
+import { repeat } from '../../base/periodic-task.ts'
+import { Scope } from '../../base/scope.ts'
+import { type BrokerApi, type NamedListener } from '../../broker/api.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Address, Connection, Listener, Streams } from '../../ports/streams.ts'
 import type { ClientConnection } from './client-connection.ts'
@@ -44,13 +46,14 @@ export abstract class TcpListener<
   protected readonly timesOutWhileDraining: boolean = false
   private readonly refusals = new LogRateLimiter(LOG_EVERY_MS, 1)
   private listener: Listener | undefined
-  private timer: Timer | undefined
+  private readonly timeoutChecks: Scope
   private onEmpty: (() => void) | undefined
 
   constructor(protocol: string, ports: Ports, settings: Settings) {
     this.protocol = protocol
     this.ports = ports
     this.settings = settings
+    this.timeoutChecks = new Scope(ports.clock)
   }
 
   /** Undefined for a default listener. */
@@ -103,10 +106,9 @@ export abstract class TcpListener<
 
   protected scheduleTimeoutChecks(periodMs: number = 1000): void {
     const { clock } = this.ports
-    this.timer = clock.after(msUntilAlignedTick(clock, periodMs), () => {
+    repeat(this.timeoutChecks, { intervalMs: periodMs, aligned: true }, () => {
       const now = clock.monotonic()
       for (const connection of this.connections) connection.checkTimeouts(now)
-      this.scheduleTimeoutChecks(periodMs)
     })
   }
 
@@ -121,7 +123,7 @@ export abstract class TcpListener<
     const { listener, connections } = this
     this.stopped = true
     this.listener = undefined
-    if (!this.timesOutWhileDraining) this.timer?.cancel()
+    if (!this.timesOutWhileDraining) void this.timeoutChecks.stop()
     await listener?.close()
     for (const connection of connections) connection.drain()
     if (connections.size > 0) {
@@ -133,6 +135,6 @@ export abstract class TcpListener<
       })
       deadline.cancel()
     }
-    this.timer?.cancel()
+    void this.timeoutChecks.stop()
   }
 }

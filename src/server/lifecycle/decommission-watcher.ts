@@ -3,7 +3,8 @@
 //
 //   member ── role set to removed ──> not ready ── empty for EMPTY_MS ──> onEmpty (once)
 
-import type { Clock, Timer } from '../../ports/clock.ts'
+import { PeriodicTask } from '../../base/periodic-task.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { Log } from '../../ports/log.ts'
 
 /** Polling interval for this broker's role. */
@@ -12,7 +13,7 @@ const POLL_MS = 1000
 const EMPTY_MS = 5000
 
 export interface RemovalOptions {
-  readonly clock: Clock
+  readonly scope: Scope
   readonly log: Log
   /** A further core can be removed alone, and its server then still needs the data directory. */
   readonly isFurtherCore: boolean
@@ -27,25 +28,22 @@ export class DecommissionWatcher {
   /** Why the broker is not ready; undefined while it belongs to its cluster. */
   reason: string | undefined
   private readonly options: RemovalOptions
-  private timer: Timer | undefined
+  private readonly poller: PeriodicTask
   private emptySince: number | undefined
 
   constructor(options: RemovalOptions) {
     this.options = options
+    this.poller = new PeriodicTask(options.scope, {}, () => this.poll())
     this.poll()
-  }
-
-  stop(): void {
-    this.timer?.cancel()
   }
 
   private poll(): void {
     if (this.options.removed() && this.isDrained()) return this.options.onEmpty()
-    this.timer = this.options.clock.after(POLL_MS, () => this.poll())
+    this.poller.runWithin(POLL_MS)
   }
 
   private isDrained(): boolean {
-    const { clock, log, isFurtherCore } = this.options
+    const { scope, log, isFurtherCore } = this.options
     const held = this.options.assignedCount()
     if (this.reason === undefined) {
       log.warn(
@@ -59,7 +57,7 @@ export class DecommissionWatcher {
       )
     }
     this.reason = `the broker was permanently removed from the cluster; it stops once its ${held} shards and segments have moved`
-    const now = clock.monotonic()
+    const now = scope.clock.monotonic()
     this.emptySince = held > 0 ? undefined : (this.emptySince ?? now)
     return this.emptySince !== undefined && now - this.emptySince >= EMPTY_MS
   }

@@ -1,9 +1,9 @@
 // Logs and counts failed assertions where they are raised, so that no `catch` can hide one.
 
+import type { Scope } from '../../base/scope.ts'
 import type { ServerPorts } from '../types.ts'
-import type { ShutdownStack } from './shutdown-stack.ts'
 
-export function recordFailedAssertions(ports: ServerPorts, shutdown: ShutdownStack): void {
+export function recordFailedAssertions(ports: ServerPorts, shutdown: Scope): void {
   let count = 0
   ports.metrics.gauge(
     'eastguard_failed_assertions',
@@ -15,5 +15,5 @@ export function recordFailedAssertions(ports: ServerPorts, shutdown: ShutdownSta
     const hint = 'this is a bug; please report it'
     ports.log.error('an assertion failed', { err: failure, hint })
   })
-  shutdown.add(async () => stopObserving?.())
+  shutdown.onStop(() => stopObserving?.())
 }

@@ -1,6 +1,8 @@
 // Reports a start-up or shutdown phase that makes no progress. The phase keeps running: skipping it
 // could lose data, and the other brokers have already taken over whatever they can.
 
+import { repeat } from '../../base/periodic-task.ts'
+import { Scope } from '../../base/scope.ts'
 import type { BrokerPorts } from '../../broker/common/options.ts'
 import { timeoutCounter } from '../../broker/common/timeouts.ts'
 
@@ -26,18 +28,17 @@ export async function reportStalls<T>(
   const { clock, log, metrics } = broker.ports
   const countTimeout = timeoutCounter(metrics)
   let status = broker.notReady
-  const check = (): void => {
+  const scope = new Scope(clock)
+  repeat(scope, { intervalMs: STALL_MS }, () => {
     if (broker.notReady === status) {
       countTimeout(phase)
       log.warn(`still waiting after ${STALL_MS / 1000} s: ${status}`, { phase, hint: HINTS[phase] })
     }
     status = broker.notReady
-    timer = clock.after(STALL_MS, check)
-  }
-  let timer = clock.after(STALL_MS, check)
+  })
   try {
     return await work
   } finally {
-    timer.cancel()
+    void scope.stop()
   }
 }

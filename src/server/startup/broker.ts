@@ -60,7 +60,7 @@ export async function startBroker(
   let broker: Broker | undefined
   const objectStore =
     settings.objectStore && (await ports.openObjectStore?.(settings.objectStore.url))
-  shutdown.add(async () => objectStore?.close())
+  shutdown.onStop(async () => objectStore?.close())
   const walSyncs = new LogSyncs()
   const budget = new BackgroundBudget(ports)
   const store = await openStore(
@@ -75,7 +75,7 @@ export async function startBroker(
     },
   )
   let flushDeadline: Deadline | undefined
-  shutdown.add(() =>
+  shutdown.onStop(() =>
     store.close(flushDeadline && Math.max(FLUSH_MS_MIN, remainingMs(ports.clock, flushDeadline))),
   )
   let faults: FaultMonitor | undefined
@@ -85,7 +85,7 @@ export async function startBroker(
   const links = dataLinks(member, opened, onConnectionFailed, (from, boot, message) =>
     broker?.onDataMessage(from, boot, message),
   )
-  if (links !== undefined) shutdown.add(() => links.stop())
+  if (links !== undefined) shutdown.onStop(() => links.stop())
   let control: ReturnType<typeof openControl> | undefined
   let monitor: DegradationMonitor | undefined
   const parts: BrokerParts = {
@@ -102,8 +102,9 @@ export async function startBroker(
     objectStore,
     space: () => ports.disk.space(),
     ...(links !== undefined && { data: links }),
-    control: (replicas, autoBalance) =>
+    control: (scope, replicas, autoBalance) =>
       (control = openControl(member, opened, store, replicas, {
+        scope,
         autoBalance,
         onDelays: (from, message) => monitor?.receive(from, message),
         onFaults: (from, message) => faults?.receive(from, message),
@@ -112,14 +113,12 @@ export async function startBroker(
   await settleRecovered(parts, (done, of) => recovering('applying segment ends', done, of))
   await fatal.unlessAborted(dataDir.confirm('wal'))
 
-  const running = new Broker(brokerOptions(startup, member, opened, bound), parts)
+  const running = new Broker(shutdown, brokerOptions(startup, member, opened, bound), parts)
   broker = running
-  shutdown.add(() => running.stop())
   const isServing = (node: NodeId): boolean => control?.isServing(node) !== false
-  monitor = monitorDegradation(member, opened, running, walSyncs, isServing)
-  shutdown.add(async () => monitor?.stop())
-  faults = control && monitorFaults(member, opened, running, walSyncs, control)
-  shutdown.add(async () => faults?.stop())
+  const monitors = shutdown.stage()
+  monitor = monitorDegradation(monitors, member, opened, running, walSyncs, isServing)
+  faults = control && monitorFaults(monitors, member, opened, running, walSyncs, control)
   return {
     broker,
     async listenForPeers() {

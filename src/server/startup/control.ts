@@ -8,13 +8,13 @@ import type { Replicas } from '../../broker/range/types.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { MetadataOptions, OpenedMetadata } from './metadata.ts'
 
-/** Starts receiving control messages at once. Stop the result before closing its dependencies. */
+/** Starts receiving control messages at once. Stop its scope before closing its dependencies. */
 export function openControl(
   { ports, wallClocks, settings, dataDir, discovery }: MetadataOptions,
   part: OpenedMetadata,
   store: LogStore,
   replicas: Replicas,
-  hooks: Pick<ControlOptions, 'onDelays' | 'onFaults' | 'autoBalance'>,
+  hooks: Pick<ControlOptions, 'scope' | 'onDelays' | 'onFaults' | 'autoBalance'>,
 ): ControlPlane {
   const { nodeId, bootCount: boot } = dataDir
   const { hostLabel, membership } = settings

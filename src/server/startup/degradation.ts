@@ -1,5 +1,6 @@
 // Connects the detection of slow brokers, hung disks and broken links to the logs, the transports and the membership.
 
+import type { Scope } from '../../base/scope.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { ControlPlane } from '../../broker/control/control-plane.ts'
 import { reportIntervalMs } from '../../broker/coordinator/placement/load-reports.ts'
@@ -19,6 +20,7 @@ function serversIn({ log }: OpenedMetadata): ServerOf {
 }
 
 export function monitorDegradation(
+  scope: Scope,
   { ports, settings, dataDir, discovery, journalSyncs }: MetadataOptions,
   opened: OpenedMetadata,
   broker: Broker,
@@ -28,6 +30,7 @@ export function monitorDegradation(
   const { log: metadata, degraded } = opened
   const roleOf = (node: NodeId): string => metadata.state.nodes.get(node)?.role ?? 'removed'
   return new DegradationMonitor({
+    scope,
     ports,
     nodeId: dataDir.nodeId,
     floorMs: settings.degradedDelayMs ?? DEGRADED_DELAY_MS,
@@ -50,6 +53,7 @@ export function monitorDegradation(
 }
 
 export function monitorFaults(
+  scope: Scope,
   { ports, settings, dataDir, discovery, journalSyncs }: MetadataOptions,
   opened: OpenedMetadata,
   broker: Broker,
@@ -59,6 +63,7 @@ export function monitorFaults(
   const { log: metadata, degraded } = opened
   const { leaseTtlMs, replicaAckTimeoutMs } = settings.segmentTiming
   return new FaultMonitor({
+    scope,
     ports,
     nodeId: dataDir.nodeId,
     // By then the broker has failed as a follower, and is about to lose its leases.

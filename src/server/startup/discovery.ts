@@ -3,6 +3,7 @@
 
 import { toHex } from '../../base/bytes.ts'
 import type { EastGuardError } from '../../base/errors.ts'
+import { Scope } from '../../base/scope.ts'
 import type { PeerInfo } from '../../broker/common/options.ts'
 import { refusedAsOld } from '../../broker/membership/event-log.ts'
 import { Members } from '../../broker/membership/members.ts'
@@ -150,8 +151,9 @@ async function gossipDiscovery(
   const ownServer = settings.server?.id ?? dataDir.nodeId
   const remote = (): readonly PeerInfo[] =>
     members.known().filter((peer) => serverOfPeer(peer) !== ownServer)
+  const scope = new Scope(clock)
   const peers = new PeerAddressStore({
-    clock,
+    scope,
     log,
     dataDir,
     // A server with only its own cores is alone, and those find it through their seed.
@@ -160,13 +162,9 @@ async function gossipDiscovery(
   })
   members.onView(() => peers.onPeersChanged())
   const read = membership.readClusterKeys
-  const keyReloader = keys && read && new KeyReloader({ clock, log, keys, read })
+  const keyReloader = keys && read && new KeyReloader({ scope, log, keys, read })
   let data: DataPort | undefined
-  const stop = async (): Promise<void> => {
-    peers.stop()
-    keyReloader?.stop()
-    await Promise.all([members.stop(), data?.close()])
-  }
+  scope.onStop(() => Promise.all([members.stop(), data?.close()]))
   try {
     data = await openDataPort(members.withEncryption(ports.streams), dataAddress(settings))
     const { port } = data.address
@@ -199,10 +197,10 @@ async function gossipDiscovery(
         return options.unlessEnded(awaitBrokers(clock, metadata.state, members.expectedBrokers))
       },
       leave: () => members.leave(),
-      stop,
+      stop: () => scope.stop(),
     }
   } catch (error) {
-    await stop()
+    await scope.stop()
     throw error
   }
 }

@@ -31,7 +31,7 @@ export async function bindListeners(startup: Startup): Promise<Listeners> {
   const { ports, settings, memory, shutdown } = startup
   const { host, clientPort, kafka, walrus } = settings
   const all = new ListenerSet(ports.metrics)
-  shutdown.add(() => all.stop(0))
+  shutdown.onStop(() => all.stop(0))
   const tls = ports.clientStreams
   const defaults = {
     client:
@@ -74,9 +74,11 @@ export async function bindListeners(startup: Startup): Promise<Listeners> {
     all,
     async announce({ options, data: { calls } }) {
       if (advertised.length === 0) return
-      directory = new ListenerDirectory({ ...ports, options, calls }, advertised)
-      shutdown.add(async () => directory?.stop())
-      await directory.refresh()
+      directory = new ListenerDirectory(
+        { scope: shutdown.stage(), log: ports.log, options, calls },
+        advertised,
+      )
+      await directory.start()
     },
   }
 }

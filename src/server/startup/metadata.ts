@@ -4,6 +4,7 @@
 //   confirm the journal ─> open shards ─> listen ─> catch up ─> register this broker
 
 import { hasCode } from '../../base/has-code.ts'
+import { Scope } from '../../base/scope.ts'
 import { CAPABILITIES } from '../../broker/capabilities.ts'
 import { DegradedBrokers } from '../../broker/common/degraded-brokers.ts'
 import type { WallClocks } from '../../broker/common/wall-clocks.ts'
@@ -91,7 +92,7 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
   const { dataDir, journal, discovery } = options
   const { address } = discovery
   let log: ShardedLog | undefined
-  let rebalancer: ShardRebalancer | undefined
+  const rebalancing = new Scope(options.ports.clock)
   let control: Control | undefined
   const degraded = new DegradedBrokers()
   const isBanned = (node: NodeId): boolean =>
@@ -106,7 +107,7 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
   const peers =
     address && linksOf(options, isBanned, receive, (node, ms) => onConnectionFailed(node, ms))
   const transferLeadership = async (): Promise<void> => {
-    rebalancer?.stop()
+    void rebalancing.stop()
     await log?.shards.transferAllLeaderships(TRANSFER_TIMEOUT_MS)
   }
   const close = async (): Promise<void> => {
@@ -120,7 +121,8 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     log = opened
     discovery.onHint(({ shard, leader, term }) => opened.shards.onLeaderHint(shard, leader, term))
     const bound = address === undefined ? undefined : await peers?.listen(address)
-    rebalancer = createRebalancer(
+    const rebalancer = createRebalancer(
+      rebalancing,
       options,
       opened,
       degraded,
@@ -234,6 +236,7 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined)
 
 /** Undefined without gossip membership; the caller then manages shard members. */
 function createRebalancer(
+  scope: Scope,
   { ports, settings, dataDir, discovery }: MetadataOptions,
   log: ShardedLog,
   degraded: DegradedBrokers,
@@ -242,6 +245,7 @@ function createRebalancer(
   const { membership } = settings
   if (membership === undefined) return undefined
   return new ShardRebalancer({
+    scope,
     clock: ports.clock,
     log: ports.log,
     shards: log.shards,

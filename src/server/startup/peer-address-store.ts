@@ -2,8 +2,9 @@
 // because membership may not change again.
 
 import { type Address, sameAddress } from '../../base/address.ts'
+import { PeriodicTask } from '../../base/periodic-task.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { PeerInfo } from '../../broker/common/options.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import { isFull } from '../lifecycle/disk-failure.ts'
@@ -11,7 +12,7 @@ import { isFull } from '../lifecycle/disk-failure.ts'
 const RETRY_MS = 60_000
 
 export interface PeerAddressStoreOptions {
-  readonly clock: Clock
+  readonly scope: Scope
   readonly log: Log
   readonly dataDir: Pick<DataDir, 'peers' | 'savePeers'>
   /** All known peers. */
@@ -27,12 +28,12 @@ export class PeerAddressStore {
    * and, unless contacted, found a separate cluster.
    */
   private unseen: readonly Address[]
-  private retryTimer: Timer | undefined
-  private stopped = false
+  private readonly retry: PeriodicTask
 
   constructor(options: PeerAddressStoreOptions) {
     this.options = options
     this.unseen = options.dataDir.peers
+    this.retry = new PeriodicTask(options.scope, {}, () => this.onPeersChanged())
   }
 
   /** Call when the set of known peers changes. */
@@ -46,21 +47,13 @@ export class PeerAddressStore {
     dataDir.savePeers([...present, ...this.unseen]).catch((error: unknown) => this.failed(error))
   }
 
-  stop(): void {
-    this.stopped = true
-    this.retryTimer?.cancel()
-  }
-
   private failed(error: unknown): void {
     if (!isFull(error)) return this.options.onFailed(error as Error)
-    if (this.stopped || this.retryTimer !== undefined) return
-    const { clock, log } = this.options
+    const { scope, log } = this.options
+    if (scope.stopped || !this.retry.isPaused) return
     const text =
       'could not save peer addresses because the disk is full; until a retry succeeds, a restart relies on seeds'
     log.warn(text, { err: error })
-    this.retryTimer = clock.after(RETRY_MS, () => {
-      this.retryTimer = undefined
-      this.onPeersChanged()
-    })
+    this.retry.runWithin(RETRY_MS)
   }
 }

@@ -1,18 +1,18 @@
 // The state shared by all start-up phases.
 
+import type { Scope } from '../../base/scope.ts'
 import type { PeerContact } from '../../broker/common/options.ts'
 import type { Arrival } from '../../broker/margin/arrival.ts'
 import type { MemoryBudget } from '../../broker/memory/budget.ts'
 import type { HttpApi } from '../../listeners/http/http-api.ts'
 import type { DecommissionWatcher } from '../lifecycle/decommission-watcher.ts'
 import type { FatalErrorHandler } from '../lifecycle/fatal-error-handler.ts'
-import type { ShutdownStack } from '../lifecycle/shutdown-stack.ts'
 import type { ServerOptions } from '../types.ts'
 
 export interface Startup extends ServerOptions {
   /** Gets `server` once the data directory is open. */
   settings: ServerOptions['settings']
-  readonly shutdown: ShutdownStack
+  readonly shutdown: Scope
   readonly fatal: FatalErrorHandler
   /** The reason reported by /readyz. Undefined between start-up and shutdown. */
   notReady: string | undefined

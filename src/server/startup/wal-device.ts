@@ -1,7 +1,7 @@
 // Reports the space on the device of `wal_dir`. The log preallocates its files, so a device without
 // room for the next one refuses writes until a flush frees a file.
 
-import type { Timer } from '../../ports/clock.ts'
+import { repeat } from '../../base/periodic-task.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { walBytes } from '../../storage/datadir/wal-files.ts'
 import type { Startup } from './state.ts'
@@ -15,7 +15,7 @@ export async function watchWalDevice(
   { ports, settings, shutdown, place }: Startup,
   disk: Disk,
 ): Promise<void> {
-  const { clock, log, metrics } = ports
+  const { log, metrics } = ports
   let space = await disk.space()
   const availableBytes = Math.floor(space.freeBytes / (place?.cores ?? 1)) + (await walBytes(disk))
   const neededBytes = (settings.walFilesMax + EXTRA_FILES) * settings.walFileBytes
@@ -29,15 +29,11 @@ export async function watchWalDevice(
   const of = 'of the device of wal_dir'
   metrics.gauge('eastguard_wal_disk_free_bytes', `Free bytes ${of}`, () => space.freeBytes)
   metrics.gauge('eastguard_wal_disk_total_bytes', `Size ${of}`, () => space.totalBytes)
-  let timer: Timer | undefined
-  const poll = async (): Promise<void> => {
-    timer = clock.after(POLL_MS, () => void poll())
+  repeat(shutdown.stage(), { intervalMs: POLL_MS }, async () => {
     try {
       space = await disk.space()
     } catch (error) {
       log.warn('the free space of wal_dir cannot be read', { err: error })
     }
-  }
-  timer = clock.after(POLL_MS, () => void poll())
-  shutdown.add(async () => timer?.cancel())
+  })
 }

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Scope } from '../../../src/base/scope.ts'
 import { ACKS_ALL, append, type RequestContext, requestContext } from '../../../src/broker/api.ts'
 import { AuditLog } from '../../../src/broker/auth/audit.ts'
 import type { BrokerParts } from '../../../src/broker/parts.ts'
@@ -24,10 +25,11 @@ test('every broker API call that accesses a resource requires a login', async ()
   }
   const secure = (services: object) =>
     secureApi(
+      new Scope(parts.ports.clock),
       services as Services,
       parts as unknown as BrokerParts,
       new TopicRuntimes(() => assert.fail()),
-      new AuditLog(parts.ports.log, parts.ports.clock),
+      new AuditLog(parts.ports.log, new Scope(parts.ports.clock)),
       { defaultQuota: NO_QUOTA },
     )
   // The areas are not listed here, so that new ones are covered.

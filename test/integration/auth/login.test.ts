@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Scope } from '../../../src/base/scope.ts'
 import type { NamedListener } from '../../../src/broker/api/request-context.ts'
 import { type LoginTransport, requestContext } from '../../../src/broker/api.ts'
 import { AuditLog } from '../../../src/broker/auth/audit.ts'
@@ -31,8 +32,14 @@ async function setUp(mode: AuthOptions['mode'] = 'required') {
     timeMs,
   })
   const api = loginApi(
-    { auth: { ...REQUIRED, mode }, metadata, ports, defaultQuota: () => NO_QUOTA },
-    new AuditLog(ports.log, ports.clock),
+    {
+      scope: new Scope(ports.clock),
+      auth: { ...REQUIRED, mode },
+      metadata,
+      ports,
+      defaultQuota: () => NO_QUOTA,
+    },
+    new AuditLog(ports.log, new Scope(ports.clock)),
   )
   const open = (
     transport: Partial<LoginTransport> = {},

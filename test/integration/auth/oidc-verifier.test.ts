@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Scope } from '../../../src/base/scope.ts'
 import { JwtVerifier } from '../../../src/broker/auth/oidc/jwt-verifier.ts'
 import type { OidcOptions } from '../../../src/broker/auth/options.ts'
 import type { KeySource } from '../../../src/ports/oidc.ts'
@@ -15,6 +16,7 @@ const never = (): Promise<never> => new Promise(() => {})
 
 function start(cluster: Cluster, source: Partial<KeySource>, disk?: OidcOptions['disk']) {
   const verifier = new JwtVerifier(
+    new Scope(cluster.world.clock),
     [
       {
         issuer: 'https://issuer.test',

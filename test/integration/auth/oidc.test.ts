@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Scope } from '../../../src/base/scope.ts'
 import { requestContext } from '../../../src/broker/api.ts'
 import { AuditLog } from '../../../src/broker/auth/audit.ts'
 import { loginApi } from '../../../src/broker/auth/login.ts'
@@ -74,8 +75,14 @@ test('a certificate or the configuration cannot name an OIDC user', async () => 
   const change = { kind: 'createUser', user: APP, credentials: [] } as const
   assert.ok((await metadata.propose({ kind: 'AlterAccess', change, timeMs: 0 })).ok)
   const api = loginApi(
-    { auth: REQUIRED, metadata, ports, defaultQuota: () => NO_QUOTA },
-    new AuditLog(ports.log, ports.clock),
+    {
+      scope: new Scope(ports.clock),
+      auth: REQUIRED,
+      metadata,
+      ports,
+      defaultQuota: () => NO_QUOTA,
+    },
+    new AuditLog(ports.log, new Scope(ports.clock)),
   )
   const transport = { listener: 'test', encrypted: true, certificateName: APP, disconnect() {} }
   const login = api.open(requestContext(), transport)

@@ -1,6 +1,7 @@
 // A broker with an in-memory store and metadata log, and a native listener on a free port.
 // `restart` keeps only the entries and the metadata.
 
+import { Scope } from '../../../src/base/scope.ts'
 import { Broker } from '../../../src/broker/broker.ts'
 import { settleRecovered } from '../../../src/broker/maintenance/recovery.ts'
 import type { MetadataLog } from '../../../src/broker/metadata/types.ts'
@@ -97,11 +98,12 @@ export async function runBroker(
   const ports = { streams: nodeStreams, clock, metrics }
   const listener = new NativeListener({ ...ports, log: ownPorts.log }, { ...SETTINGS, ...settings })
   const advertised = await listener.listen({ host: '127.0.0.1', port: 0 })
-  const broker = new Broker(brokerOptions(NODE, { advertised, retentionCheckMs: 50 }), parts)
+  const scope = new Scope(clock)
+  const broker = new Broker(scope, brokerOptions(NODE, { advertised, retentionCheckMs: 50 }), parts)
   listener.open(broker.api)
   let stopped: Promise<void> | undefined
   const stop = (): Promise<void> => {
-    stopped ??= listener.stop(STOP_MS).then(() => broker.stop())
+    stopped ??= listener.stop(STOP_MS).then(() => scope.stop())
     return stopped
   }
   return {

@@ -1,3 +1,4 @@
+import { Scope } from '../../../src/base/scope.ts'
 import { MemoryBudget } from '../../../src/broker/memory/budget.ts'
 import type { ClientMemory, MemoryClient } from '../../../src/broker/memory/client-memory.ts'
 import {
@@ -9,7 +10,7 @@ import type { Clock } from '../../../src/ports/clock.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 
 export function defaultBudget(clock: Clock = new SimClock()): MemoryBudget {
-  return new MemoryBudget(clock, memoryLimits(DEFAULT_MEMORY_BYTES))
+  return new MemoryBudget(new Scope(clock), memoryLimits(DEFAULT_MEMORY_BYTES))
 }
 
 /** A client that has nothing to send or read. */

@@ -3,6 +3,7 @@
 
 import { toHex } from '../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
+import type { Scope } from '../../../src/base/scope.ts'
 import type { MetadataLog } from '../../../src/broker/metadata/types.ts'
 import type { CoordinatorClient, ReplicaHooks, Replicas } from '../../../src/broker/range/types.ts'
 import { rangeByNumber } from '../../../src/core/metadata/lookup.ts'
@@ -34,18 +35,20 @@ interface AloneParts {
   readonly log: Log
 }
 
-export function controlAlone(parts: AloneParts): (replicas: Replicas) => CoordinatorClient {
-  return (replicas) => controlOf(parts, replicas)
+export function controlAlone(
+  parts: AloneParts,
+): (scope: Scope, replicas: Replicas) => CoordinatorClient {
+  return (scope, replicas) => controlOf(scope, parts, replicas)
 }
 
-function controlOf(parts: AloneParts, replicas: Replicas): CoordinatorClient {
+function controlOf(scope: Scope, parts: AloneParts, replicas: Replicas): CoordinatorClient {
   const alone = new Alone(parts, replicas)
+  scope.onStop(() => alone.stop())
   return {
     ...CONTROL_DEFAULTS,
     hooks: alone,
     leased: () => true,
     hasAllLeases: () => true,
-    stop: () => alone.stop(),
   }
 }
 

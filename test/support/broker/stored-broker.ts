@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
+import { Scope } from '../../../src/base/scope.ts'
 import { requestContext } from '../../../src/broker/api.ts'
 import { Broker } from '../../../src/broker/broker.ts'
 import { BackgroundBudget } from '../../../src/broker/common/background-budget.ts'
@@ -136,14 +137,15 @@ export async function openStored(
     await settleRecovered(parts)
     await dataDir.confirm('journal')
     await dataDir.confirm('wal')
+    const scope = new Scope(clock)
     broker = new Broker(
+      scope,
       brokerOptions(nodeId, { defaultReplicationFactor: 1, queuedProduceBytesMax: 1024 * 1024 }),
       parts,
     )
     await finishDeletions(parts)
-    const running = broker
     const close = async (): Promise<void> => {
-      await running.stop()
+      await scope.stop()
       await store.close()
       await metadata.close()
       await dataDir.close()

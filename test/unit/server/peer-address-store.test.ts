@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Address } from '../../../src/base/address.ts'
+import { Scope } from '../../../src/base/scope.ts'
 import { DiskError, type DiskFault } from '../../../src/ports/disk.ts'
 import { PeerAddressStore } from '../../../src/server/startup/peer-address-store.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
@@ -34,11 +35,13 @@ function kept(before: readonly Address[]) {
       if (world.fault !== undefined) throw new DiskError(world.fault, 'node.json', 'not written')
     },
   }
+  const scope = new Scope(clock)
   return {
     ...world,
+    scope,
     world,
     peers: new PeerAddressStore({
-      clock,
+      scope,
       log,
       dataDir,
       known: () => world.known,
@@ -84,11 +87,11 @@ test('an I/O error while saving peer addresses is fatal and is not retried', asy
 })
 
 test('saving peer addresses is not retried after the broker stops', async () => {
-  const { peers, world, told, clock } = kept([])
+  const { scope, peers, world, told, clock } = kept([])
   world.fault = 'full'
   peers.onPeersChanged()
   await settle()
-  peers.stop()
+  await scope.stop()
   clock.advance(600_000)
   assert.equal(told.length, 1)
 })

@@ -5,6 +5,7 @@
 import { fromUtf8, utf8 } from '../../../base/bytes.ts'
 import { EastGuardError, messageOf } from '../../../base/errors.ts'
 import { TokenBucket } from '../../../base/limits/token-bucket.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { Backoff, deadlineIn, waitAtMost, within } from '../../../base/timing.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import type { Counter, Metrics } from '../../../ports/metrics.ts'
@@ -66,6 +67,7 @@ export class IssuerKeys {
   /** The latest refresh. Each starts when the one before has ended. */
   private latest: Promise<void>
   private isQueued = false
+  private readonly scope: Scope
   private timer: Timer | undefined
   private isFetching = false
   private currentText: string | undefined
@@ -75,7 +77,8 @@ export class IssuerKeys {
   private isSaveQueued = false
 
   /** Starts the first refresh. */
-  constructor(options: OidcOptions, ports: BrokerPorts, counters: RefreshCounters) {
+  constructor(scope: Scope, options: OidcOptions, ports: BrokerPorts, counters: RefreshCounters) {
+    this.scope = scope
     this.options = options
     this.ports = ports
     this.current = options.source.parse('{"keys":[]}')
@@ -86,6 +89,10 @@ export class IssuerKeys {
     this.loaded = waitAtMost(ports.clock, LOAD_MS_MAX, this.diskWork)
     this.latest = this.loaded
     this.enqueue()
+    scope.onStop(() => {
+      this.stopping.abort()
+      void scope.track(this.diskWork)
+    })
   }
 
   get isFailing(): boolean {
@@ -100,14 +107,7 @@ export class IssuerKeys {
       this.enqueue()
     }
     await this.latest
-    return this.fault === undefined && !this.stopping.signal.aborted
-  }
-
-  /** Resolves when the disk is no longer in use. */
-  async stop(): Promise<void> {
-    this.stopping.abort()
-    this.timer?.cancel()
-    await this.diskWork
+    return this.fault === undefined && !this.scope.stopped
   }
 
   private enqueue(): void {
@@ -132,10 +132,10 @@ export class IssuerKeys {
     } catch (error) {
       fault = messageOf(error)
     }
-    if (this.stopping.signal.aborted) return
+    if (this.scope.stopped) return
     this.report(fault)
     const delayMs = fault === undefined ? refreshMs : Math.min(refreshMs, this.backoff.next())
-    this.timer = this.ports.clock.after(delayMs, () => this.enqueue())
+    this.timer = this.scope.after(delayMs, () => this.enqueue())
   }
 
   private async fetch(): Promise<string> {

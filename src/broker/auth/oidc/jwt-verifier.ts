@@ -3,6 +3,7 @@
 import { claimAt } from '../../../base/claim-path.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { PrioritySemaphore } from '../../../base/limits/priority-semaphore.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { deadlineIn, TIMER_MS_MAX, within } from '../../../base/timing.ts'
 import { type ClaimedRoles, rolesAt, unverifiedIssuer } from '../../../model/access/claims.ts'
 import { CLAIM_FORM, isUserClaim, JWT_BYTES_MAX, prefixOf } from '../../../model/access/oidc.ts'
@@ -48,12 +49,12 @@ export class JwtVerifier {
   private readonly checks = new PrioritySemaphore(CHECKS_AT_ONCE)
   private pendingChecks = 0
 
-  constructor(issuers: readonly OidcOptions[], ports: BrokerPorts) {
+  constructor(scope: Scope, issuers: readonly OidcOptions[], ports: BrokerPorts) {
     this.ports = ports
     const counters = keyMetrics(ports.metrics, () => this.issuers.map(({ keys }) => keys))
     this.issuers = issuers.map((options) => ({
       options,
-      keys: new IssuerKeys(options, ports, counters),
+      keys: new IssuerKeys(scope, options, ports, counters),
       refreshWaiters: 0,
     }))
   }
@@ -98,10 +99,6 @@ export class JwtVerifier {
     await Promise.all(issuers.map(({ keys }) => keys.loaded))
     if (!hasKeys()) await Promise.all(issuers.map((issuer) => this.refresh(issuer)))
     if (!hasKeys()) throw unavailable('no key is known', issuers)
-  }
-
-  async stop(): Promise<void> {
-    await Promise.all(this.issuers.map(({ keys }) => keys.stop()))
   }
 
   private async check(

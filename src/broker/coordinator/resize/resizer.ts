@@ -87,6 +87,9 @@ export class Resizer {
       merge: metrics.counter('eastguard_range_merges_total', 'Range merges committed'),
       abort: metrics.counter('eastguard_range_resize_aborts_total', 'Splits and merges aborted'),
     }
+    options.scope.onStop(() => {
+      for (const job of this.jobs.values()) this.reject(job, retryLater('the broker is stopping'))
+    })
   }
 
   get isBusy(): boolean {
@@ -134,10 +137,6 @@ export class Resizer {
 
   tick(): void {
     for (const job of this.jobs.values()) this.step(job)
-  }
-
-  stop(): void {
-    for (const job of this.jobs.values()) this.reject(job, retryLater('the broker is stopping'))
   }
 
   private get now(): number {

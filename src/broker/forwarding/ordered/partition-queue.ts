@@ -415,7 +415,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     // A client that has disconnected sends its unacknowledged batches again itself.
     const isAbandoned = oldest.writes.connection.isClosed && oldest.request.acks !== ACKS_NONE
     const hasRetried = this.retries.count > 0
-    if ((isHopeless && hasRetried) || this.deps.isStopped()) this.failAll(reason)
+    if ((isHopeless && hasRetried) || this.deps.scope.stopped) this.failAll(reason)
     else if ((isLate || isAbandoned) && hasRetried) this.failAll(reason, oldest.writes)
     else await sleep(clock, backoffMs(++this.retries.count, BACKOFF_MS_MIN, BACKOFF_MS_MAX))
   }

@@ -1,3 +1,4 @@
+import type { Scope } from '../../../base/scope.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { ClientInput } from '../../api/records.ts'
@@ -22,7 +23,7 @@ export interface OrderedDeps {
   /** Appends to a local leader, or refuses the batch with a redirect. */
   produceLocally(request: ProduceRequest): void
   commit(): void
-  isStopped(): boolean
+  readonly scope: Scope
 }
 
 export interface AwaitedDrain {

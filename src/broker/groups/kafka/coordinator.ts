@@ -5,6 +5,8 @@ import { assert } from '../../../base/assert.ts'
 import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { LogRateLimiter } from '../../../base/limits/log-rate-limiter.ts'
+import { repeat } from '../../../base/periodic-task.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { checkFetch } from '../../../core/kafka-group/consumer/offset-checks.ts'
 import {
   type AnyGroupSnapshot,
@@ -22,10 +24,8 @@ import {
 import type { StoredGroup } from '../../../model/group/offsets.ts'
 import { SYSTEM_PARTITIONS } from '../../../model/segment/state-section.ts'
 import { groupPartition, OFFSETS_TOPIC } from '../../../model/topic/system-topics.ts'
-import type { Timer } from '../../../ports/clock.ts'
 import type { KafkaGroupListing, KafkaGroupsApi, ViewedHeartbeat } from '../../api/kafka-groups.ts'
-import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
-import { brokerStopping } from '../../common/errors.ts'
+import { throwIfStopped } from '../../common/errors.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import type { SystemTopics, TransactionalAppend } from '../../system/system-topics.ts'
 import type { OffsetCoordinator } from '../offset-coordinator.ts'
@@ -93,11 +93,10 @@ export class KafkaGroupCoordinator {
   private readonly scanAt = new Map<number, number>()
   /** By group and member, its latest consumer heartbeat while that is being served. */
   private readonly heartbeats = new Map<string, ViewedHeartbeat>()
-  private readonly unlisten: () => void
-  private timer: Timer
-  private isStopped = false
+  private readonly scope: Scope
 
   constructor(
+    scope: Scope,
     ports: Ports,
     store: GroupStore,
     topics: Topics,
@@ -105,27 +104,27 @@ export class KafkaGroupCoordinator {
     listing: Listing,
     handover?: SessionHandover,
   ) {
+    this.scope = scope
     this.handover = handover
     this.ports = ports
     this.store = store
     this.topics = topics
-    this.resolver = new SubscriptionResolver(metadata, listing, ports.clock)
+    this.resolver = new SubscriptionResolver(metadata, listing, scope)
     this.commitDeps = {
       store,
       read: (group) => this.read(group),
       open: (group, stored) => this.open(group, stored),
     }
-    this.unlisten = onLeaderChanges(metadata, (changes) => this.onLeaderChanges(changes))
+    scope.onStop(onLeaderChanges(metadata, (changes) => this.onLeaderChanges(changes)))
     if (handover !== undefined) handover.onReceived = (...sessions) => this.onHandover(...sessions)
-    this.timer = this.scheduleCheck()
-  }
-
-  stop(): void {
-    this.isStopped = true
-    this.timer.cancel()
-    this.unlisten()
-    this.resolver.changes.stop()
-    for (const loaded of this.loaded.values()) loaded.unload()
+    repeat(scope, { intervalMs: LEADERSHIP_CHECK_MS, aligned: true }, () => {
+      for (let partition = 0; partition < SYSTEM_PARTITIONS; partition++)
+        this.checkLeadership(partition)
+      this.resolver.changes.sweep()
+    })
+    scope.onStop(() => {
+      for (const loaded of this.loaded.values()) loaded.unload()
+    })
   }
 
   /** Resolves once the group's changes so far are stored, or have failed to be. */
@@ -169,7 +168,7 @@ export class KafkaGroupCoordinator {
   private open(group: string, stored: StoredGroup | undefined, user?: string): LoadedGroup {
     const known = this.loaded.get(group)
     if (known !== undefined) return known
-    if (this.isStopped) throw brokerStopping()
+    throwIfStopped(this.scope)
     if (!stored?.members.length) this.checkRoom(user)
     this.countLoaded(user, 1)
     const partition = groupPartition(group)
@@ -318,16 +317,6 @@ export class KafkaGroupCoordinator {
     return listings
   }
 
-  private scheduleCheck(): Timer {
-    const { clock } = this.ports
-    return clock.after(msUntilAlignedTick(clock, LEADERSHIP_CHECK_MS), () => {
-      for (let partition = 0; partition < SYSTEM_PARTITIONS; partition++)
-        this.checkLeadership(partition)
-      this.resolver.changes.sweep()
-      this.timer = this.scheduleCheck()
-    })
-  }
-
   private checkLeadership(partition: number): void {
     const { clock, log } = this.ports
     if (this.topics.leads(OFFSETS_TOPIC, partition)) {
@@ -358,7 +347,7 @@ export class KafkaGroupCoordinator {
   }
 
   private onHandover(partition: number, groups: readonly string[]): void {
-    if (this.isStopped) return
+    if (this.scope.stopped) return
     for (const group of groups)
       this.loaded.get(group)?.resumeSessions(this.handover?.take(partition, group))
     // Sessions run only while their groups are loaded.

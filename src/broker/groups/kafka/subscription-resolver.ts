@@ -2,6 +2,7 @@
 
 import { getOrAdd } from '../../../base/collections/maps.ts'
 import { EastGuardError } from '../../../base/errors.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { waitAtMost } from '../../../base/timing.ts'
 import { ownedTopics } from '../../../core/kafka-group/consumer/conversion.ts'
 import type { GroupState } from '../../../core/kafka-group/consumer/group-state.ts'
@@ -41,9 +42,9 @@ export class SubscriptionResolver {
   private weight = 0
   private readonly progress = new WeakMap<GroupState, Progress>()
 
-  constructor(metadata: TopicSource, listing: Listing, clock: Clock) {
-    this.changes = new TopicChanges(metadata, listing, clock)
-    this.clock = clock
+  constructor(metadata: TopicSource, listing: Listing, scope: Scope) {
+    this.changes = new TopicChanges(metadata, listing, scope)
+    this.clock = scope.clock
   }
 
   /**

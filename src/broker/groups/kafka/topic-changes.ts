@@ -4,11 +4,11 @@
 // The metadata announces only the changes of local topics. For the others, this remembers the result
 // of the last lookup or listing, and logs the differences. Leaving the local metadata is no change.
 
+import type { Scope } from '../../../base/scope.ts'
 import type { SubscribedTopic } from '../../../model/group/consumer-group.ts'
 import type { TopicId } from '../../../model/ids.ts'
 import { isSystemTopic } from '../../../model/topic/name.ts'
 import type { TopicSummary } from '../../../model/topic/summary.ts'
-import type { Clock } from '../../../ports/clock.ts'
 import { Pacer } from '../../listing/sorted.ts'
 import type { TopicList } from '../../listing/topic-list.ts'
 import { ifPresent } from '../../metadata/topic-lookup.ts'
@@ -42,7 +42,7 @@ interface Observation {
 export class TopicChanges {
   private readonly metadata: TopicSource
   private readonly listing: Listing
-  private readonly clock: Clock
+  private readonly scope: Scope
   /** The local topics. */
   private readonly known = new Map<TopicId, SubscribedTopic & { readonly name: string }>()
   /** By name. Empty while all topics are local. */
@@ -55,17 +55,16 @@ export class TopicChanges {
   private pollDueMs = 0
   private polling: Promise<void> | undefined
   private sweepDueMs = 0
-  /** Unset until the first use, so that a broker without such groups keeps nothing. */
-  private unlisten: (() => void) | undefined
+  private isStarted = false
 
-  constructor(metadata: TopicSource, listing: Listing, clock: Clock) {
+  constructor(metadata: TopicSource, listing: Listing, scope: Scope) {
     this.metadata = metadata
     this.listing = listing
-    this.clock = clock
+    this.scope = scope
   }
 
   get position(): number {
-    if (this.unlisten === undefined) this.start()
+    if (!this.isStarted) this.start()
     if ((this.observed.size > 0 || this.listedAtMs !== undefined) && this.listing.isAllLocal()) {
       this.observed.clear()
       this.listedAtMs = undefined
@@ -138,9 +137,9 @@ export class TopicChanges {
 
   /** Lists the topics if some are not local and the last listing is old. Rejects like the listing. */
   poll(): Promise<void> | undefined {
-    const isDue = !this.isValid(this.listedAtMs) || this.clock.monotonic() >= this.pollDueMs
+    const isDue = !this.isValid(this.listedAtMs) || this.scope.clock.monotonic() >= this.pollDueMs
     if (this.listing.isAllLocal() || !isDue) return undefined
-    this.pollDueMs = this.clock.monotonic() + POLL_MS
+    this.pollDueMs = this.scope.clock.monotonic() + POLL_MS
     this.polling ??= this.observeAll().finally(() => {
       this.polling = undefined
     })
@@ -149,25 +148,21 @@ export class TopicChanges {
 
   /** Forgets the observations that no group has renewed. */
   sweep(): void {
-    const nowMs = this.clock.monotonic()
+    const nowMs = this.scope.clock.monotonic()
     if (nowMs < this.sweepDueMs || this.isValid(this.listedAtMs) || this.polling) return
     this.sweepDueMs = nowMs + SWEEP_MS
     for (const [name, { atMs }] of this.observed)
       if (!this.isValid(atMs)) this.observed.delete(name)
   }
 
-  stop(): void {
-    this.unlisten?.()
-  }
-
   private isValid(atMs: number | undefined): boolean {
-    return atMs !== undefined && this.clock.monotonic() < atMs + VALID_MS
+    return atMs !== undefined && this.scope.clock.monotonic() < atMs + VALID_MS
   }
 
   private async observeAll(): Promise<void> {
     const round = ++this.round
     const topics = await this.listing.read()
-    const pacer = new Pacer(this.clock)
+    const pacer = new Pacer(this.scope.clock)
     // An observation made since the listing began may be newer than the listing.
     const isOlder = (name: string): boolean => (this.observed.get(name)?.round ?? 0) < round
     for (const topic of topics) {
@@ -183,7 +178,7 @@ export class TopicChanges {
     }
     // Every unknown name that the listing lacks has become absent.
     if (!this.isValid(this.listedAtMs)) this.dropLog()
-    this.listedAtMs = this.clock.monotonic()
+    this.listedAtMs = this.scope.clock.monotonic()
   }
 
   private observe(name: string, reported: TopicSummary | undefined): void {
@@ -193,7 +188,7 @@ export class TopicChanges {
 
   private record(name: string, topic: SubscribedTopic | undefined): void {
     const before = this.observed.get(name)
-    this.observed.set(name, { topic, atMs: this.clock.monotonic(), round: this.round })
+    this.observed.set(name, { topic, atMs: this.scope.clock.monotonic(), round: this.round })
     const isSame =
       before !== undefined &&
       this.isValid(before.atMs) &&
@@ -205,9 +200,11 @@ export class TopicChanges {
   private start(): void {
     for (const { topicId, name, policy } of this.metadata.localTopics().values())
       this.known.set(topicId, { name, topicId, partitions: policy.partitions })
-    this.unlisten = this.metadata.onChange((changed) => {
+    this.isStarted = true
+    const unlisten = this.metadata.onChange((changed) => {
       for (const topicId of changed) this.onChanged(topicId)
     })
+    this.scope.onStop(unlisten)
   }
 
   private onChanged(topicId: TopicId): void {

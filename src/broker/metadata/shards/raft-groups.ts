@@ -4,6 +4,7 @@
 //                                           └─> committed entries ─> state machine ─> FeedSource
 
 import { getOrAdd } from '../../../base/collections/maps.ts'
+import type { Scope } from '../../../base/scope.ts'
 import type { RaftLog } from '../../../core/raft/log.ts'
 import { isMember, isVoter } from '../../../core/raft/members.ts'
 import { raftStatus } from '../../../core/raft/status.ts'
@@ -43,6 +44,7 @@ const NODE_ID_DIGITS = 32
 const MESSAGE_OVERHEAD_BYTES = 1024
 
 export interface RaftGroupsHost {
+  readonly scope: Scope
   copyOf(shard: number): ShardCopy
   /** Reports the leader known to a local replica. */
   onLeader(shard: number, node: NodeId, term: number): void
@@ -77,7 +79,7 @@ export class RaftGroups {
     this.host = host
     const { journal, snapshotBytesLeast, ports } = options
     this.scheduler = new RaftScheduler({
-      clock: ports.clock,
+      scope: host.scope,
       journal,
       send: (to, messages) => options.send(to, messages),
       onEffects: (replica, effects) => this.applyEffects(replica, effects),
@@ -374,9 +376,8 @@ export class RaftGroups {
     return left
   }
 
-  /** Resolves when all snapshot writes have finished. */
+  /** Call it after the scope has stopped. Resolves when all snapshot writes have finished. */
   async close(): Promise<void> {
-    this.scheduler.stop()
     await Promise.all(Array.from(this.replicas.values(), (replica) => replica.close()))
   }
 }

@@ -6,10 +6,11 @@
 // A replica is skipped until its records are durable; the others continue.
 
 import { appendTo, getOrAdd } from '../../../base/collections/maps.ts'
+import type { Scope } from '../../../base/scope.ts'
 import type { Effects } from '../../../core/raft/types.ts'
 import type { Message } from '../../../model/cluster/raft.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { Clock, Timer } from '../../../ports/clock.ts'
+import type { Timer } from '../../../ports/clock.ts'
 import type { Journal } from '../../../storage/journal/journal.ts'
 import type { PeerMessage } from '../../../wire/peer/shards.ts'
 import type { RaftReplica } from './raft-replica.ts'
@@ -18,12 +19,12 @@ import type { RaftReplica } from './raft-replica.ts'
 const LINGER_MS = 20
 
 export interface RaftSchedulerHost {
-  readonly clock: Clock
+  readonly scope: Scope
   readonly journal: Journal
   send(to: NodeId, messages: readonly PeerMessage[]): void
   /** Applies effects that need not wait for the local sync. An exception stops the broker. */
   onEffects(replica: RaftReplica, effects: Effects): void
-  /** Reports a disk or decoding failure. The broker must stop. */
+  /** Reports a disk or decoding failure. The host must stop the scope at once, and then the broker. */
   failed(error: Error): void
 }
 
@@ -39,7 +40,6 @@ export class RaftScheduler {
   private syncs = 0
   private progressedAtMs = 0
   private scheduled = false
-  private stopped = false
 
   constructor(host: RaftSchedulerHost) {
     this.host = host
@@ -47,7 +47,7 @@ export class RaftScheduler {
 
   /** How long the journal has made no progress on the records that wait for it. */
   get stalledMs(): number {
-    return this.syncs === 0 ? 0 : this.host.clock.monotonic() - this.progressedAtMs
+    return this.syncs === 0 ? 0 : this.host.scope.clock.monotonic() - this.progressedAtMs
   }
 
   /** Schedules a replica that may have new effects. */
@@ -67,7 +67,7 @@ export class RaftScheduler {
     this.sendWithNext(to, message)
     if (!this.lingering.has(to)) return
     this.dueLater.add(to)
-    this.lingerTimer ??= this.host.clock.after(LINGER_MS, () => {
+    this.lingerTimer ??= this.host.scope.after(LINGER_MS, () => {
       this.lingerTimer = undefined
       if (this.dueLater.size > 0) this.schedule()
       for (const peer of this.dueLater) this.batchFor(peer)
@@ -100,25 +100,19 @@ export class RaftScheduler {
     return getOrAdd(this.outgoing, to, () => this.takeLingering(to))
   }
 
-  stop(): void {
-    this.stopped = true
-    this.lingerTimer?.cancel()
-  }
-
   private schedule(): void {
     if (this.scheduled) return
     this.scheduled = true
-    this.host.clock.nextTurn(() => this.run())
+    this.host.scope.nextTurn(() => this.run())
   }
 
   private run(): void {
     this.scheduled = false
-    if (this.stopped) return
+    if (this.host.scope.stopped) return
     try {
       const synced = this.takeAll()
       if (synced.length > 0) this.whenDurable(this.host.journal.sync(), synced)
     } catch (error) {
-      this.stop()
       this.host.failed(error as Error)
       return
     }
@@ -157,11 +151,11 @@ export class RaftScheduler {
     durable: Promise<void>,
     taken: readonly (readonly [RaftReplica, Effects])[],
   ): void {
-    if (this.syncs++ === 0) this.progressedAtMs = this.host.clock.monotonic()
+    if (this.syncs++ === 0) this.progressedAtMs = this.host.scope.clock.monotonic()
     durable.then(
       () => {
         this.syncs--
-        this.progressedAtMs = this.host.clock.monotonic()
+        this.progressedAtMs = this.host.scope.clock.monotonic()
         for (const [replica, effects] of taken) {
           replica.busy = false
           replica.raft.persisted(effects.mark)
@@ -171,7 +165,6 @@ export class RaftScheduler {
         this.run()
       },
       (error: unknown) => {
-        this.stop()
         this.host.failed(error as Error)
       },
     )

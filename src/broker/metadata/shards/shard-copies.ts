@@ -7,6 +7,7 @@
 // The last applies to shard 0, below feature level 2, and with `metadata_feed: full`.
 
 import { assert } from '../../../base/assert.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { featureLevel } from '../../../core/metadata/features.ts'
 import { isMember } from '../../../core/raft/members.ts'
 import { CLUSTER_SHARD } from '../../../model/cluster/shards.ts'
@@ -31,6 +32,7 @@ const JOINING_MS = 2000
 const TOTALS_AGE_MS = 5000
 
 export interface ShardCopiesHost extends ShardListener {
+  readonly scope: Scope
   readonly groups: RaftGroups
   readonly initialId: number
   leaderOf(shard: number): ShardLeader | undefined
@@ -81,6 +83,7 @@ export class ShardCopies {
     })
     this.viewSources = new ViewSources({
       ...common,
+      scope: host.scope,
       hostedCopy: (shard) => {
         const { view, full } = this.of(shard)
         return view === undefined && groups.isMember(shard) ? full : undefined

@@ -1,6 +1,8 @@
 // Moves the Raft members and leadership of led shards to match the plan. It acts only on a
 // stable membership view and takes one step per shard at a time.
 
+import { repeat } from '../../../base/periodic-task.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { wantedVoters } from '../../../core/metadata/voters.ts'
 import { leaderTransfers, type ShardStep, shardSteps } from '../../../core/placement/shard-step.ts'
 import { SMALL_CLUSTER_VOTERS } from '../../../model/cluster/quorums.ts'
@@ -10,7 +12,6 @@ import { CLUSTER_SHARD } from '../../../model/cluster/shards.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Clock, Timer } from '../../../ports/clock.ts'
 import type { Log } from '../../../ports/log.ts'
-import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
 import type { DegradedBrokers } from '../../common/degraded-brokers.ts'
 import { type Plan, ShardPlanner, type ShardPlannerOptions } from './shard-planner.ts'
 import type { Shards } from './shards.ts'
@@ -41,6 +42,7 @@ export interface LiveBrokers {
 }
 
 export interface ShardRebalancerOptions extends ShardPlannerOptions {
+  readonly scope: Scope
   readonly clock: Clock
   readonly log: Log
   readonly shards: Pick<Shards, 'count' | 'view' | 'change' | 'transferLeadership' | 'readBarrier'>
@@ -63,7 +65,6 @@ export class ShardRebalancer {
   /** Asks which brokers answer now. None does until this broker has started. */
   responders: () => Promise<ReadonlySet<NodeId>> = async () => new Set()
   private readonly options: ShardRebalancerOptions
-  private timer: Timer | undefined
   private readonly planner: ShardPlanner
   /** Last leadership transfer and current back-off, by shard. */
   private readonly transfers = new Map<number, { readonly at: number; readonly pauseMs: number }>()
@@ -81,20 +82,19 @@ export class ShardRebalancer {
   private steppedAt = Number.NEGATIVE_INFINITY
   /** `stableSince` of the last view in which this broker was the cluster's only voter. */
   private foundingView: number | undefined
-  private stopped = false
 
   constructor(options: ShardRebalancerOptions) {
     this.options = options
     this.planner = new ShardPlanner(options)
     this.startedAt = options.clock.monotonic()
     options.degraded.onChange(() => this.handOverIfDegraded())
-    this.arm()
-  }
-
-  stop(): void {
-    this.stopped = true
-    this.timer?.cancel()
-    this.followUp?.cancel()
+    // A stability window shorter than a tick (test clusters) shortens the tick too.
+    const intervalMs = Math.min(TICK_MS, options.stableMs || TICK_MS)
+    repeat(options.scope, { intervalMs, aligned: true }, () => {
+      this.budget = STEPS_MAX
+      this.handOverIfDegraded()
+      this.rebalance()
+    })
   }
 
   /** The plan that this broker will follow once its view is stable. */
@@ -103,23 +103,10 @@ export class ShardRebalancer {
     return this.planner.plan(this.wantedVoters ?? this.voters)
   }
 
-  private arm(): void {
-    const { clock } = this.options
-    // A stability window shorter than a tick (test clusters) shortens the tick too.
-    const tickMs = Math.min(TICK_MS, this.options.stableMs || TICK_MS)
-    this.timer = clock.after(msUntilAlignedTick(clock, tickMs), () => {
-      if (this.stopped) return
-      this.arm()
-      this.budget = STEPS_MAX
-      this.handOverIfDegraded()
-      this.rebalance()
-    })
-  }
-
   /** A slow or partly reachable coordinator delays rolls, so this does not wait for a stable view or a budget. */
   private handOverIfDegraded(): void {
     const { shards, degraded, nodeId: self } = this.options
-    if (this.stopped || degraded.penaltyOf(self) === 0) return
+    if (this.options.scope.stopped || degraded.penaltyOf(self) === 0) return
     const { targets, rules } = this.comingPlan()
     const penaltyOf = (node: NodeId): number =>
       node === self || this.options.mayLead(node) ? degraded.penaltyOf(node) : Number.MAX_VALUE
@@ -152,7 +139,7 @@ export class ShardRebalancer {
         this.budget -= this.options.hasTopics(shard) ? 1 : EMPTY_STEP_COST
     }
     if (this.budget > 0 && now - this.steppedAt < TICK_MS) {
-      this.followUp = clock.after(FOLLOW_UP_MS, () => this.rebalance())
+      this.followUp = this.options.scope.after(FOLLOW_UP_MS, () => this.rebalance())
     }
   }
 

@@ -11,6 +11,7 @@
 
 import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
+import { Scope } from '../../../base/scope.ts'
 import { sleep } from '../../../base/timing.ts'
 import type { Result } from '../../../core/metadata/commands.ts'
 import { isMember } from '../../../core/raft/members.ts'
@@ -58,6 +59,7 @@ export class Shards {
   private readonly proposer: string
   private readonly leaderless: LeaderlessMonitor
   private readonly invalidMessages: InvalidMessageReporter
+  private readonly scope: Scope
   private readonly ticker: AdaptiveTicker
   private readonly stalls: StallGuard
   private peerCursor = 0
@@ -72,8 +74,10 @@ export class Shards {
   ) {
     this.options = options
     const { clock, random } = options.ports
+    const scope = new Scope(clock)
+    this.scope = scope
     this.ticker = new AdaptiveTicker({
-      clock,
+      scope,
       busyMs: options.heartbeatMs / TICKS_PER_HEARTBEAT,
       idleMs: options.heartbeatMs,
       tick: (lateMs) => this.tick(lateMs),
@@ -83,6 +87,7 @@ export class Shards {
     this.leaders = new LeaderCache(options.shards, (shard) => this.leaderChanged(shard))
     this.invalidMessages = new InvalidMessageReporter(options.ports)
     this.groups = new RaftGroups(options, this.invalidMessages, {
+      scope,
       copyOf: (shard) => this.copies.of(shard),
       onLeader: (shard, node, term) => this.leaders.update(shard, { node, term }),
       onReadIndex: (requester, shard, id, index) => this.sendReadIndex(requester, shard, id, index),
@@ -115,6 +120,7 @@ export class Shards {
     )
     this.copies = new ShardCopies(options, {
       ...common,
+      scope,
       groups: this.groups,
       changed: onChange,
       applied: (_, id, result) => {
@@ -353,12 +359,10 @@ export class Shards {
 
   private end(error: EastGuardError): void {
     this.ended ??= error
-    this.ticker.stop()
-    this.groups.scheduler.stop()
+    void this.scope.stop()
     this.proposals.close(error)
     this.reads.close(error)
     this.copies.watches.close(error)
-    this.copies.viewSources.stop()
   }
 
   private fail(error: Error): void {

@@ -8,8 +8,9 @@
 // it. It counts only when two polls in a row agree, because it may be read while it is written.
 
 import { messageOf } from '../../../base/errors.ts'
+import { repeat } from '../../../base/periodic-task.ts'
+import type { Scope } from '../../../base/scope.ts'
 import type { KeyFileState } from '../../../model/cluster/processes.ts'
-import type { Clock, Timer } from '../../../ports/clock.ts'
 import type { Log } from '../../../ports/log.ts'
 import { type ClusterKey, type ClusterKeys, identitiesOf } from './cluster-keys.ts'
 
@@ -21,7 +22,7 @@ const LACKS_KEY_IN_USE =
 export type PeerKeys = readonly (readonly string[] | undefined)[]
 
 interface KeyReloaderOptions {
-  readonly clock: Clock
+  readonly scope: Scope
   readonly log: Log
   readonly keys: ClusterKeys
   /** Rejects if the file is invalid, with a message that contains no key. */
@@ -36,24 +37,10 @@ export class KeyReloader {
   /** The identities or the fault that the previous poll found. */
   private previous = ''
   private loggedFault = ''
-  private timer: Timer | undefined
 
   constructor(options: KeyReloaderOptions) {
     this.options = options
-    this.schedule()
-  }
-
-  stop(): void {
-    this.timer?.cancel()
-    this.timer = undefined
-  }
-
-  private schedule(): void {
-    this.timer = this.options.clock.after(POLL_MS, () => {
-      void this.poll().then(() => {
-        if (this.timer !== undefined) this.schedule()
-      })
-    })
+    repeat(options.scope, { intervalMs: POLL_MS }, () => this.poll())
   }
 
   private async poll(): Promise<void> {

@@ -9,13 +9,13 @@
 
 import { assert } from '../../../base/assert.ts'
 import { LogRateLimiter } from '../../../base/limits/log-rate-limiter.ts'
+import { PeriodicTask } from '../../../base/periodic-task.ts'
+import { Scope } from '../../../base/scope.ts'
 import { isInBootHistory, newestStart, type Starts } from '../../../model/cluster/boot-history.ts'
 import { highestCommonVersion, showVersions } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { Timer } from '../../../ports/clock.ts'
 import type { Address, Connection, Listener } from '../../../ports/streams.ts'
 import { type Hello, type HelloRefusal, offeredVersions } from '../../../wire/peer/hello.ts'
-import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
 import { Inbound, type InboundOwner } from './inbound.ts'
 import { closeUnused, Link, type LinkState } from './link.ts'
 import type { LinkContext, LinksOptions } from './types.ts'
@@ -41,8 +41,8 @@ export class Links<M> {
   /** Inbound and outbound connections that have not reported their close. */
   private readonly open = new Set<Connection>()
   private readonly listening: Listener[] = []
-  private watchTimer: Timer | undefined
-  private stopping: Promise<void> | undefined
+  private readonly keepAlive: PeriodicTask
+  private readonly scope: Scope
   private emptied: (() => void) | undefined
   /** A peer rejected this node as a stale copy, so all traffic has stopped. */
   private refused = false
@@ -70,6 +70,17 @@ export class Links<M> {
       onHandshake: (inbound, hello) => this.onHandshake(inbound, hello),
       onClosed: (inbound) => this.onInboundClosed(inbound),
     }
+    this.scope = new Scope(options.ports.clock)
+    const schedule = {
+      intervalMs: settings.pingMs,
+      aligned: true,
+      repeatWhile: () => this.open.size > 0,
+    }
+    this.keepAlive = new PeriodicTask(this.scope.stage(), schedule, () => {
+      for (const link of this.links.values()) link.tick()
+      for (const inbound of this.inbounds) inbound.tick()
+    })
+    this.scope.onStop(() => this.stopAll())
   }
 
   /** Listens until `stop`. Rejects with an error that names the address. */
@@ -77,7 +88,7 @@ export class Links<M> {
     const { streams } = this.options.ports
     const listener = await streams.listen(address, (connection) => this.accept(connection))
     this.listening.push(listener)
-    if (this.stopping !== undefined) await listener.close()
+    if (this.scope.stopped) await listener.close()
     return listener
   }
 
@@ -92,7 +103,7 @@ export class Links<M> {
   }
 
   private get isDisabled(): boolean {
-    return this.stopping !== undefined || this.refused
+    return this.scope.stopped || this.refused
   }
 
   /** Also true for a link that was closed because it was unused. */
@@ -118,8 +129,7 @@ export class Links<M> {
 
   /** Stops receiving and allows a short time to flush queued data. */
   stop(): Promise<void> {
-    this.stopping ??= this.stopAll()
-    return this.stopping
+    return this.scope.stop()
   }
 
   private async stopAll(): Promise<void> {
@@ -127,7 +137,6 @@ export class Links<M> {
     for (const inbound of this.inbounds) inbound.stop()
     await Promise.all(this.listening.map((listener) => listener.close()))
     if (this.open.size > 0) await this.allClosed()
-    this.watchTimer?.cancel()
   }
 
   private allClosed(): Promise<void> {
@@ -236,27 +245,14 @@ export class Links<M> {
     if (this.inboundOf.get(key) === inbound) this.inboundOf.delete(key)
   }
 
-  // Keep-alive timer.
-
   private opened(connection: Connection): void {
     connection.hasReadPriority = true
     this.open.add(connection)
-    this.watch()
+    this.keepAlive.start()
   }
 
   private closed(connection: Connection): void {
     this.open.delete(connection)
     if (this.open.size === 0) this.emptied?.()
-  }
-
-  private watch(): void {
-    if (this.watchTimer !== undefined || this.open.size === 0) return
-    const { ports, settings } = this.options
-    this.watchTimer = ports.clock.after(msUntilAlignedTick(ports.clock, settings.pingMs), () => {
-      this.watchTimer = undefined
-      for (const link of this.links.values()) link.tick()
-      for (const inbound of this.inbounds) inbound.tick()
-      this.watch()
-    })
   }
 }

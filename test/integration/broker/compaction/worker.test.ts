@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { test } from 'node:test'
 import type { Worker as Thread } from 'node:worker_threads'
 import { CODECS } from '../../../../src/base/compression/codecs.ts'
+import { Scope } from '../../../../src/base/scope.ts'
 import { OnDemandWorker } from '../../../../src/broker/compaction/on-demand-worker.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import { ThreadWorker } from '../../../../src/io/worker/thread-worker.ts'
@@ -19,7 +20,8 @@ test('the compaction worker starts on demand, is reused, and ends when idle or s
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => clock.after(ms, resolve))
   const started: Worker<void, void>[] = []
   const states = (): boolean[] => started.map(({ running }) => running)
-  const workers = new OnDemandWorker<void, void>(clock, () => {
+  const scope = new Scope(clock)
+  const workers = new OnDemandWorker<void, void>(scope, () => {
     const worker = simWorker<void, void>(clock, () => sleep(20_000))
     started.push(worker)
     return worker
@@ -33,7 +35,7 @@ test('the compaction worker starts on demand, is reused, and ends when idle or s
     await sleep(11_000)
     await job()
     assert.deepEqual(states(), [false, true])
-    await workers.stop()
+    await scope.stop()
     await assert.rejects(job(), { code: 'BROKER_STOPPED' })
     assert.deepEqual(states(), [false, false])
   })

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import * as s from '../../../../src/base/schema.ts'
+import { Scope } from '../../../../src/base/scope.ts'
 import { ACKS_ALL, append } from '../../../../src/broker/api.ts'
 import { CallServer } from '../../../../src/broker/rpc/call-server.ts'
 import { decodeBody, ERROR_CODEC, type PeerMethod } from '../../../../src/broker/rpc/method.ts'
@@ -51,7 +52,7 @@ function serving(response: Uint8Array): {
 }
 
 test('a caller refuses an oversized request, and any request while 64 MiB are in flight', async () => {
-  const calls = new PeerCalls(NODE, simWorld(1).clock, NO_PEERS)
+  const calls = new PeerCalls(NODE, new Scope(simWorld(1).clock), NO_PEERS)
   const method: PeerMethod<Uint8Array, number> = {
     name: 'test.size',
     request: s.blob,

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Scope } from '../../../../src/base/scope.ts'
 import { SegmentSealer } from '../../../../src/broker/range/segment-sealer.ts'
 import { type SimDisk, simDisk } from '../../../../src/sim/ports/disk.ts'
 import { simLog } from '../../../../src/sim/ports/log.ts'
@@ -11,6 +12,7 @@ import { KEY, type Rig, withSegment } from '../../../support/storage/segments.ts
 import { eventually } from '../../../support/virtual-time.ts'
 
 interface Stage {
+  readonly scope: Scope
   readonly disk: SimDisk
   readonly r: Rig
   readonly segment: StoredSegment
@@ -31,8 +33,9 @@ async function stage(): Promise<Stage> {
   r.wal.sync()
   await segment.fence()
   await r.engine.flush()
-  const seals = new SegmentSealer(r.clock, simLog())
-  const made: Stage = { disk, r, segment, seals, sealed: 0 }
+  const scope = new Scope(r.clock)
+  const seals = new SegmentSealer(scope, simLog())
+  const made: Stage = { disk, r, segment, scope, seals, sealed: 0 }
   seals.onSealed = () => void made.sealed++
   return made
 }
@@ -63,7 +66,7 @@ test('a failed seal is not retried after the broker stops', async () => {
     s.seals.seal(KEY, s.segment, 5)
     if (before) await eventually(() => s.disk.failures === 1)
     await settle()
-    await s.seals.stop()
+    await s.scope.stop()
     const { operations } = s.disk
     s.r.clock.advance(100_000)
     await settle()

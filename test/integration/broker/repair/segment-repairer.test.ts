@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
+import { Scope } from '../../../../src/base/scope.ts'
 import { BackgroundBudget } from '../../../../src/broker/common/background-budget.ts'
 import { RangeLog } from '../../../../src/broker/common/range-log.ts'
 import type { RangeContext } from '../../../../src/broker/range/context.ts'
@@ -87,7 +88,7 @@ function world(tailFrom?: number): World {
     log,
     others,
     fetched,
-    repairs: new SegmentRepairer(context, fetches),
+    repairs: new SegmentRepairer(new Scope(clock), context, fetches),
     topic: topic as Topic,
   }
 }

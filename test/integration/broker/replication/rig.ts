@@ -4,6 +4,7 @@
 
 import { setImmediate as turn } from 'node:timers/promises'
 import { EastGuardError } from '../../../../src/base/errors.ts'
+import { Scope } from '../../../../src/base/scope.ts'
 import { Broker } from '../../../../src/broker/broker.ts'
 import { type PeerInfo, REPLICATION_DEFAULTS } from '../../../../src/broker/common/options.ts'
 import { ACKS_ALL, type ProduceSink } from '../../../../src/broker/common/sinks.ts'
@@ -39,6 +40,7 @@ const TURNS_PER_MS = 4
 export interface Node {
   readonly id: NodeId
   readonly store: MemoryStore
+  readonly scope: Scope
   readonly broker: Broker
   readonly replicas: Replicas
 }
@@ -104,7 +106,9 @@ export class Rig {
       broker?.onDataMessage(from, of, message),
     )
 
+    const scope = new Scope(this.clock)
     broker = new Broker(
+      scope,
       brokerOptions(id, {
         displayName: id.slice(0, 2),
         advertised: addressOf(id),
@@ -124,7 +128,7 @@ export class Rig {
         control: () => this.controlOf(id),
       },
     )
-    const node = { id, store, broker, replicas: broker.replicas }
+    const node = { id, store, scope, broker, replicas: broker.replicas }
     this.nodes.set(id, node)
     return node
   }
@@ -142,7 +146,6 @@ export class Rig {
         },
         onStaged: (key, token, outcome) => this.staged(key, token, outcome),
       },
-      stop: () => {},
     }
   }
 
@@ -280,7 +283,7 @@ export class Rig {
   async stop(id: NodeId): Promise<void> {
     const { broker } = this.node(id)
     await broker.parts.data?.stop()
-    await broker.stop()
+    await this.node(id).scope.stop()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

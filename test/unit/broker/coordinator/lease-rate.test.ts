@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { prng } from '../../../../src/base/prng.ts'
+import { Scope } from '../../../../src/base/scope.ts'
 import { LeaseRenewer } from '../../../../src/broker/control/lease-renewer.ts'
 import type { ControlOptions } from '../../../../src/broker/coordinator/types.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
@@ -58,6 +59,7 @@ class ActiveLeader {
 
   constructor() {
     const options = {
+      scope: new Scope(this.clock),
       ports: { clock: this.clock, random: simRandom(prng(1)) },
       boot: 1,
       metadata: { onChange: () => () => {} },

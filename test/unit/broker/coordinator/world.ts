@@ -3,6 +3,7 @@
 
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { prng } from '../../../../src/base/prng.ts'
+import { Scope } from '../../../../src/base/scope.ts'
 import { DegradedBrokers } from '../../../../src/broker/common/degraded-brokers.ts'
 import { ControlPlane } from '../../../../src/broker/control/control-plane.ts'
 import type { MetadataListener, MetadataLog } from '../../../../src/broker/metadata/types.ts'
@@ -35,6 +36,7 @@ export class Machine {
   readonly log: SimLog = simLog()
   boot: number = 0
   control: ControlPlane | undefined
+  scope: Scope | undefined
   oldestSyncMs: number = 0
   diskFull: boolean = false
   /** The applied index that it reports while its metadata is stalled. */
@@ -247,7 +249,9 @@ export class World {
       if (segment.replicas.includes(nodeId) && boot > 1) machine.earlier.add(keyText(key))
     }
     this.listeners.set(nodeId, new Set())
+    machine.scope = new Scope(this.clockOf(machine))
     machine.control = new ControlPlane({
+      scope: machine.scope,
       ports: {
         clock: this.clockOf(machine),
         random: simRandom(prng(machine.boot * 100 + Number(nodeId))),
@@ -325,7 +329,7 @@ export class World {
   }
 
   stop(machine: Machine): void {
-    machine.control?.stop()
+    void machine.scope?.stop()
     machine.control = undefined
     this.listeners.delete(machine.node)
   }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
+import { Scope } from '../../../../src/base/scope.ts'
 import { sleep } from '../../../../src/base/timing.ts'
 import type { ListingDeps } from '../../../../src/broker/listing/sources.ts'
 import { TopicList } from '../../../../src/broker/listing/topic-list.ts'
@@ -92,7 +93,7 @@ class FakeBroker {
         },
       },
     }
-    this.list = new TopicList(this.deps)
+    this.list = new TopicList(new Scope(this.deps.clock), this.deps)
   }
 
   apply(topic: Topic, exists: boolean): void {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Scope } from '../../../../src/base/scope.ts'
 import { MemoryBudget } from '../../../../src/broker/memory/budget.ts'
 import type { PoolName } from '../../../../src/model/memory-limits.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
@@ -16,7 +17,7 @@ import { settle } from '../../../support/virtual-time.ts'
 class Rig {
   readonly clock = new SimClock()
   readonly budget = new MemoryBudget(
-    this.clock,
+    new Scope(this.clock),
     limitsWith({ responses: 16 * MIB, polls: 16 * MIB }),
   )
   readonly events: string[] = []

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Scope } from '../../../../src/base/scope.ts'
 import { LeaderTicker } from '../../../../src/broker/range/leader-ticker.ts'
 import { FollowerFailureDetector } from '../../../../src/core/segment/follower-failure-detector.ts'
 import { manualClock } from '../../../support/storage/ports.ts'
@@ -10,7 +11,7 @@ function tickerAt(featureLevel: number) {
   return {
     clock,
     ticker: new LeaderTicker(
-      clock,
+      new Scope(clock),
       detector,
       () => 0,
       () => featureLevel,
@@ -34,7 +35,6 @@ test('a late tick reports how long the broker stalled, and a slightly late tick 
     [1090, 1000],
     [1115, 0],
   ])
-  ticker.stop()
 })
 
 test('a tick visits every replicating leader but only a few frozen ones, each in its turn', () => {
@@ -51,7 +51,6 @@ test('a tick visits every replicating leader but only a few frozen ones, each in
   for (let tick = 0; tick < 125; tick++) clock.advance(25)
   assert.deepEqual(new Set(leaders.slice(0, 10).map(({ ticks }) => ticks)), new Set([125]))
   assert.deepEqual(new Set(leaders.slice(10).map(({ ticks }) => ticks)), new Set([2]))
-  ticker.stop()
 })
 
 test('at feature level 1 every frozen leader gets a tick in each half second', () => {
@@ -60,5 +59,4 @@ test('at feature level 1 every frozen leader gets a tick in each half second', (
   for (let n = 0; n < 3000; n++) ticker.addFrozen({ tick: () => ticked.add(n).has(n) })
   for (let tick = 0; tick < 20; tick++) clock.advance(25)
   assert.equal(ticked.size, 3000)
-  ticker.stop()
 })

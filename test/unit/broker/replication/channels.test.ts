@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Scope } from '../../../../src/base/scope.ts'
 import { Channels } from '../../../../src/broker/replication/channels.ts'
 import type { FollowerStream } from '../../../../src/broker/replication/replication-sender.ts'
 import type { DataLinks } from '../../../../src/broker/transport/data/types.ts'
@@ -19,7 +20,7 @@ async function heartbeats(streams: number, withoutLease: number): Promise<number
     return sent.push(of.length) > 0
   }
   const links = { send } as unknown as DataLinks
-  const channels = new Channels(links, clock, STALE_MS, () => withoutLease === 0)
+  const channels = new Channels(new Scope(clock), links, STALE_MS, () => withoutLease === 0)
   channels.onLinkChanged(node(2), true, 1)
   for (let i = 0; i < streams; i++) {
     const stream = { node: node(2), hasLease: i >= withoutLease, markWatermarkSent: () => {} }

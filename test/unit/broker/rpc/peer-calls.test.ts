@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as z from 'zod'
 import { EastGuardError } from '../../../../src/base/errors.ts'
+import { Scope } from '../../../../src/base/scope.ts'
 import { CALLS_MAX } from '../../../../src/broker/rpc/call-server.ts'
 import { json } from '../../../../src/broker/rpc/json.ts'
 import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
@@ -20,10 +21,14 @@ const ECHO = { name: 'test.echo', request: json(z.number()), response: json(z.nu
 const { clock } = simWorld(1)
 
 /** An endpoint whose frames come back to it as the peer's, when `deliver` is called. */
-function loopback(): { calls: PeerCalls; deliver: () => Promise<void>; link: DataLinkListener } {
+function loopback(scope = new Scope(clock)): {
+  calls: PeerCalls
+  deliver: () => Promise<void>
+  link: DataLinkListener
+} {
   const flows = new Set<FlowOptions>()
   let link: DataLinkListener = () => {}
-  const calls = new PeerCalls(nodeId('a'.repeat(32)), clock, {
+  const calls = new PeerCalls(nodeId('a'.repeat(32)), scope, {
     ...NO_PEERS,
     onLink(listener) {
       link = listener
@@ -84,12 +89,13 @@ test('a failed peer call reports whether it may have run, and is not sent later'
 })
 
 test('peer calls beyond the limit are refused, and stopping fails the pending calls [long]', async () => {
-  const { calls } = loopback()
+  const scope = new Scope(clock)
+  const { calls } = loopback(scope)
   const pending = Promise.all(
     Array.from({ length: CALLS_MAX }, () => calls.call(PEER, ECHO, 1, 100)),
   )
   await assert.rejects(calls.call(PEER, ECHO, 1, 100), { code: 'TOO_MANY_REQUESTS' })
-  calls.stop()
+  void scope.stop()
   await assert.rejects(pending, { code: 'BROKER_STOPPED' })
 })
 

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Scope } from '../../../../src/base/scope.ts'
 import type { PeerInfo } from '../../../../src/broker/common/options.ts'
 import {
   type DirectoryDeps,
@@ -33,12 +34,17 @@ test('brokers that start one after another need one call per pair, and none afte
       } as unknown as DirectoryDeps['calls']
       const others = () => started.filter((peer) => peer.nodeId !== node)
       const directory = new ListenerDirectory(
-        { clock, log: simLog(), calls, options: { nodeId: node, boot: 1, others } },
+        {
+          scope: new Scope(clock),
+          log: simLog(),
+          calls,
+          options: { nodeId: node, boot: 1, others },
+        },
         [{ protocol: 'kafka', name: 'out', host: node, port: 9094 }],
       )
       directories.push(directory)
       started.push({ nodeId: node, boot: 1, state: 'alive' } as PeerInfo)
-      await directory.refresh()
+      await directory.start()
     }
     await new Promise<void>((resolve) => clock.after(5000, resolve))
   })

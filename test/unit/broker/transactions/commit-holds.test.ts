@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Scope } from '../../../../src/base/scope.ts'
 import { sleep } from '../../../../src/base/timing.ts'
 import { CommitHolds, HOLD_MS } from '../../../../src/broker/transactions/commit-holds.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
@@ -14,11 +15,12 @@ function withHolds(
 ) {
   const clock = new SimClock()
   const log = { segment: 1, markers: [] as Promise<unknown>[] }
-  const holds = new CommitHolds(clock, {
+  const scope = new Scope(clock)
+  const holds = new CommitHolds(scope, {
     openSegment: async () => log.segment,
     unfinishedCommits: async () => log.markers.splice(0),
   })
-  return driven(clock, () => run(holds, clock, log).finally(() => holds.stop()))
+  return driven(clock, () => run(holds, clock, log).finally(() => scope.stop()))
 }
 
 test('a commit waits for the release of its own partition only', () =>

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, toHex } from '../../../../src/base/bytes.ts'
 import { type Prng, prng } from '../../../../src/base/prng.ts'
+import { Scope } from '../../../../src/base/scope.ts'
 import { MemoryBudget } from '../../../../src/broker/memory/budget.ts'
 import { frameMemory, RequestReader } from '../../../../src/listeners/common/request-reader.ts'
 import { FrameReader } from '../../../../src/model/frame-reader.ts'
@@ -42,7 +43,7 @@ async function receive(
 ): Promise<Frame[]> {
   const clock = new SimClock()
   const settle = settling()
-  const budget = new MemoryBudget(clock, limitsWith({ received: POOL_BYTES }))
+  const budget = new MemoryBudget(new Scope(clock), limitsWith({ received: POOL_BYTES }))
   const memory = budget.open(IDLE_CLIENT)
   const rival = budget.open(IDLE_CLIENT).charge('received')
   const frames: Frame[] = []

@@ -4,6 +4,7 @@
 
 import { EMPTY } from '../../../../base/bytes.ts'
 import { appendTo } from '../../../../base/collections/maps.ts'
+import type { Scope } from '../../../../base/scope.ts'
 import type { Topic } from '../../../../core/metadata/types.ts'
 import type { Entry } from '../../../../model/cluster/raft.ts'
 import type { NodeId, TopicId } from '../../../../model/ids.ts'
@@ -21,6 +22,7 @@ const REPLAYED_MAX = 4096
 const QUEUED_MAX = 65_536
 
 export interface ViewSourcesHost {
+  readonly scope: Scope
   readonly clock: Clock
   /** Undefined unless this broker is a member of the shard and uses its full copy. */
   hostedCopy(shard: number): ShardStateMachine | undefined
@@ -40,7 +42,6 @@ export class ViewSources {
   private outgoing = new Map<NodeId, PeerMessage[]>()
   private isScheduled = false
   private expiryDueMs = 0
-  private stopped = false
 
   constructor(host: ViewSourcesHost) {
     this.host = host
@@ -118,12 +119,7 @@ export class ViewSources {
     }
   }
 
-  stop(): void {
-    this.stopped = true
-  }
-
   private flush(): void {
-    if (this.stopped) return
     for (const subscriber of this.due) this.update(subscriber)
     this.due.clear()
     if (this.outgoing.size === 0) return
@@ -186,7 +182,7 @@ export class ViewSources {
   private schedule(): void {
     if (this.isScheduled) return
     this.isScheduled = true
-    this.host.clock.nextTurn(() => {
+    this.host.scope.nextTurn(() => {
       this.isScheduled = false
       this.flush()
     })

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../../../../src/base/bytes.ts'
+import { Scope } from '../../../../../src/base/scope.ts'
 import { requestContext } from '../../../../../src/broker/api.ts'
 import {
   type GroupStore,
@@ -114,6 +115,7 @@ test("one user's unfinished joins leave room for the groups of others", async ()
   const world = simWorld(1)
   const store = { load: async () => undefined, groupsIn: async () => [] } as unknown as GroupStore
   const { api } = new KafkaGroupCoordinator(
+    new Scope(world.clock),
     world.process('broker').ports,
     store,
     {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Scope } from '../../../../../src/base/scope.ts'
 import { FeedFollower } from '../../../../../src/broker/metadata/shards/feed-follower.ts'
 import { FeedSource } from '../../../../../src/broker/metadata/shards/feed-source.ts'
 import { RaftReplica } from '../../../../../src/broker/metadata/shards/raft-replica.ts'
@@ -174,7 +175,7 @@ test('delayed feed messages are sent in order, with the next message to the peer
   const settle = settling()
   const frames: unknown[] = []
   const scheduler = new RaftScheduler({
-    clock,
+    scope: new Scope(clock),
     journal: {} as Journal,
     send: (to, messages) => frames.push([clock.monotonic(), to, messages]),
     onEffects: () => {},
@@ -200,7 +201,7 @@ test('a response that nobody waits for is sent only with the next message to its
   const settle = settling()
   const frames: unknown[] = []
   const scheduler = new RaftScheduler({
-    clock,
+    scope: new Scope(clock),
     journal: {} as Journal,
     send: (to, messages) => frames.push([clock.monotonic(), to, messages]),
     onEffects: () => {},

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Scope } from '../../../../../src/base/scope.ts'
 import { DegradedBrokers } from '../../../../../src/broker/common/degraded-brokers.ts'
 import {
   ShardRebalancer,
@@ -27,7 +28,7 @@ interface Told
 }
 
 /** The keeper of shards that it leads, in a cluster that is still. */
-function rebalancerOf(
+function startRebalancer(
   clock: ManualClock,
   told: Told,
   overrides: Partial<ShardRebalancerOptions> = {},
@@ -46,6 +47,7 @@ function rebalancerOf(
   }
   const brokers = there.map((node) => ({ node, hostLabel: node, rackLabel: '' }))
   return new ShardRebalancer({
+    scope: new Scope(clock),
     clock,
     log: simLog(),
     shards: { count, view: () => view, change, transferLeadership, readBarrier: async () => {} },
@@ -79,7 +81,7 @@ test('repeated leadership transfers of the same shard back off exponentially', a
   const [best, self] = wanted
   assert.ok(best !== undefined && self !== undefined)
   const handedAtMs: number[] = []
-  const keeper = rebalancerOf(clock, {
+  startRebalancer(clock, {
     nodeId: self,
     there,
     voters: wanted,
@@ -91,7 +93,6 @@ test('repeated leadership transfers of the same shard back off exponentially', a
     registered: wanted,
   })
   await run(clock, 60_000)
-  keeper.stop()
   const pauses = handedAtMs.slice(1).map((at, i) => at - (handedAtMs[i] ?? 0))
   assert.deepEqual(pauses.slice(0, 5), [2000, 4000, 8000, 10_000, 10_000])
 })
@@ -101,7 +102,7 @@ test('a newly started rebalancer gives unseen members the same grace period as m
   const all = [1, 2, 3, 4].map(node)
   const [self = node(1)] = all
   const changedAtMs: number[] = []
-  const keeper = rebalancerOf(clock, {
+  startRebalancer(clock, {
     nodeId: self,
     there: all.slice(0, 3),
     // The fourth should stay: it only has not come yet.
@@ -113,7 +114,6 @@ test('a newly started rebalancer gives unseen members the same grace period as m
     registered: all,
   })
   await run(clock, 15_000)
-  keeper.stop()
   assert.equal(changedAtMs[0], 10_500)
 })
 
@@ -125,7 +125,7 @@ test('one rebalancer tick adds at most 32 learners, but promotes all existing le
   ] as const) {
     const clock = manualClock()
     const begun: string[] = []
-    const keeper = rebalancerOf(clock, {
+    startRebalancer(clock, {
       nodeId: node(1),
       there,
       voters: [node(1), node(2)],
@@ -134,7 +134,6 @@ test('one rebalancer tick adds at most 32 learners, but promotes all existing le
       change: (_, change) => void begun.push(change.kind),
     })
     await run(clock, 500)
-    keeper.stop()
     assert.deepEqual(begun, Array(times).fill(kind))
   }
 })
@@ -147,7 +146,7 @@ async function stepTimes(
   const clock = manualClock()
   const there = [1, 2, 3].map(node)
   const times: number[] = []
-  const rebalancer = rebalancerOf(
+  startRebalancer(
     clock,
     {
       nodeId: node(1),
@@ -162,7 +161,6 @@ async function stepTimes(
     clock.advance(50)
     await Promise.resolve()
   }
-  rebalancer.stop()
   return times
 }
 

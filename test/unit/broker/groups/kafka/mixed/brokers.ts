@@ -2,6 +2,7 @@
 // order, and a new leader starts with a prefix of those in flight. A write that times out still lands.
 
 import { EastGuardError } from '../../../../../../src/base/errors.ts'
+import { Scope } from '../../../../../../src/base/scope.ts'
 import type { KafkaGroupsApi } from '../../../../../../src/broker/api/kafka-groups.ts'
 import {
   type GroupStore,
@@ -32,6 +33,7 @@ export class Brokers {
   readonly views: readonly TopicView[]
   private readonly run: Run
   private readonly coordinators = new Map<number, KafkaGroupCoordinator>()
+  private readonly scopes = new Map<number, Scope>()
   private readonly inFlight: Write[] = []
   private leader = 0
   /** The leader of each segment of the offsets partition. */
@@ -64,7 +66,7 @@ export class Brokers {
     for (const write of writes) write.reject(notLeader())
     for (const write of writes.slice(0, rng.below(writes.length + 1))) this.apply(write)
     if (rng.below(2) === 0) {
-      this.coordinator(this.leader).stop()
+      void this.scopes.get(this.leader)?.stop()
       this.coordinators.delete(this.leader)
     }
     this.moveTo((this.leader + 1 + rng.below(2)) % NODES.length, leaderlessMs)
@@ -99,7 +101,10 @@ export class Brokers {
       if (message.startsWith('removed'))
         this.run.trace(`${message}: ${String(fields?.['memberId'])}`)
     })
+    const scope = new Scope(ports.clock)
+    this.scopes.set(node, scope)
     const coordinator = new KafkaGroupCoordinator(
+      scope,
       ports,
       this.store(node),
       {
