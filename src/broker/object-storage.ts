@@ -1,5 +1,6 @@
 // Wires tiering and backups together. Without an object store it only answers that there is none.
 
+import { Scope } from '../base/scope.ts'
 import type { Topic } from '../core/metadata/types.ts'
 import type { TopicId } from '../model/ids.ts'
 import type { ByteRange, ObjectStore } from '../ports/object-store.ts'
@@ -24,6 +25,7 @@ import { OffloadedReader } from './object-storage/tiering/offloaded-reader.ts'
 import { Offloader } from './object-storage/tiering/offloader.ts'
 import { UploadChecker } from './object-storage/tiering/upload-checker.ts'
 import { Uploader } from './object-storage/tiering/uploader.ts'
+import { ABANDONED_MS } from './object-storage/timings.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import type { TopicRuntimes } from './range/topic-runtimes.ts'
@@ -34,7 +36,7 @@ import type { TopicCreator } from './service/topic-creator.ts'
 
 const STATE_AGE_MS = 500
 /** No upload starts without a store, so this has no effect. */
-const NO_STORE = { abandonedMs: Infinity }
+const NO_STORE = { abandonedMs: ABANDONED_MS }
 
 /** What exists only after the readers have been wired. */
 interface Services extends Omit<CoordinatorsDeps, 'calls'> {
@@ -49,17 +51,15 @@ interface Services extends Omit<CoordinatorsDeps, 'calls'> {
 export class ObjectStorage {
   readonly connection: StoreConnection
   readonly reader: OffloadedReader
+  private readonly scope: Scope
   private readonly options: BrokerOptions
   private readonly parts: BrokerParts
   private readonly calls: PeerCalls
   private readonly checker: UploadChecker
   private readonly damaged: DamagedUploads
-  private readonly uploader: Uploader
   private readonly offloader: Offloader
-  private readonly downloader: Downloader
   private readonly restored: RestoredReplicas
   private last: { readonly atMs: number; readonly state: ObjectStorageState } | undefined
-  private backups: BackupService | undefined
   private housekeeping: Housekeeping | undefined
   private scrubber: ObjectScrubber | undefined
 
@@ -68,11 +68,14 @@ export class ObjectStorage {
     const objectStore =
       parts.objectStore &&
       watchedStore(parts.objectStore, (key, range) => this.damaged.onGetFailed(key, range))
+    const scope = new Scope(ports.clock)
+    this.scope = scope
     this.options = options
     this.parts = parts
     this.calls = calls
     const { clusterId, objectStore: settings = NO_STORE } = options
     const connection = new StoreConnection({
+      scope,
       clusterId,
       objectStore,
       metadata,
@@ -81,9 +84,10 @@ export class ObjectStorage {
       calls,
     })
     this.connection = connection
-    const checker = new UploadChecker(connection, ports.clock, parts.budget)
+    const checker = new UploadChecker({ scope, connection, budget: parts.budget })
     this.checker = checker
     this.damaged = new DamagedUploads({
+      scope,
       options,
       ports,
       metadata,
@@ -93,23 +97,33 @@ export class ObjectStorage {
       pinnedAmong,
     })
     this.reader = new OffloadedReader({
+      scope,
       options,
-      clock: ports.clock,
       connection,
       damaged: this.damaged,
       memoryBytes: memory.limits.fileReadBytes,
     })
     const { damaged } = this
     const { limits } = memory
-    const shared = { ...parts, options, context, calls, connection, checker, damaged, limits }
-    this.uploader = new Uploader({ ...shared, settings })
+    const shared = {
+      ...parts,
+      scope,
+      options,
+      context,
+      calls,
+      connection,
+      checker,
+      damaged,
+      limits,
+    }
+    new Uploader({ ...shared, settings }).serve()
     this.offloader = new Offloader(shared)
-    this.downloader = new Downloader(shared)
+    new Downloader(shared).serve()
     this.restored = new RestoredReplicas(shared)
   }
 
   start({ partitions, runtimes, ...services }: Services): BackupsApi {
-    const { options, parts, calls, connection, checker, damaged } = this
+    const { scope, options, parts, calls, connection, checker, damaged } = this
     const settings = options.objectStore
     const rangeEnds = new RangeEnds({
       calls,
@@ -118,9 +132,8 @@ export class ObjectStorage {
       checkLeads: (topicId, partition) => partitions.findOffset(topicId, partition, 'latest'),
     })
     const { abandonedMs } = settings ?? NO_STORE
-    const shared = { ...parts, options, calls, connection }
+    const shared = { ...parts, scope, options, calls, connection }
     const backups = new BackupService({ ...shared, ...services, rangeEnds, abandonedMs, damaged })
-    this.backups = backups
     this.housekeeping = settings && new Housekeeping({ ...shared, settings, backups })
     this.housekeeping?.start()
     this.offloader.start()
@@ -145,7 +158,7 @@ export class ObjectStorage {
     return uploadsToScrub({ nodeId: options.nodeId, checker, damaged }, topic)
   }
 
-  /** Kept for a moment, because it visits the segments of the tiered topics that this broker leads. */
+  /** The state is cached briefly, because computing it visits the segments of the tiered topics. */
   state(): ObjectStorageState {
     const nowMs = this.parts.ports.clock.monotonic()
     if (this.last !== undefined && nowMs - this.last.atMs < STATE_AGE_MS) return this.last.state
@@ -173,17 +186,9 @@ export class ObjectStorage {
     return state
   }
 
-  async stop(): Promise<void> {
-    this.housekeeping?.stop()
-    this.offloader.stop()
-    this.restored.stop()
-    this.scrubber?.stop()
-    this.damaged.stop()
-    this.checker.stop()
-    this.backups?.stop()
-    this.reader.stop()
-    this.connection.close()
-    await Promise.all([this.uploader.stop(), this.downloader.stop()])
+  /** Waits for the uploads and downloads, because they use the local segments. */
+  stop(): Promise<void> {
+    return this.scope.stop()
   }
 }
 

@@ -2,13 +2,13 @@
 
 import { resolve, sep } from 'node:path'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
+import { ABANDONED_MS } from '../../broker/object-storage/timings.ts'
 import { parseObjectStoreUrl } from '../../io/object-store/location.ts'
 import type { ObjectStoreOptions } from '../../io/object-store/options.ts'
 import type { ServerSettings } from '../../server/types.ts'
 import type { ResolvedConfig } from './key.ts'
 import { readAuthorities } from './setting-file.ts'
 
-const ABANDONED_MS = 3_600_000
 /** A shorter interval is a number that was meant as hours or minutes. */
 const INTERVAL_MS_MIN = 1000
 const SHORT_INTERVAL_MS = 300_000

@@ -3,6 +3,7 @@
 import * as z from 'zod'
 import { EastGuardError, ERRORS, type ErrorCode, messageOf } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
+import type { Scope } from '../../base/scope.ts'
 import { waitAtMost } from '../../base/timing.ts'
 import {
   BACKUP_JOB_STATES,
@@ -21,21 +22,20 @@ import { listBackups } from './format/catalog.ts'
 import { BACKUPS_DIR, GAP } from './format/manifest.ts'
 import { type CoordinatorsDeps, coordinators } from './jobs/coordinators.ts'
 import { Job } from './jobs/job.ts'
+import type { RequestedJob } from './jobs/runner.ts'
+import { RequestedJobs } from './jobs/runner.ts'
 import { serveStaging } from './restore/pipelines.ts'
 import { checkRestoreRequest, Restore, type RestoreDeps } from './restore/restore.ts'
 import { Verification } from './restore/verification.ts'
 import { asBrokerError } from './store/store-connection.ts'
 import type { DamagedUploads } from './tiering/damaged-uploads.ts'
 import { isAlive } from './tiering/request-upload.ts'
+import { CANCEL_WAIT_MS, SOURCE_RETRY_MS, STATUS_CALL_MS } from './timings.ts'
 
-/** Of each kind, so that restores from a store that hangs do not keep backups from starting. */
+/** Each kind has this limit, so that restores from a store that hangs do not block backups. */
 const RUNNING_MAX = 2
-const FINISHED_MAX = 32
+const ENDED_MAX = 32
 const TOKEN_LENGTH_MAX = 64
-const CALL_MS = 3000
-const CANCEL_MS = 1500
-/** Short, because a source that fails from the start is most likely mistyped. */
-const SOURCE_RETRY_MS = 3000
 
 const CODE = z.custom<ErrorCode>((code) => typeof code === 'string' && code in ERRORS)
 const JOB_STATUS = {
@@ -64,17 +64,18 @@ const JOB_STATUS = {
 
 type Kind = 'backup' | 'restore' | 'verification'
 type Dependencies = Omit<BackupDeps & RestoreDeps, 'coordinators' | 'isRunning' | 'reportDamage'> &
-  CoordinatorsDeps & { readonly context: SnapshotStoreDeps; readonly damaged: DamagedUploads }
+  CoordinatorsDeps & {
+    readonly scope: Scope
+    readonly context: SnapshotStoreDeps
+    readonly damaged: DamagedUploads
+  }
 
 export class BackupService {
   readonly api: BackupsApi
   private readonly deps: BackupDeps & RestoreDeps
-  private readonly jobs = new Map<
-    string,
-    { readonly kind: Kind; readonly job: Job; readonly done: Promise<void> }
-  >()
-  /** The stores of other clusters that are being read. */
-  private readonly sources = new Set<ObjectStore>()
+  private readonly scope: Scope
+  /** A stop does not wait for these jobs, because they change only the metadata and the store. */
+  private readonly jobs: RequestedJobs<Job>
 
   constructor(given: Dependencies) {
     const deps = {
@@ -87,10 +88,12 @@ export class BackupService {
       },
     }
     this.deps = deps
+    this.scope = given.scope
+    this.jobs = new RequestedJobs(given.scope, { runningMax: RUNNING_MAX, endedMax: ENDED_MAX })
     serveStaging(deps.calls, deps.context)
     deps.calls.register(JOB_STATUS, ({ token, cancel }) => this.localStatus(token, cancel))
     this.api = {
-      start: async (_context, token) => this.startBackup(token, false).job.status,
+      start: async (_context, token) => this.startBackup(token, false).progress.status,
       restore: async (_context, token, request) => {
         checkRestoreRequest(request)
         return this.start(request.verifyOnly ? 'verification' : 'restore', token, (store, job) =>
@@ -99,7 +102,7 @@ export class BackupService {
             if (request.verifyOnly) await new Verification(deps, source, store, job).run(request)
             else await new Restore(deps, request, { source, target: store }, job).run()
           }),
-        ).job.status
+        ).progress.status
       },
       status: (_context, job) => this.status(job, false),
       cancel: (_context, job) => this.status(job, true),
@@ -124,19 +127,12 @@ export class BackupService {
 
   /** Rejects if the backup fails. */
   async runScheduled(token: string): Promise<void> {
-    const { job, done } = this.startBackup(token, true)
+    const { progress: job, done } = this.startBackup(token, true)
     await done
     if (job.error !== undefined) throw job.error
   }
 
-  /** Does not wait: the jobs change nothing but the metadata and the store. */
-  stop(): void {
-    const error = new EastGuardError('BROKER_STOPPED', 'the broker that ran it was stopped')
-    for (const { job } of this.jobs.values()) job.interrupt(error)
-    for (const source of this.sources) source.close()
-  }
-
-  private startBackup(token: string, scheduled: boolean) {
+  private startBackup(token: string, scheduled: boolean): RequestedJob<Job> {
     return this.start('backup', token, (store, job) =>
       new Backup(this.deps, store, job).run(scheduled),
     )
@@ -146,48 +142,29 @@ export class BackupService {
     kind: Kind,
     token: string,
     work: (store: ObjectStore, job: Job) => Promise<unknown>,
-  ) {
+  ): RequestedJob<Job> {
     const { connection, options, ports } = this.deps
-    const known = this.jobs.get(token)
-    if (known !== undefined) return known
     if (token === '' || token.length > TOKEN_LENGTH_MAX)
       throw new EastGuardError(
         'INVALID_ARGUMENT',
-        `a token has 1 to ${TOKEN_LENGTH_MAX} characters`,
+        `the token of a backup or restore has 1 to ${TOKEN_LENGTH_MAX} characters`,
       )
     connection.checkConfigured()
-    const finished = [...this.jobs].filter(([, { job }]) => job.state !== 'running')
-    const running = [...this.jobs.values()].filter(
-      (each) => each.kind === kind && each.job.state === 'running',
-    )
-    if (running.length >= RUNNING_MAX) {
-      const message = `this broker is already running ${RUNNING_MAX} ${kind}s`
-      throw new EastGuardError('TOO_MANY_REQUESTS', message, { hint: 'wait for one to finish' })
+    const connect = () => (kind === 'verification' ? connection.verifyOwner() : connection.verify())
+    const run = async (job: Job): Promise<void> => {
+      await job.run(async () => work(await job.retry(connect), job))
+      const { backupId: backup, topicsTotal: topics, bytesDone: bytes, error } = job
+      if (error === undefined) ports.log.info(`a ${kind} has finished`, { backup, topics, bytes })
+      else ports.log.warn(`a ${kind} has failed`, { backup, why: error.message })
     }
-    for (const [old] of finished.slice(0, -FINISHED_MAX)) this.jobs.delete(old)
-    const job = new Job({ broker: options.nodeId, token }, ports.clock)
-    const run = async (): Promise<void> => {
-      try {
-        const connect = () =>
-          kind === 'verification' ? connection.verifyOwner() : connection.verify()
-        await work(await job.retry(connect), job)
-        job.state = 'done'
-        job.step = 'done'
-        const { backupId: backup, topicsTotal: topics, bytesDone: bytes } = job
-        ports.log.info(`a ${kind} has finished`, { backup, topics, bytes })
-      } catch (error) {
-        job.state = 'failed'
-        job.error = asBrokerError(error)
-        ports.log.warn(`a ${kind} has failed`, { backup: job.backupId, why: job.error.message })
-      }
-    }
-    const started = { kind, job, done: run() }
-    this.jobs.set(token, started)
-    return started
+    return this.jobs.findOrStart(kind, token, () => {
+      const job = new Job({ broker: options.nodeId, token }, this.scope)
+      return { progress: job, done: run(job) }
+    })
   }
 
   private async status({ broker, token }: BackupJobRef, cancel: boolean): Promise<BackupJobResult> {
-    const status = await this.deps.calls.call(broker, JOB_STATUS, { token, cancel }, CALL_MS)
+    const status = await this.deps.calls.call(broker, JOB_STATUS, { token, cancel }, STATUS_CALL_MS)
     return { ...status, error: status.error }
   }
 
@@ -201,18 +178,20 @@ export class BackupService {
   }
 
   private async localStatus(token: string, cancel: boolean): Promise<BackupJobResult> {
-    const known = this.jobs.get(token)
+    const known = this.jobs.find(token)
     if (known === undefined) {
-      throw new EastGuardError('UNKNOWN_BACKUP', 'the broker that ran it has restarted', {
+      const message =
+        'the backup or restore is unknown, because the broker that ran it has restarted'
+      throw new EastGuardError('UNKNOWN_BACKUP', message, {
         hint: 'start it again; what is finished is not repeated',
       })
     }
     if (cancel) {
-      known.job.interrupt(new EastGuardError('ABORTED', 'it was cancelled'))
-      // So that the names of a restore are free when its command returns.
-      await waitAtMost(this.deps.ports.clock, CANCEL_MS, known.done)
+      known.progress.cancel()
+      // The wait lets a restore free its topic names before the cancelled command returns.
+      await waitAtMost(this.deps.ports.clock, CANCEL_WAIT_MS, known.done)
     }
-    return known.job.status
+    return known.progress.status
   }
 
   private async withSource<T>(url: string, work: (source: ObjectReader) => Promise<T>): Promise<T> {
@@ -223,12 +202,12 @@ export class BackupService {
       throw new EastGuardError('INVALID_ARGUMENT', messageOf(error))
     })
     if (source === undefined) throw new EastGuardError('INTERNAL', 'no object store can be opened')
-    this.sources.add(source)
+    const reading = this.scope.child()
+    reading.onStop(() => source.close())
     try {
       return await work(source).catch(rethrow)
     } finally {
-      this.sources.delete(source)
-      source.close()
+      await reading.stop()
     }
   }
 }

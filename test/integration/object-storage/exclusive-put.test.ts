@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { prng } from '../../../src/base/prng.ts'
+import { Scope } from '../../../src/base/scope.ts'
 import { sleep } from '../../../src/base/timing.ts'
 import {
   putUnlessPresent,
@@ -57,7 +58,7 @@ test('writers that race, fail and die give a key one value, with or without cond
 test('puts that keep failing are sent ever more rarely, until one succeeds', () => {
   const clock = new SimClock()
   const bucket = new SimObjectStore(clock, prng(1), { outage: 'refuse' })
-  const store = withPutBackoff(bucket.connect(), clock)
+  const store = withPutBackoff(bucket.connect(), new Scope(clock))
   const put = (): Promise<void> => store.put('k', Uint8Array.of(1))
   return driven(clock, async () => {
     while (clock.monotonic() < 60_000) await put().catch(() => {})

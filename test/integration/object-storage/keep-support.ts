@@ -1,5 +1,6 @@
 // Helpers for the tests of what is kept in the object store.
 
+import { Scope } from '../../../src/base/scope.ts'
 import type { BrokerPorts, ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import {
   backupKey,
@@ -30,7 +31,7 @@ export async function pinOf(
   { broker = NO_BROKER, token = 'token', topicIds = [] as TopicId[] } = {},
 ): Promise<JobPin> {
   const ports = portsOf(c)
-  const job = new Job({ broker, token }, ports.clock)
+  const job = new Job({ broker, token }, new Scope(ports.clock))
   job.backupId = backupId
   const pin = new JobPin({ ports, abandonedMs: ABANDONED_MS }, c.store.connect(), job, kind)
   await pin.write(topicIds)

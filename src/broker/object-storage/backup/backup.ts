@@ -107,13 +107,13 @@ export class Backup {
     this.hasLevel3 = featureLevel(deps.metadata.state) >= FEATURE_LEVEL_3
     this.chooser = new CutChooser(deps, job, this.hasLevel3)
     this.uploads = new TopicUploads(deps, store, job, this.hasLevel3)
-    const { calls, ports } = deps
-    this.compaction = new Pauses(ports.clock, (node, topicIds, timeoutMs) =>
+    const { calls } = deps
+    this.compaction = new Pauses(job.scope, (node, topicIds, timeoutMs) =>
       this.hasLevel3
         ? calls.call(node, PAUSE_COMPACTION, { backupId: job.backupId, topicIds }, timeoutMs)
         : Promise.all(topicIds.map((id) => calls.call(node, PAUSE_ONE_COMPACTION, id, timeoutMs))),
     )
-    this.retention = new Pauses(ports.clock, (node, topicIds, timeoutMs) =>
+    this.retention = new Pauses(job.scope, (node, topicIds, timeoutMs) =>
       calls.call(node, PAUSE_RETENTION, { backupId: job.backupId, topicIds }, timeoutMs),
     )
     this.startedAtMs = deps.wallClocks.latest()

@@ -21,14 +21,13 @@ import type { MetadataLog } from '../../metadata/types.ts'
 import { HOLD_MS } from '../../transactions/commit-holds.ts'
 import { sealedEnd } from '../format/topic-cut.ts'
 import type { Coordinators } from '../jobs/coordinators.ts'
-import { type Job, WAIT_MS } from '../jobs/job.ts'
+import type { Job } from '../jobs/job.ts'
 import { inputOf } from '../restore/pipelines.ts'
+import { BACKUP_WAIT_MS, LEADERLESS_MS } from '../timings.ts'
 import { readGroups } from './groups.ts'
 import { leaderNotReady, type RangeEnds, type TopicEnds } from './range-ends.ts'
 
 const TOPICS_AT_ONCE = 16
-/** After this long without a leader, the backup goes on without the range's open segment. */
-const UNAVAILABLE_MS = 120_000
 /** More than the longest chain of pipelines needs in practice. */
 const EXTENSIONS_MAX = 20
 
@@ -125,7 +124,7 @@ export class CutChooser {
       const open = left.find(isOpen)
       if (open !== undefined)
         throw new EastGuardError('NOT_READY', `topic ${open.name} has an open transaction`)
-    }, WAIT_MS)
+    }, BACKUP_WAIT_MS)
     return { isConsistent: false, groups, progress, topics }
   }
 
@@ -165,7 +164,10 @@ export class CutChooser {
   }
 
   private async availableEnds(topics: readonly TopicSummary[]): Promise<Ends> {
-    const { ends, failure } = await this.read(topics, this.allowsGaps ? UNAVAILABLE_MS : WAIT_MS)
+    const { ends, failure } = await this.read(
+      topics,
+      this.allowsGaps ? LEADERLESS_MS : BACKUP_WAIT_MS,
+    )
     if (failure !== undefined && !this.allowsGaps) throw failure
     for (const [topicId, { why }] of ends) if (why !== undefined) this.unavailable.add(topicId)
     return ends

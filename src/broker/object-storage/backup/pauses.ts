@@ -1,25 +1,25 @@
 // Postpones the compaction or the retention of topics that a backup is uploading. Otherwise segments
 // could be replaced or dropped before the backup has them. A pause ends by itself unless it is renewed.
 
+import { PeriodicTask } from '../../../base/periodic-task.ts'
+import type { Scope } from '../../../base/scope.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
 import type { TopicSummary } from '../../../model/topic/summary.ts'
-import type { Clock, Timer } from '../../../ports/clock.ts'
-import { PAUSE_MS } from '../../maintenance/topic-pauses.ts'
+import { PAUSE_RENEW_MS } from '../timings.ts'
 
-const RENEW_MS = PAUSE_MS / 3
 const TOPICS_PER_CALL = 1000
 
 type Send = (node: NodeId, topicIds: readonly TopicId[], timeoutMs: number) => Promise<unknown>
 
 export class Pauses {
-  private readonly clock: Clock
+  private readonly renewal: PeriodicTask
   private readonly send: Send
   /** All replicas of the open segments, because a roll or a fail-over can make any of them the leader. */
   private readonly paused = new Map<TopicId, ReadonlySet<NodeId>>()
-  private timer: Timer | undefined
 
-  constructor(clock: Clock, send: Send) {
-    this.clock = clock
+  constructor(scope: Scope, send: Send) {
+    const schedule = { intervalMs: PAUSE_RENEW_MS, repeatWhile: () => this.paused.size > 0 }
+    this.renewal = new PeriodicTask(scope, schedule, () => this.renew([...this.paused.keys()]))
     this.send = send
   }
 
@@ -34,6 +34,7 @@ export class Pauses {
       changed.push(topicId)
     }
     this.renew(changed)
+    if (this.paused.size > 0) this.renewal.start()
   }
 
   release(topicId: TopicId): void {
@@ -42,8 +43,6 @@ export class Pauses {
 
   releaseAll(): void {
     this.paused.clear()
-    this.timer?.cancel()
-    this.timer = undefined
   }
 
   private renew(topicIds: readonly TopicId[]): void {
@@ -57,12 +56,7 @@ export class Pauses {
     for (const [node, all] of byNode) {
       // A lost pause costs only a repeated upload or cut.
       for (let at = 0; at < all.length; at += TOPICS_PER_CALL)
-        this.send(node, all.slice(at, at + TOPICS_PER_CALL), RENEW_MS).catch(() => {})
+        this.send(node, all.slice(at, at + TOPICS_PER_CALL), PAUSE_RENEW_MS).catch(() => {})
     }
-    if (this.paused.size === 0) return
-    this.timer ??= this.clock.after(RENEW_MS, () => {
-      this.timer = undefined
-      this.renew([...this.paused.keys()])
-    })
   }
 }

@@ -31,7 +31,7 @@ export class Schedule {
   private readonly deps: ScheduleDeps
   /** The scheduled backups as last listed, oldest first. */
   private known: readonly Scheduled[] = []
-  /** After a failure. Attempts grow rarer, because each rolls all open segments. */
+  /** It is set after a failed backup. Attempts grow rarer, because each rolls all open segments. */
   private retry: { failures: number; error: unknown; atMs: number } | undefined
   /** The latest backup that this broker began at feature level 3. */
   private ownId: string | undefined
@@ -66,7 +66,7 @@ export class Schedule {
 
   private async backUpAndPrune(): Promise<void> {
     const { backups, metadata, ports } = this.deps
-    // Another leader may have taken one.
+    // Another leader may have taken the backup that seems due.
     await this.list()
     if (this.isDue()) {
       const mustBeConsistent = clusterLevel(metadata) >= FEATURE_LEVEL_3

@@ -34,15 +34,14 @@ import { findBackup, isUnreadable } from '../format/catalog.ts'
 import { gapsOfSegment } from '../format/gaps.ts'
 import { findObject, VERIFIED } from '../format/manifest.ts'
 import { cutTopic, missingSegments, uploadsOf } from '../format/topic-cut.ts'
-import { type Job, WAIT_MS } from '../jobs/job.ts'
+import type { Job } from '../jobs/job.ts'
 import { knownDamagedUploads } from '../tiering/damaged-uploads.ts'
 import { keyOf, requestUpload, type UploadCalls } from '../tiering/request-upload.ts'
+import { BACKUP_WAIT_MS, GAP_RETRY_MS } from '../timings.ts'
 import type { RangeEnds } from './range-ends.ts'
 
 const UPLOADS_PER_TOPIC = 4
 const REPAIRS_MAX = 2
-/** For a topic that already has a gap, whose other segments most likely fail alike. */
-const SHORT_RETRY_MS = 2000
 /** How often a topic's segments may be replaced before they are pinned. */
 export const REPLACEMENTS_MAX = 20
 
@@ -181,7 +180,7 @@ export class TopicUploads {
       throw new EastGuardError('NOT_READY', message)
     }
     try {
-      return await this.job.retry(attempt, WAIT_MS)
+      return await this.job.retry(attempt, BACKUP_WAIT_MS)
     } catch (error) {
       if (stuck === undefined) throw error
       this.giveUp(stuck, this.missing(stuck, target), error)
@@ -211,7 +210,7 @@ export class TopicUploads {
       })
     }
     await job
-      .retry(attempt, this.failed.has(before.topicId) ? SHORT_RETRY_MS : undefined)
+      .retry(attempt, this.failed.has(before.topicId) ? GAP_RETRY_MS : undefined)
       .catch((error: unknown) => this.giveUp(before, [of], error))
   }
 

@@ -25,6 +25,7 @@ import {
 import { DELETED, removeDescriptions } from '../format/uploaded-topics.ts'
 import type { Pin } from '../jobs/job-pins.ts'
 import { putUnlessPresent } from '../store/store-connection.ts'
+import { collectorTimings } from '../timings.ts'
 import { BackupReferences, withAdvice } from './backup-references.ts'
 import { DELETED_MARK, readablePins, removePages } from './deletion.ts'
 import type { SpareUpload, SpareUploads } from './spare-uploads.ts'
@@ -32,9 +33,7 @@ import { type Candidate, surveyUploads } from './upload-survey.ts'
 import { Waits } from './waits.ts'
 
 const RESTORES_DIR = 'restores/'
-/** A failed restore can be resumed for this many times `abandonedMs`. */
-const RESUMABLE_FACTOR = 24
-/** Every real manifest is larger. */
+/** The mark of an abandoned backup fits in this size, and every real manifest is larger. */
 const ABANDONED_BYTES_MAX = 64
 /** How long one pass goes on having replicas read their copies. */
 const FORGET_MS = 10 * 60_000
@@ -93,7 +92,7 @@ export class ObjectCollector {
   private async tidyJobs(
     store: ObjectStore,
   ): Promise<{ pins: readonly Pin[]; restoring: ReadonlySet<string> }> {
-    const { abandonedMs } = this.deps.settings
+    const { backupPinMs, restorePinMs } = collectorTimings(this.deps.settings)
     const records: string[] = []
     for await (const { key } of listAll(store, RESTORES_DIR)) records.push(key)
     const byKey = await readablePins(store)
@@ -101,7 +100,7 @@ export class ObjectCollector {
     const named = new Set<string>(pins.flatMap(({ topicIds }): readonly TopicId[] => topicIds))
     const topicOf = (key: string): string => key.split('/')[1] ?? ''
     const old = [...byKey].filter(([key, { kind, version }]) =>
-      this.waits.hasWaited(key, version, (kind === 'backup' ? 1 : RESUMABLE_FACTOR) * abandonedMs),
+      this.waits.hasWaited(key, version, kind === 'backup' ? backupPinMs : restorePinMs),
     )
     const unnamed = records.filter((key) => !named.has(topicOf(key)))
     await removeAll(store, [...unnamed, ...old.map(([key]) => key)])
@@ -138,7 +137,8 @@ export class ObjectCollector {
 
   private async dueOf(unused: ReadonlyMap<string, Candidate>) {
     const { clock, settings } = this.deps
-    const { deleteDelayMs, abandonedMs } = settings
+    const { deleteDelayMs } = settings
+    const { unrecordedUploadMs } = collectorTimings(settings)
     const due = { dirs: [] as string[], keys: [] as string[], spare: [] as SpareUpload[] }
     const pacer = new Pacer(clock)
     for (const [dir, candidate] of unused) {
@@ -147,7 +147,7 @@ export class ObjectCollector {
         if (this.waits.hasWaited(`spare ${dir}`, 0, deleteDelayMs)) due.spare.push(candidate.spare)
         continue
       }
-      const waitMs = candidate.mayBeRecorded ? Math.max(deleteDelayMs, abandonedMs) : deleteDelayMs
+      const waitMs = candidate.mayBeRecorded ? unrecordedUploadMs : deleteDelayMs
       if (!this.waits.hasWaited(dir, candidate.progress, waitMs)) continue
       due.dirs.push(dir)
       due.keys.push(...candidate.keys)

@@ -3,16 +3,18 @@
 // A copy in which `eastguard repair` has left holes has valid checksums, so its digest is compared too.
 
 import * as z from 'zod'
+import type { Scope } from '../../../base/scope.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { SegmentKey } from '../../../model/segment/key.ts'
 import { MIB } from '../../../model/topic/policy.ts'
 import type { SegmentLog } from '../../../storage/types.ts'
-import { type BackgroundBudget, PacedTask } from '../../common/background-budget.ts'
+import type { BackgroundBudget } from '../../common/background-budget.ts'
 import { JSON_TOPIC_ID, json } from '../../rpc/json.ts'
 import type { Uses } from '../../rpc/service-parts.ts'
 import { uploadsOf } from '../format/topic-cut.ts'
 import { isTiered } from '../format/uploaded-cut.ts'
+import { pace } from '../jobs/pace.ts'
 import { isAlive, keyOf } from '../tiering/request-upload.ts'
 
 const SEGMENTS_PER_COMMAND = 32
@@ -39,6 +41,7 @@ export interface SpareUpload {
 
 export interface SpareUploadsDeps
   extends Uses<'options' | 'ports' | 'metadata' | 'store' | 'calls'> {
+  readonly scope: Scope
   readonly budget: BackgroundBudget
 }
 
@@ -60,30 +63,24 @@ export function spareUploadsOf(topic: Topic): readonly SpareUpload[] {
 
 export class SpareUploads {
   private readonly deps: SpareUploadsDeps
-  private readonly task: PacedTask
   /** Copies that differ from their settled segments, and need not be read again. */
   private readonly differing = new WeakSet<SegmentLog>()
 
   constructor(deps: SpareUploadsDeps) {
     this.deps = deps
-    this.task = new PacedTask(deps.ports.clock, deps.budget, 'scrub')
     deps.calls.register(IS_SOUND, ({ key, endEntry, digest }) =>
       this.isSoundHere(key, endEntry, digest),
     )
   }
 
-  stop(): void {
-    this.task.stop()
-  }
-
-  /** Takes them in the order of their ranges. Starts nothing after `endMs`, or once `mayGoOn` fails. */
+  /** `spare` is in the order of the ranges. Nothing is started after `endMs`, or once `mayGoOn` fails. */
   async forget(
     spare: readonly SpareUpload[],
     endMs: number,
     mayGoOn: () => Promise<boolean>,
   ): Promise<void> {
     const { metadata, ports } = this.deps
-    const hasTime = (): boolean => !this.task.stopped && ports.clock.monotonic() < endMs
+    const hasTime = (): boolean => !this.deps.scope.stopped && ports.clock.monotonic() < endMs
     for (const batch of batchesOf(spare)) {
       const sound: SpareUpload[] = []
       for (const each of batch) if (hasTime() && (await this.isSound(each))) sound.push(each)
@@ -112,20 +109,15 @@ export class SpareUploads {
   }
 
   private async isSoundHere(key: SegmentKey, endEntry: number, digest: string): Promise<boolean> {
-    const { calls, store } = this.deps
+    const { store } = this.deps
     const log = store.find(key)
     if (log === undefined || this.differing.has(log)) return false
     const seemsSound = (): boolean =>
       log.durableEnd === endEntry && log.damage === undefined && log.verifier.fault === undefined
     if (!seemsSound()) return false
-    await log.verifier.verify(async (bytes) => {
-      await this.task.afterStep(bytes)
-      calls.throwIfStopped()
-    })
+    await log.verifier.verify((bytes) => pace(this.deps, 'scrub', bytes))
     if (!seemsSound()) return false
-    const found = await log.digest(undefined, (bytes) =>
-      this.task.afterStep(bytes, 'digest').then(() => calls.throwIfStopped()),
-    )
+    const found = await log.digest(undefined, (bytes) => pace(this.deps, 'digest', bytes))
     if (found !== digest) this.differing.add(log)
     return found === digest && seemsSound() && store.find(key) === log
   }

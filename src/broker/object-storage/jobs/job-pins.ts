@@ -5,6 +5,7 @@
 import * as z from 'zod'
 import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
+import type { Scope } from '../../../base/scope.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
 import { listAll } from '../../../storage/remote/keys.ts'
@@ -12,12 +13,12 @@ import type { ObjectReader } from '../../../storage/remote/remote-segment.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import { JSON_NODE_ID, JSON_TOPIC_ID } from '../../rpc/json.ts'
 import { encodeObject, findObjectAt, jsonObject } from '../format/manifest.ts'
+import type { WriterTimings } from '../timings.ts'
+import { writerTimings } from '../timings.ts'
 import type { Job } from './job.ts'
 
 export const PINS_DIR = 'pins/'
 const ID_BYTES = 8
-/** Within the time after which a pin counts as abandoned. */
-const RENEWALS = 12
 
 const FIELDS = z.object({
   kind: z.enum(['backup', 'restore']),
@@ -27,13 +28,13 @@ const FIELDS = z.object({
   backupId: z.string(),
   /** The new ids of the topics that a restore is copying. */
   topicIds: z.array(JSON_TOPIC_ID).readonly(),
-  /** Grows with every write. */
+  /** It grows with every write, so that the collector sees that the job is alive. */
   version: z.int(),
 })
 const PIN = jsonObject('pin', FIELDS)
 export type Pin = z.infer<typeof FIELDS>
 
-/** By object key. Rejects with DAMAGED if one cannot be read. */
+/** Returns the pins by object key. Rejects with DAMAGED if one cannot be read. */
 export async function readPins(store: ObjectReader): Promise<ReadonlyMap<string, Pin>> {
   const pins = new Map<string, Pin>()
   for await (const { key } of listAll(store, PINS_DIR)) {
@@ -45,15 +46,14 @@ export async function readPins(store: ObjectReader): Promise<ReadonlyMap<string,
 
 export class JobPin {
   readonly key: string
-  private readonly ports: Pick<BrokerPorts, 'clock' | 'random'>
+  private readonly scope: Scope
   private readonly store: ObjectStore
   private readonly job: Job
-  private readonly abandonedMs: number
+  private readonly timings: WriterTimings
   private pin: Pin
   private timer: Timer | undefined
   private writing: Promise<void> = Promise.resolve()
   private validUntilMs = Infinity
-  private isStopped = false
 
   constructor(
     deps: { readonly ports: BrokerPorts; readonly abandonedMs: number },
@@ -62,10 +62,10 @@ export class JobPin {
     kind: Pin['kind'],
   ) {
     this.key = PINS_DIR + toHex(deps.ports.random.bytes(ID_BYTES))
-    this.ports = deps.ports
+    this.scope = job.scope.child()
     this.store = store
     this.job = job
-    this.abandonedMs = deps.abandonedMs
+    this.timings = writerTimings(deps.abandonedMs)
     this.pin = { kind, ...job.ref, backupId: job.backupId, topicIds: [], version: 0 }
   }
 
@@ -79,7 +79,7 @@ export class JobPin {
 
   /** Call it just before relying on what the pin has kept. */
   check(): void {
-    if (this.ports.clock.monotonic() <= this.validUntilMs) return
+    if (this.scope.clock.monotonic() <= this.validUntilMs) return
     throw new EastGuardError(
       'TIMEOUT',
       'the job could not write to the object store for too long',
@@ -91,26 +91,27 @@ export class JobPin {
 
   /** Leaves the pin in the store, for a job that may be resumed. */
   async stop(): Promise<void> {
-    this.isStopped = true
-    this.timer?.cancel()
+    await this.scope.stop()
     await this.writing.catch(() => {})
   }
 
-  /** The collector removes it later if this fails. */
+  /** If the removal fails, the collector removes the pin later. */
   async remove(): Promise<void> {
     await this.stop()
     await this.store.remove([this.key]).catch(() => {})
   }
 
   private async put(): Promise<void> {
-    const { clock } = this.ports
-    if (this.isStopped) return
+    const { clock } = this.scope
+    this.job.throwIfInterrupted()
+    if (this.scope.stopped) return
+    // The next renewal counts from the start of this write, as the validity of the pin does.
     this.timer?.cancel()
-    this.timer = clock.after(this.abandonedMs / RENEWALS, () => void this.write().catch(() => {}))
+    this.timer = this.scope.after(this.timings.pinRenewMs, () => void this.write().catch(() => {}))
     const startMs = clock.monotonic()
     this.pin = { ...this.pin, version: this.pin.version + 1 }
     await this.job.writer(this.store).put(this.key, encodeObject(PIN, this.pin))
     this.check()
-    this.validUntilMs = startMs + this.abandonedMs / 2
+    this.validUntilMs = startMs + this.timings.trustMs
   }
 }

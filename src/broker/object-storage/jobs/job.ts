@@ -1,6 +1,7 @@
 // The progress of one backup or restore, and its waiting and retrying.
 
 import { EastGuardError } from '../../../base/errors.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { backoffMs } from '../../../base/timing.ts'
 import type {
   BackupGap,
@@ -8,21 +9,16 @@ import type {
   BackupJobResult,
   BackupJobStatus,
 } from '../../../model/cluster/backup.ts'
-import type { Clock } from '../../../ports/clock.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
 import { ObjectStoreError } from '../../../ports/object-store.ts'
 import { getAfterFailure, type ObjectReader } from '../../../storage/remote/remote-segment.ts'
 import type { BackgroundBudget } from '../../common/background-budget.ts'
-import { Sleeper } from '../../common/sleeper.ts'
 import { asBrokerError } from '../store/store-connection.ts'
+import { STEP_RETRY_MS } from '../timings.ts'
 
-/** How long a step is retried. */
-const RETRY_MS = 60_000
-/** Longer than Kafka's longest transaction, and than the wait for a lost replica. */
-export const WAIT_MS: number = 20 * 60_000
 const BACKOFF_MS_MIN = 20
 const BACKOFF_MS_MAX = 1000
-/** Of the warnings, and of the gaps. */
+/** A status has at most this many warnings, and as many gaps. */
 const REPORTED_MAX = 100
 
 export class Job {
@@ -35,20 +31,19 @@ export class Job {
   groups = 0
   users = 0
   isConsistent = false
+  isCancelled = false
   gaps: readonly BackupGap[] = []
   state: BackupJobStatus['state'] = 'running'
   error: EastGuardError | undefined
   readonly ref: BackupJobRef
-  private readonly clock: Clock
-  private readonly sleeper: Sleeper
+  /** It stops when the job ends or is cancelled, or when the broker stops. */
+  readonly scope: Scope
   private readonly warnings: string[] = []
   private obstacle: { readonly why: string } | undefined
-  private interruption: EastGuardError | undefined
 
-  constructor(ref: BackupJobRef, clock: Clock) {
+  constructor(ref: BackupJobRef, parent: Scope) {
     this.ref = ref
-    this.clock = clock
-    this.sleeper = new Sleeper(clock)
+    this.scope = parent.child()
   }
 
   get status(): BackupJobResult {
@@ -77,32 +72,50 @@ export class Job {
       this.warnings.push(text)
   }
 
-  interrupt(error: EastGuardError): void {
-    this.interruption ??= error
-    this.sleeper.stop()
+  /** Records the outcome of `work` in `state` and `error`, and never rejects. */
+  async run(work: () => Promise<unknown>): Promise<void> {
+    try {
+      await work()
+      this.state = 'done'
+      this.step = 'done'
+    } catch (error) {
+      this.state = 'failed'
+      this.error = asBrokerError(error)
+    }
+    void this.scope.stop()
   }
 
-  get isCancelled(): boolean {
-    return this.interruption?.code === 'ABORTED'
+  cancel(): void {
+    this.isCancelled = true
+    void this.scope.stop()
   }
 
   throwIfInterrupted(): void {
-    if (this.interruption !== undefined) throw this.interruption
+    if (this.scope.stopped) throw this.interruption()
+  }
+
+  private interruption(): EastGuardError {
+    return this.isCancelled
+      ? new EastGuardError('ABORTED', 'the backup or restore was cancelled')
+      : new EastGuardError(
+          'BROKER_STOPPED',
+          'the broker that ran the backup or restore was stopped',
+        )
   }
 
   /** Accounts for bytes that were read from a store, and lets the event loop run. */
   async pace(budget: BackgroundBudget, bytes: number): Promise<void> {
-    await this.sleeper.wait(budget.afterStep('restore', bytes))
+    await this.scope.wait(budget.afterStep('restore', bytes))
     this.throwIfInterrupted()
   }
 
   async pause(ms: number = 0): Promise<void> {
-    await this.sleeper.sleep(ms)
+    await this.scope.sleep(ms)
     this.throwIfInterrupted()
   }
 
   /** Repeats `work` after retriable errors, for `withinMs` from the first of them. */
-  async retry<T>(work: () => Promise<T>, withinMs: number = RETRY_MS): Promise<T> {
+  async retry<T>(work: () => Promise<T>, withinMs: number = STEP_RETRY_MS): Promise<T> {
     let endMs: number | undefined
     let own: Job['obstacle']
     try {
@@ -113,8 +126,8 @@ export class Job {
         } catch (thrown) {
           const isAnswer = thrown instanceof ObjectStoreError && thrown.fault !== 'unavailable'
           const error = asBrokerError(thrown)
-          endMs ??= this.clock.monotonic() + withinMs
-          if (isAnswer || !error.retriable || this.clock.monotonic() >= endMs) throw thrown
+          endMs ??= this.scope.clock.monotonic() + withinMs
+          if (isAnswer || !error.retriable || this.scope.clock.monotonic() >= endMs) throw thrown
           if (failures > 1) this.obstacle = own = { why: error.message }
         }
         await this.pause(backoffMs(failures, BACKOFF_MS_MIN, BACKOFF_MS_MAX))

@@ -8,6 +8,7 @@ import { assert } from '../../../base/assert.ts'
 import { forEachConcurrently } from '../../../base/concurrently.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { PrioritySemaphore } from '../../../base/limits/priority-semaphore.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { waitAtMost } from '../../../base/timing.ts'
 import { rangeByNumber, segmentByNumber } from '../../../core/metadata/lookup.ts'
 import { awaitsReplicas } from '../../../core/metadata/restored-segments.ts'
@@ -21,18 +22,20 @@ import { type UploadLocation, uploadLocation } from '../../../storage/remote/key
 import { damagedKey, isDamage } from '../../../storage/remote/remote-segment.ts'
 import { readUpload } from '../../../storage/remote/verify.ts'
 import type { SegmentLog } from '../../../storage/types.ts'
-import { PacedTask } from '../../common/background-budget.ts'
+import type { BackgroundBudget } from '../../common/background-budget.ts'
+import { throwIfStopped } from '../../common/errors.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import { ifPresent } from '../../metadata/topic-lookup.ts'
 import type { RangeContext } from '../../range/context.ts'
 import { JSON_TOPIC_ID, json } from '../../rpc/json.ts'
 import type { PeerCalls } from '../../rpc/peer-calls.ts'
+import { pace } from '../jobs/pace.ts'
+import { RequestedJobs } from '../jobs/runner.ts'
 import { asBrokerError } from '../store/store-connection.ts'
 import type { DamagedUploads } from '../tiering/damaged-uploads.ts'
 import type { UploadChecker } from '../tiering/upload-checker.ts'
+import { TRANSFER_POLL_MS } from '../timings.ts'
 
-/** A call returns after this long, and the caller repeats it until the download is done. */
-export const DOWNLOAD_POLL_MS = 2000
 export const DOWNLOAD_SEGMENTS_MAX = 32
 const JOBS_MAX = 256
 const SEGMENTS_AT_ONCE = 4
@@ -40,7 +43,7 @@ const SEGMENTS_AT_ONCE = 4
 const LARGE_BYTES = 16 * MIB
 const SMALL_MAX = 8
 const SMALL_BYTES_MAX = MIB
-/** The entries of one WAL sync. */
+/** Entries are installed in chunks of this size, each with one sync of the WAL. */
 const INSTALL_BYTES = MIB
 const CAPACITY_POLL_MS = 20
 /** Downloads leave this share of the disk free besides the reserve, so that they never stop writes. */
@@ -61,7 +64,9 @@ export const DOWNLOAD_SEGMENTS = {
 }
 
 interface Dependencies {
-  readonly context: Pick<RangeContext, 'budget' | 'metadata' | 'store'>
+  readonly scope: Scope
+  readonly budget: BackgroundBudget
+  readonly context: Pick<RangeContext, 'metadata' | 'store'>
   readonly ports: BrokerPorts
   readonly calls: PeerCalls
   readonly limits: MemoryLimits
@@ -70,10 +75,13 @@ interface Dependencies {
   space(): Promise<DiskSpace>
 }
 
+interface Progress {
+  held?: readonly number[]
+}
+
 export class Downloader {
   private readonly deps: Dependencies
-  private readonly task: PacedTask
-  private readonly jobs = new Map<string, Promise<readonly number[]>>()
+  private readonly jobs: RequestedJobs<Progress>
   /** Two leaders may ask for the same segment, and then share its download. */
   private readonly running = new Map<string, Promise<SegmentLog | undefined>>()
   private readonly verified = new WeakSet<SegmentLog>()
@@ -83,36 +91,28 @@ export class Downloader {
 
   constructor(deps: Dependencies) {
     this.deps = deps
-    this.task = new PacedTask(deps.ports.clock, deps.context.budget, 'download')
+    this.jobs = new RequestedJobs(deps.scope, { runningMax: JOBS_MAX, endedMax: 0 })
     this.large = new PrioritySemaphore(transfersAtOnce(deps.limits, LARGE_BYTES))
-    deps.calls.register(DOWNLOAD_SEGMENTS, (request) => this.poll(request))
   }
 
-  /** Close the object store first, which ends the requests in progress. */
-  async stop(): Promise<void> {
-    this.task.stop()
-    await Promise.allSettled(this.jobs.values())
+  serve(): void {
+    this.deps.calls.register(DOWNLOAD_SEGMENTS, (request) => this.poll(request))
   }
 
-  private async poll(request: DownloadRequest): Promise<{ held?: readonly number[] }> {
-    const { context, ports } = this.deps
+  private async poll(request: DownloadRequest): Promise<Progress> {
+    const { context, scope } = this.deps
     const { topicId, range, segments } = request
-    const name = `${topicId}/${range}/${segments.join()}`
-    let job = this.jobs.get(name)
-    if (job === undefined) {
-      this.task.throwIfStopped()
-      if (this.jobs.size >= JOBS_MAX)
-        throw new EastGuardError('TOO_MANY_REQUESTS', 'too many downloads are queued on a broker')
-      job = context.metadata
-        .whileKnown({ topicId }, () => this.run(request))
+    const job = this.jobs.findOrStart('download', `${topicId}/${range}/${segments.join()}`, () => {
+      const progress: Progress = {}
+      const done = context.metadata
+        .whileKnown({ topicId }, async () => {
+          progress.held = await this.run(request)
+        })
         .catch((error: unknown) => Promise.reject(asBrokerError(error)))
-        .finally(() => this.jobs.delete(name))
-      this.jobs.set(name, job)
-    }
-    const reply: { held?: readonly number[] } = {}
-    const done = job.then((held) => Object.assign(reply, { held }))
-    await waitAtMost(ports.clock, DOWNLOAD_POLL_MS, done)
-    return reply
+      return { progress, done: scope.track(done) }
+    })
+    await waitAtMost(scope.clock, TRANSFER_POLL_MS, job.done)
+    return job.progress
   }
 
   private async run({ topicId, range, segments }: DownloadRequest): Promise<readonly number[]> {
@@ -169,13 +169,16 @@ export class Downloader {
     } else if (found !== undefined && this.verified.has(found)) return found
     const source = await checker.reader()
     const leftBytes = store.reserveBytes + (await this.deps.space()).totalBytes * FREE_SHARE_MIN
-    this.task.throwIfStopped()
+    throwIfStopped(this.deps.scope)
     const segment = this.awaiting(key)
     if (segment === undefined || damaged.has(at)) return undefined
     const { endEntry = 0, bytes = 0 } = segment
     const checkSpace = (heldBytes: number): void => {
       if (heldBytes >= bytes || store.freeBytes - (bytes - heldBytes) >= leftBytes) return
-      throw new EastGuardError('STORAGE_FULL', 'a broker has too little free disk space for it')
+      throw new EastGuardError(
+        'STORAGE_FULL',
+        'a broker has too little free disk space for a restored segment',
+      )
     }
     checkSpace(store.find(key)?.bytes ?? 0)
     const log = store.find(key) ?? store.create(key, { durable: () => {} })
@@ -186,8 +189,7 @@ export class Downloader {
         await this.install(log, entries, endEntry)
       }
     }
-    const throttle = (read: number): Promise<void> =>
-      this.task.afterStep(read, 'digest').then(() => this.task.throwIfStopped())
+    const throttle = (read: number): Promise<void> => pace(this.deps, 'digest', read)
     if (log.end !== endEntry || (await log.digest(undefined, throttle)) !== segment.digest) {
       if (this.awaiting(key) !== undefined) await store.dropSegments([key])
       throw differs()
@@ -208,8 +210,7 @@ export class Downloader {
       for (const entry of entries.filter(({ entryNumber }) => entryNumber >= from))
         chunk.push({ ...entry, highWatermark: 0, batch: new Uint8Array(entry.batch) })
       chunkBytes += bytes
-      await this.task.afterStep(bytes)
-      this.task.throwIfStopped()
+      await pace(this.deps, 'download', bytes)
       if (chunkBytes < INSTALL_BYTES || chunk.length === 0) continue
       yield chunk
       chunk = []
@@ -223,14 +224,14 @@ export class Downloader {
     if (log.end + entries.length > end) throw differs()
     const bytes = entries.reduce((sum, { batch }) => sum + ENVELOPE_BYTES + batch.length, 0)
     for (;;) {
-      this.task.throwIfStopped()
+      throwIfStopped(this.deps.scope)
       if (store.find(log.key) !== log || this.awaiting(log.key) === undefined)
         throw new EastGuardError('NOT_READY', 'a segment changed while it was being downloaded')
       const capacity = store.capacity(bytes)
       if (capacity === 'full')
         throw new EastGuardError('STORAGE_FULL', 'the disk of a broker is full')
       if (capacity === 'ok') return await log.install(entries)
-      await this.task.sleep(CAPACITY_POLL_MS)
+      await this.deps.scope.sleep(CAPACITY_POLL_MS)
     }
   }
 
@@ -248,5 +249,8 @@ export class Downloader {
 }
 
 function differs(): EastGuardError {
-  return new EastGuardError('DAMAGED', 'its upload differs from the verified segment')
+  return new EastGuardError(
+    'DAMAGED',
+    'the upload of a restored segment differs from the verified segment',
+  )
 }

@@ -6,6 +6,7 @@
 // were made so far. If the cluster has too few brokers, the coordinator adds replicas later.
 
 import { EastGuardError } from '../../../base/errors.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { awaitsReplicas, isRestored } from '../../../core/metadata/restored-segments.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
 import { placeSegment } from '../../../core/placement/segment-placement.ts'
@@ -23,18 +24,14 @@ import type { MetadataLog } from '../../metadata/types.ts'
 import type { PeerCalls } from '../../rpc/peer-calls.ts'
 import { TopicTurns } from '../tiering/topic-turns.ts'
 import { rangesLedBy } from '../tiering/uploads.ts'
-import {
-  DOWNLOAD_POLL_MS,
-  DOWNLOAD_SEGMENTS,
-  DOWNLOAD_SEGMENTS_MAX,
-  type DownloadRequest,
-} from './downloader.ts'
+import { TRANSFER_CALL_MS } from '../timings.ts'
+import { DOWNLOAD_SEGMENTS, DOWNLOAD_SEGMENTS_MAX, type DownloadRequest } from './downloader.ts'
 
-const CALL_MS = DOWNLOAD_POLL_MS + 5000
 /** A turn takes segments until they have this size. They go to the same brokers. */
 const TURN_BYTES = 64 * MIB
 
 interface Dependencies {
+  readonly scope: Scope
   readonly options: BrokerOptions
   readonly ports: BrokerPorts
   readonly metadata: MetadataLog
@@ -49,7 +46,7 @@ export class RestoredReplicas {
 
   constructor(deps: Dependencies) {
     this.deps = deps
-    this.turns = new TopicTurns(deps.ports, {
+    this.turns = new TopicTurns(deps, {
       passMs: deps.options.retentionCheckMs,
       failure: 'restored segments could not be downloaded from the object store; brokers try again',
       topicOf: (topicId) => this.topicOf(topicId),
@@ -59,10 +56,6 @@ export class RestoredReplicas {
 
   start(): void {
     this.turns.start(this.deps.metadata.localTopics().keys())
-  }
-
-  stop(): void {
-    this.turns.stop()
   }
 
   onTopicChanged(topicId: TopicId): void {
@@ -90,7 +83,7 @@ export class RestoredReplicas {
     if (request === undefined) return
     const copies = await this.place(request, topic.policy.replicationFactor)
     const replicas = [...copies.keys()]
-    // The first to finish may have waited long, and may have lost its copies or begun to drain.
+    // The first broker to finish may have waited long, and may have lost its copies or begun to drain.
     const downloaded = { ...request, segments: heldByAll(request, copies.values()) }
     const held = await Promise.all(replicas.map((node) => this.download(node, downloaded)))
     const segments = heldByAll(downloaded, held)
@@ -98,7 +91,7 @@ export class RestoredReplicas {
     if (segments.length === 0 || !replicas.every((node) => eligible.has(node)))
       throw new EastGuardError(
         'NOT_READY',
-        'the segments are damaged, or they or their brokers changed',
+        'restored segments got no replicas, because their uploads are damaged, or the segments or the chosen brokers changed during the download',
       )
     const command = { ...request, segments, replicas }
     const result = await metadata.propose({ kind: 'ReplicateSegments', ...command })
@@ -171,8 +164,13 @@ export class RestoredReplicas {
   }
 
   private async download(node: NodeId, request: DownloadRequest): Promise<readonly number[]> {
-    while (!this.turns.stopped) {
-      const { held } = await this.deps.calls.call(node, DOWNLOAD_SEGMENTS, request, CALL_MS)
+    while (!this.deps.scope.stopped) {
+      const { held } = await this.deps.calls.call(
+        node,
+        DOWNLOAD_SEGMENTS,
+        request,
+        TRANSFER_CALL_MS,
+      )
       if (held !== undefined) return held
     }
     throw brokerStopping()

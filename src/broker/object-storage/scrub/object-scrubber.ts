@@ -4,6 +4,7 @@
 
 import * as z from 'zod'
 import { EastGuardError } from '../../../base/errors.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { backoffMs } from '../../../base/timing.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
 import { CLUSTER_SHARD } from '../../../model/cluster/shards.ts'
@@ -18,7 +19,7 @@ import {
   type UploadLocation,
 } from '../../../storage/remote/keys.ts'
 import type { ObjectReader } from '../../../storage/remote/remote-segment.ts'
-import { type BackgroundBudget, PacedTask } from '../../common/background-budget.ts'
+import type { BackgroundBudget } from '../../common/background-budget.ts'
 import type { ObjectStoreSettings } from '../../common/options.ts'
 import { isPlausibleTime } from '../../common/wall-clocks.ts'
 import type { TopicList } from '../../listing/topic-list.ts'
@@ -35,7 +36,9 @@ import {
   readObject,
   topicsPage,
 } from '../format/manifest.ts'
-import { asBrokerError, type StoreConnection } from '../store/store-connection.ts'
+import { pace } from '../jobs/pace.ts'
+import { RecurringJob } from '../jobs/runner.ts'
+import type { StoreConnection } from '../store/store-connection.ts'
 import type { DamagedUploads } from '../tiering/damaged-uploads.ts'
 import type { UploadChecker } from '../tiering/upload-checker.ts'
 import { recordedUploads, segmentWith } from '../tiering/uploads.ts'
@@ -68,6 +71,7 @@ const SAVE_MS_MIN = 1000
 const SAVE_MS_MAX = 60_000
 
 interface Dependencies extends Uses<'options' | 'ports' | 'wallClocks' | 'metadata'> {
+  readonly scope: Scope
   readonly settings: NonNullable<ObjectStoreSettings['scrub']>
   readonly budget: BackgroundBudget
   readonly topicList: Pick<TopicList, 'read'>
@@ -78,21 +82,34 @@ interface Dependencies extends Uses<'options' | 'ports' | 'wallClocks' | 'metada
 
 export class ObjectScrubber {
   private readonly deps: Dependencies
-  private readonly task: PacedTask
+  private readonly job: RecurringJob
   private readonly bytes: Counter
   private readonly checkMs: number
-  /** Known only while this broker leads. */
+  /** The position is known only while this broker leads shard 0. */
   private position: Position | undefined
   private saves = 0
   private nextSaveMs = -Infinity
   private nextRecheckMs = -Infinity
-  private failingSinceMs: number | undefined
 
   constructor(deps: Dependencies) {
-    const { clock, metrics } = deps.ports
+    const { log, metrics } = deps.ports
     this.deps = deps
     this.checkMs = Math.min(deps.options.retentionCheckMs, deps.settings.intervalMs, CHECK_MS_MAX)
-    this.task = new PacedTask(clock, deps.budget, 'object_scrub')
+    this.job = new RecurringJob(deps.scope, {
+      intervalMs: this.checkMs,
+      retryMsMin: 2 * this.checkMs,
+      retryMsMax: RETRY_FACTOR_MAX * this.checkMs,
+      run: async () => {
+        if (this.leads) await this.scrubIfDue()
+        else this.position = undefined
+      },
+      // During a rolling upgrade the store is not used yet.
+      isExpected: ({ code }) => !this.leads || code === 'UNSUPPORTED_VERSION',
+      onFailure: ({ message: why }, isFirst) => {
+        if (isFirst)
+          log.warn('the scrub of the object store was interrupted, and will go on', { why })
+      },
+    })
     this.bytes = metrics.counter(
       'eastguard_object_store_scrubbed_bytes_total',
       'Bytes of uploads that the background scrub has verified',
@@ -109,47 +126,17 @@ export class ObjectScrubber {
   }
 
   get failingMs(): number {
-    const nowMs = this.deps.ports.clock.monotonic()
-    return nowMs - (this.failingSinceMs ?? nowMs)
+    return this.job.failingMs
   }
 
   start(): void {
-    if (this.deps.settings.intervalMs > 0) void this.run()
-  }
-
-  stop(): void {
-    this.task.stop()
+    if (this.deps.settings.intervalMs > 0) this.job.start()
   }
 
   private get leads(): boolean {
     const { options, budget } = this.deps
-    const isOn = !this.task.stopped && budget.caps.object_scrub !== undefined
+    const isOn = budget.caps.object_scrub !== undefined
     return isOn && options.shards()[CLUSTER_SHARD]?.leader === options.nodeId
-  }
-
-  private async run(): Promise<void> {
-    const { checkMs } = this
-    for (let failures = 0; !this.task.stopped; ) {
-      await this.task.sleep(backoffMs(failures + 1, checkMs, RETRY_FACTOR_MAX * checkMs))
-      try {
-        if (this.leads) await this.scrubIfDue()
-        else this.position = undefined
-        failures = 0
-        this.failingSinceMs = undefined
-      } catch (error) {
-        failures++
-        this.onFailure(asBrokerError(error))
-      }
-    }
-  }
-
-  private onFailure({ code, message: why }: EastGuardError): void {
-    const { clock, log } = this.deps.ports
-    // During a rolling upgrade the store is not used yet.
-    if (!this.leads || code === 'UNSUPPORTED_VERSION') return
-    if (this.failingSinceMs === undefined)
-      log.warn('the scrub of the object store was interrupted, and will go on', { why })
-    this.failingSinceMs ??= clock.monotonic()
   }
 
   private async scrubIfDue(): Promise<void> {
@@ -180,7 +167,7 @@ export class ObjectScrubber {
 
   private async advance(change: Partial<Position>): Promise<void> {
     this.position = { ...START, ...this.position, ...change }
-    this.failingSinceMs = undefined
+    this.job.onProgress()
     if (this.deps.ports.clock.monotonic() >= this.nextSaveMs) await this.save()
     await this.recheckBackups()
   }
@@ -236,7 +223,7 @@ export class ObjectScrubber {
     const position = this.position ?? START
     const others = position.damagedBackups.filter((each) => each !== id)
     if ((damage !== undefined) === others.length < position.damagedBackups.length) return
-    // An unmounted volume lacks every object.
+    // The store is checked before damage is reported, because an unmounted volume lacks every object.
     await connection.verify()
     const hint = 'put the object back, or take a new backup and delete this one'
     if (damage !== undefined) ports.log.error(`backup ${id}: ${damage.message}`, { hint })
@@ -291,7 +278,7 @@ export class ObjectScrubber {
   }
 
   private async pace(bytes: number): Promise<void> {
-    await this.task.afterStep(bytes)
+    await pace(this.deps, 'object_scrub', bytes)
     if (!this.leads) throw new EastGuardError('NOT_LEADER', 'another broker scrubs the store now')
   }
 }

@@ -4,12 +4,12 @@
 // objects never turn out to be usable, is refused for ever longer.
 
 import { LruMap } from '../../../base/collections/lru-map.ts'
+import type { Scope } from '../../../base/scope.ts'
+import type { Clock } from '../../../base/timing.ts'
 import { backoffMs } from '../../../base/timing.ts'
 import { keyText } from '../../../model/segment/key.ts'
-import type { Clock } from '../../../ports/clock.ts'
 import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts'
 import { indexKey, uploadOfKey } from '../../../storage/remote/keys.ts'
-import { Sleeper } from '../../common/sleeper.ts'
 
 const RETRY_MS_MIN = 50
 const RETRY_MS_MAX = 5000
@@ -22,13 +22,13 @@ const SEGMENTS_MAX = 10_000
 
 interface Uploads {
   readonly count: number
-  /** The id of the latest, and when it was complete. */
+  /** The id of the latest upload, and when it was complete. */
   readonly id: string
   readonly atMs: number
 }
 
-export function withPutBackoff(store: ObjectStore, clock: Clock): ObjectStore {
-  const sleeper = new Sleeper(clock)
+export function withPutBackoff(store: ObjectStore, scope: Scope): ObjectStore {
+  const { clock } = scope
   const history = new UploadHistory(clock)
   let failures = 0
   let resumeMs = -Infinity
@@ -36,7 +36,7 @@ export function withPutBackoff(store: ObjectStore, clock: Clock): ObjectStore {
     ...store,
     async put(key, bytes, options) {
       history.check(key)
-      if (failures > 0) await sleeper.sleep(resumeMs - clock.monotonic())
+      if (failures > 0) await scope.sleep(resumeMs - clock.monotonic())
       // Puts that fail together count once.
       const before = failures
       try {
@@ -49,10 +49,6 @@ export function withPutBackoff(store: ObjectStore, clock: Clock): ObjectStore {
       }
       failures = 0
       history.onStored(key)
-    },
-    close() {
-      sleeper.stop()
-      store.close()
     },
   }
 }

@@ -6,6 +6,7 @@
 import * as z from 'zod'
 import { fromUtf8, toHex, utf8 } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
 import type { Metrics } from '../../../ports/metrics.ts'
 import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts'
@@ -33,31 +34,40 @@ const UNTRUSTED_HINT =
 type Owner = z.infer<typeof OWNER>
 
 interface Dependencies extends PeerDependencies {
+  readonly scope: Scope
   readonly clusterId: string
   readonly objectStore: ObjectStore | undefined
 }
 
+/** What the checks have shown so far. A check that fails because of an outage shows nothing. */
+type State =
+  | { readonly kind: 'unchecked' }
+  /** The store is this cluster's, which is enough for reading. Its sharing is not proven yet. */
+  | { readonly kind: 'owned' }
+  /** The live brokers also see each other's objects, so this broker may write. */
+  | { readonly kind: 'shared' }
+  /** The store is this cluster's, but no check has proven its sharing since the conflict. */
+  | { readonly kind: 'unshared'; readonly conflict: EastGuardError }
+  /** This broker has no store, or one that is not this cluster's. */
+  | { readonly kind: 'refused'; readonly conflict: EastGuardError }
+
 export class StoreConnection {
-  /** Why this broker must not use its store, if that is known. */
-  conflict: EastGuardError | undefined
   private readonly deps: Dependencies
   private readonly store: ObjectStore | undefined
   private readonly sharing: SharingProof
   private readonly peerStore: PeerStore
-  /** Whether the store is this cluster's, which is enough for reading. */
-  private isOwned = false
-  private isVerified = false
+  private state: State = { kind: 'unchecked' }
+  /** The check in progress, which concurrent callers share. */
   private verifying: Promise<ObjectStore> | undefined
 
   constructor(deps: Dependencies) {
     this.deps = deps
-    const { objectStore, ports } = deps
+    const { objectStore, ports, scope } = deps
     this.store =
       objectStore &&
-      withPutBackoff(
-        meteredStore(withExclusivePuts(objectStore, ports), ports.metrics),
-        ports.clock,
-      )
+      withPutBackoff(meteredStore(withExclusivePuts(objectStore, ports), ports.metrics), scope)
+    // Closing fails the requests in progress, so that the stop does not wait for the store.
+    scope.onStop(() => this.store?.close())
     this.sharing = new SharingProof(deps, {
       store: this.store,
       readStoreId: async (store) => (await readOwner(store))?.storeId,
@@ -72,6 +82,11 @@ export class StoreConnection {
     )
   }
 
+  /** Why this broker must not use its store, if a check has found a reason. */
+  get conflict(): EastGuardError | undefined {
+    return 'conflict' in this.state ? this.state.conflict : undefined
+  }
+
   /** Why the store cannot be used, as far as that is known without a request. */
   get knownFault(): EastGuardError | undefined {
     return this.store === undefined ? noStore() : this.conflict
@@ -80,7 +95,7 @@ export class StoreConnection {
   /** Rejects with OBJECT_STORE_MISCONFIGURED, UNSUPPORTED_VERSION or a retriable error. */
   ready(): Promise<ObjectStore> {
     const { store, sharing } = this
-    const isKnown = this.isVerified && store !== undefined && !sharing.isIncomplete
+    const isKnown = this.state.kind === 'shared' && store !== undefined && !sharing.isIncomplete
     return isKnown ? Promise.resolve(store) : this.verify()
   }
 
@@ -98,12 +113,12 @@ export class StoreConnection {
   /** Like `verify`, but a store that refuses writes passes, so that its backups can be listed and deleted. */
   verifyOwner(): Promise<ObjectStore> {
     return this.verify().catch((error: unknown) => {
-      if (!this.isOwned || this.conflict !== undefined) throw error
+      if (this.state.kind !== 'owned' && this.state.kind !== 'shared') throw error
       return this.checkConfigured()
     })
   }
 
-  /** For reading segments. It goes through other brokers while this one must not use its store. */
+  /** Returns a reader of segments. It goes through other brokers while this one must not use its store. */
   async reader(): Promise<ObjectReader> {
     if (this.conflict === undefined) {
       try {
@@ -115,11 +130,6 @@ export class StoreConnection {
     return this.peerStore.reader(this.conflict)
   }
 
-  /** Fails the requests in progress. */
-  close(): void {
-    this.store?.close()
-  }
-
   /** Throws if there is no store, or the feature level is too low. */
   checkConfigured(): ObjectStore {
     if (this.store === undefined) throw noStore()
@@ -128,10 +138,10 @@ export class StoreConnection {
   }
 
   private async owned(): Promise<ObjectStore> {
-    if (!this.isOwned) {
-      if (this.conflict !== undefined) throw this.conflict
+    if (this.state.kind === 'refused') throw this.state.conflict
+    if (this.state.kind === 'unchecked') {
       await this.verify().catch((error: unknown) => {
-        if (!this.isOwned) throw error
+        if (this.state.kind === 'unchecked' || this.state.kind === 'refused') throw error
       })
     }
     return this.checkConfigured()
@@ -145,21 +155,20 @@ export class StoreConnection {
     try {
       store = this.checkConfigured()
       storeId = await this.claim(store)
-      this.isOwned = true
+      if (this.state.kind === 'unchecked') this.state = { kind: 'owned' }
+      if (this.state.kind === 'refused') this.state = { ...this.state, kind: 'unshared' }
       await this.sharing.check(store, storeId)
     } catch (thrown) {
       const error = asBrokerError(thrown)
       if (error.code !== 'OBJECT_STORE_MISCONFIGURED') throw error
       if (this.conflict?.message !== error.message)
         this.deps.ports.log.error(error.message, { hint: error.hint })
-      this.conflict = error
-      this.isOwned = storeId !== undefined
-      this.isVerified = false
+      this.state = { kind: storeId === undefined ? 'refused' : 'unshared', conflict: error }
       throw error
     }
-    if (!this.isVerified) this.deps.ports.log.info('using the object store', { url: store.url })
-    this.conflict = undefined
-    this.isVerified = true
+    if (this.state.kind !== 'shared')
+      this.deps.ports.log.info('using the object store', { url: store.url })
+    this.state = { kind: 'shared' }
     return store
   }
 

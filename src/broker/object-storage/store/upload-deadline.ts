@@ -3,6 +3,7 @@
 
 import { EastGuardError } from '../../../base/errors.ts'
 import type { Clock } from '../../../ports/clock.ts'
+import { writerTimings } from '../timings.ts'
 
 export class UploadDeadline {
   private readonly clock: Clock
@@ -11,7 +12,7 @@ export class UploadDeadline {
 
   constructor(clock: Clock, abandonedMs: number) {
     this.clock = clock
-    this.stallMs = abandonedMs / 2
+    this.stallMs = writerTimings(abandonedMs).trustMs
   }
 
   /** Runs the write of a new object, which extends the deadline. */

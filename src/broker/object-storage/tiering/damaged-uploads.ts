@@ -11,12 +11,12 @@ import { utf8 } from '../../../base/bytes.ts'
 import { forEachConcurrently } from '../../../base/concurrently.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { LogRateLimiter } from '../../../base/limits/log-rate-limiter.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { backoffMs } from '../../../base/timing.ts'
 import { isOffloaded } from '../../../core/metadata/lookup.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
 import { CLUSTER_SHARD } from '../../../model/cluster/shards.ts'
 import type { SegmentKey } from '../../../model/segment/key.ts'
-import type { Timer } from '../../../ports/clock.ts'
 import type { Counter } from '../../../ports/metrics.ts'
 import type { ByteRange, ObjectStore } from '../../../ports/object-store.ts'
 import {
@@ -29,10 +29,12 @@ import {
   uploadOfKey,
 } from '../../../storage/remote/keys.ts'
 import { damagedKey, isDamage, type ObjectReader } from '../../../storage/remote/remote-segment.ts'
-import { brokerStopping } from '../../common/errors.ts'
+import { throwIfStopped } from '../../common/errors.ts'
 import type { SegmentOfRange } from '../../metadata/changed-segments.ts'
 import type { Uses } from '../../rpc/service-parts.ts'
+import { RecurringJob } from '../jobs/runner.ts'
 import { asBrokerError, type StoreConnection } from '../store/store-connection.ts'
+import { FAILURE_LOG_MS } from '../timings.ts'
 import { requestUpload } from './request-upload.ts'
 import type { UploadChecker } from './upload-checker.ts'
 import { recordedUpload, segmentWith } from './uploads.ts'
@@ -44,14 +46,14 @@ const TICK_MS_MIN = 2000
 const TICK_MS_MAX = 30_000
 const RETRY_MS_MIN = 1000
 const RETRY_MS_MAX = 60_000
-/** Raises that limit when much is damaged, which bounds the rate of requests. */
+/** The longest back-off is at least this much per damaged upload, which bounds the rate of requests. */
 const RETRY_MS_EACH = 5000
-/** For an upload that only backups need, because each look reads their pins. */
+/** An upload that only backups need is looked at less often, because each look reads their pins. */
 const PINNED_RETRY_MS_MAX = 600_000
-const LOG_INTERVAL_MS = 60_000
 const LOGGED_KINDS_MAX = 16
 
 interface Dependencies extends Uses<'options' | 'ports' | 'metadata' | 'calls'> {
+  readonly scope: Scope
   readonly connection: StoreConnection
   readonly checker: UploadChecker
   /** Those of the upload directories that some backup needs. */
@@ -74,15 +76,18 @@ export class DamagedUploads {
   /** By upload directory, oldest first. */
   private readonly followed = new Map<string, Followed>()
   private readonly suspects = new Set<string>()
-  private readonly logged = new LogRateLimiter(LOG_INTERVAL_MS, LOGGED_KINDS_MAX)
+  private readonly logged = new LogRateLimiter(FAILURE_LOG_MS, LOGGED_KINDS_MAX)
   private readonly reads: Counter
   private readonly found: Counter
-  private timer: Timer | undefined
-  private isTicking = false
-  private stopped = false
+  private readonly job: RecurringJob
 
   constructor(deps: Dependencies) {
     this.deps = deps
+    this.job = new RecurringJob(deps.scope, {
+      intervalMs: Math.min(TICK_MS_MAX, Math.max(TICK_MS_MIN, deps.options.retentionCheckMs)),
+      run: () => this.tick(),
+      onFailure: (error) => this.onFailure(error),
+    })
     this.reads = deps.ports.metrics.counter(
       'eastguard_object_store_damaged_reads_total',
       'Reads that met a missing or corrupt object',
@@ -94,12 +99,7 @@ export class DamagedUploads {
   }
 
   start(): void {
-    this.schedule(TICK_MS_MIN)
-  }
-
-  stop(): void {
-    this.stopped = true
-    this.timer?.cancel()
+    this.job.start(TICK_MS_MIN)
   }
 
   count(): number {
@@ -124,7 +124,7 @@ export class DamagedUploads {
   onGetFailed(key: string, range: ByteRange | undefined): void {
     const { checker } = this.deps
     const at = uploadOfKey(key)
-    if (at === undefined || this.has(at) || this.stopped) return
+    if (at === undefined || this.has(at) || this.deps.scope.stopped) return
     if (this.suspects.has(at.dir) || this.suspects.size === SUSPECTS_MAX) return
     this.suspects.add(at.dir)
     const repeat = async (): Promise<unknown> => (await checker.reader()).get(key, range)
@@ -150,7 +150,7 @@ export class DamagedUploads {
     this.found.add(1)
     this.note(followed, damage, topic)
     await this.mark(at, damage).catch((error: unknown) => this.onFailure(error))
-    this.schedule(0)
+    this.job.wake()
   }
 
   /** Tries a repair now. Returns whether the topic is rid of the damage. */
@@ -197,15 +197,8 @@ export class DamagedUploads {
     return await this.deps.pinnedAmong(await this.deps.checker.reader(), dirs)
   }
 
-  private schedule(afterMs: number): void {
-    if (this.stopped || this.isTicking) return
-    this.timer?.cancel()
-    this.timer = this.deps.ports.clock.after(afterMs, () => void this.tick())
-  }
-
   private async tick(): Promise<void> {
-    const { options, ports } = this.deps
-    this.isTicking = true
+    const { ports } = this.deps
     // The connection's own check reports a store that cannot be used.
     await this.followMarks().catch(() => {})
     const all = [...this.followed.values()]
@@ -215,8 +208,6 @@ export class DamagedUploads {
     await forEachConcurrently(due, AT_ONCE, (followed) =>
       this.look(followed, () => (pinned ??= this.pinnedAmong(dirs))),
     )
-    this.isTicking = false
-    this.schedule(Math.min(TICK_MS_MAX, Math.max(TICK_MS_MIN, options.retentionCheckMs)))
   }
 
   private async followMarks(): Promise<void> {
@@ -235,7 +226,8 @@ export class DamagedUploads {
   }
 
   private look(followed: Followed, pinned: () => Promise<ReadonlySet<string>>): Promise<void> {
-    if (this.stopped || this.followed.get(followed.at.dir) !== followed) return Promise.resolve()
+    if (this.deps.scope.stopped || this.followed.get(followed.at.dir) !== followed)
+      return Promise.resolve()
     followed.looking ??= this.resolve(followed, pinned)
       .catch((error: unknown) => this.onFailure(error))
       .finally(() => {
@@ -266,9 +258,7 @@ export class DamagedUploads {
     this.note(followed, damage, of && topic?.name)
     await this.keepMarked(at, damage).catch((error: unknown) => this.onFailure(error))
     if (!mayUpload || topic === undefined || of === undefined || isOffloaded(of.segment)) return
-    await requestUpload(this.deps, topic, of, () => {
-      if (this.stopped) throw brokerStopping()
-    })
+    await requestUpload(this.deps, topic, of, () => throwIfStopped(this.deps.scope))
     await this.resolve(followed, pinned, false)
   }
 
@@ -285,7 +275,7 @@ export class DamagedUploads {
   private onFailure(thrown: unknown): void {
     const { clock, log } = this.deps.ports
     const { code, message: why } = asBrokerError(thrown)
-    if (!this.stopped && this.logged.next(code, clock.monotonic()) !== undefined)
+    if (!this.deps.scope.stopped && this.logged.next(code, clock.monotonic()) !== undefined)
       log.warn('a damaged upload could not be repaired and will be tried again', { why })
   }
 }

@@ -5,13 +5,13 @@
 
 import { LruMap } from '../../../base/collections/lru-map.ts'
 import { EastGuardError } from '../../../base/errors.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { type Deadline, deadlineIn, within } from '../../../base/timing.ts'
 import { isOffloaded, type SegmentOfPartition, segmentAt } from '../../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../../core/metadata/types.ts'
 import { maxTimestamp } from '../../../model/batch/header.ts'
 import type { Entry } from '../../../model/segment/entry.ts'
 import { MIB } from '../../../model/topic/policy.ts'
-import type { Clock } from '../../../ports/clock.ts'
 import { type RemoteIndex } from '../../../storage/remote/remote-index.ts'
 import { RemoteSegment, type RemoteSpan } from '../../../storage/remote/remote-segment.ts'
 import { PIECE_BYTES } from '../../../storage/remote/remote-writer.ts'
@@ -19,15 +19,11 @@ import type { BrokerOptions } from '../../common/options.ts'
 import { endOf } from '../../read/committed.ts'
 import type { OffloadedReads, OffloadedSegment, Position } from '../../read/offloaded.ts'
 import { asBrokerError, type StoreConnection } from '../store/store-connection.ts'
+import { READ_PROBE_MS, READ_STALL_MS, READ_WAIT_MS } from '../timings.ts'
 import type { DamagedUploads } from './damaged-uploads.ts'
 import { isAlive, keyOf } from './request-upload.ts'
 import { type CachedSpan, SpanCache } from './span-cache.ts'
 
-const WAIT_MS = 3000
-/** A stall is forgotten if no read has failed for this long. */
-const STALL_MS = 10_000
-/** During a stall, one read in this time tries the store. */
-const PROBE_MS = 500
 /** A response that uses less than half of a span would have to copy its part. */
 const SPAN_BYTES_MAX = 2 * MIB
 const SPANS_AHEAD = 6
@@ -36,8 +32,8 @@ const INDEX_OVERHEAD_BYTES = 512
 const INDEX_SHARE = 1 / 8
 
 interface Dependencies {
+  readonly scope: Scope
   readonly options: Pick<BrokerOptions, 'nodeId' | 'others'>
-  readonly clock: Clock
   readonly connection: StoreConnection
   readonly damaged: DamagedUploads
   readonly memoryBytes: number
@@ -65,15 +61,11 @@ export class OffloadedReader implements OffloadedReads {
     this.indexes = new LruMap(deps.memoryBytes * INDEX_SHARE, {
       weightOf: ({ bytes }) => bytes.length + INDEX_OVERHEAD_BYTES,
     })
-    this.spans = new SpanCache(deps.clock, deps.memoryBytes * (1 - INDEX_SHARE))
+    this.spans = new SpanCache(deps.scope, deps.memoryBytes * (1 - INDEX_SHARE))
   }
 
   get cachedBytes(): number {
     return this.spans.bytes
-  }
-
-  stop(): void {
-    this.spans.stop()
   }
 
   serves({ upload, replicas }: Segment): boolean {
@@ -107,12 +99,14 @@ export class OffloadedReader implements OffloadedReads {
 
   private stallReason(): string | undefined {
     const { stall } = this
-    return stall && this.deps.clock.monotonic() - stall.atMs < STALL_MS ? stall.why : undefined
+    return stall && this.deps.scope.clock.monotonic() - stall.atMs < READ_STALL_MS
+      ? stall.why
+      : undefined
   }
 
   /** A failure after the client's deadline does not show that the store is still down. */
   private stalled(topic: Topic, why: string, deadline: Deadline): EastGuardError {
-    const failedMs = Math.min(this.deps.clock.monotonic(), deadline.atMs)
+    const failedMs = Math.min(this.deps.scope.clock.monotonic(), deadline.atMs)
     this.stall = { why, atMs: Math.max(failedMs, this.stall?.atMs ?? failedMs) }
     return unavailable(topic, why)
   }
@@ -121,14 +115,15 @@ export class OffloadedReader implements OffloadedReads {
     source: Source,
     read: (source: Source, untilMs: number) => Promise<T>,
   ): Promise<T> {
-    const { clock, connection, damaged } = this.deps
+    const { connection, damaged } = this.deps
+    const { clock } = this.deps.scope
     const { topic, located } = source
     const why = this.stallReason()
     if (why !== undefined) {
-      if (clock.monotonic() - this.probedMs < PROBE_MS) throw unavailable(topic, why)
+      if (clock.monotonic() - this.probedMs < READ_PROBE_MS) throw unavailable(topic, why)
       this.probedMs = clock.monotonic()
     }
-    const deadline = deadlineIn(clock, why === undefined ? WAIT_MS : 0)
+    const deadline = deadlineIn(clock, why === undefined ? READ_WAIT_MS : 0)
     const reading = read(source, deadline.atMs).catch(async (thrown: unknown) => {
       const error = asBrokerError(thrown)
       if (error.code === 'OBJECT_STORE_UNAVAILABLE')
@@ -161,7 +156,7 @@ export class OffloadedReader implements OffloadedReads {
     let cached = await this.spanAt(source, segment, offset, bytes, true)
     while (cached === undefined) {
       await this.spans.whenOneEnds()
-      if (this.deps.clock.monotonic() > untilMs)
+      if (this.deps.scope.clock.monotonic() > untilMs)
         throw new EastGuardError('TIMEOUT', 'other reads are waiting for it')
       cached = await this.spanAt(source, segment, offset, bytes, true)
     }

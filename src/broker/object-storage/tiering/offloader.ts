@@ -8,13 +8,14 @@
 import { assert } from '../../../base/assert.ts'
 import { forEachConcurrently } from '../../../base/concurrently.ts'
 import { PrioritySemaphore } from '../../../base/limits/priority-semaphore.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { isOffloaded, needsUpload, openOf } from '../../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../../core/metadata/types.ts'
 import type { TopicId } from '../../../model/ids.ts'
 import { type MemoryLimits, transfersAtOnce } from '../../../model/memory-limits.ts'
 import { storageNumber } from '../../../model/segment/key.ts'
 import { hasRemoteStorage, localRetentionLimits, MIB } from '../../../model/topic/policy.ts'
-import { brokerStopping } from '../../common/errors.ts'
+import { throwIfStopped } from '../../common/errors.ts'
 import { isAlone } from '../../maintenance/maintenance-scheduler.ts'
 import { dropsOf } from '../../maintenance/retention.ts'
 import type { SegmentOfRange } from '../../metadata/changed-segments.ts'
@@ -31,12 +32,13 @@ import { rangesLedBy, recordedUpload } from './uploads.ts'
 
 const UPLOADS_PER_TURN = 4
 const OFFLOADS_PER_TURN = 32
-/** Of segments that are not small, a turn reads back as many as it uploads. */
+/** A segment above this size is large. A turn reads back only as many large ones as it uploads. */
 const SMALL_BYTES_MAX = MIB
-/** The memory that reading one of those can need. */
+/** The memory that reading back a large segment can need. */
 const LARGE_BYTES = 16 * MIB
 
 interface Dependencies extends Uses<'options' | 'ports' | 'wallClocks' | 'calls'> {
+  readonly scope: Scope
   readonly context: Pick<RangeContext, 'metadata' | 'store'>
   readonly connection: StoreConnection
   readonly checker: UploadChecker
@@ -59,7 +61,7 @@ export class Offloader {
   constructor(deps: Dependencies) {
     this.deps = deps
     this.large = new PrioritySemaphore(transfersAtOnce(deps.limits, LARGE_BYTES))
-    this.turns = new TopicTurns(deps.ports, {
+    this.turns = new TopicTurns(deps, {
       passMs: deps.options.retentionCheckMs,
       failure: 'an upload to the object store failed and will be tried again; local copies stay',
       topicOf: (topicId) => this.topicOf(topicId),
@@ -69,10 +71,6 @@ export class Offloader {
 
   start(): void {
     this.turns.start(this.deps.context.metadata.localTopics().keys())
-  }
-
-  stop(): void {
-    this.turns.stop()
   }
 
   onTopicChanged(topicId: TopicId): void {
@@ -126,9 +124,7 @@ export class Offloader {
   }
 
   private upload(topic: Topic, of: SegmentOfRange): Promise<void> {
-    return requestUpload(this.deps, topic, of, () => {
-      if (this.turns.stopped) throw brokerStopping()
-    })
+    return requestUpload(this.deps, topic, of, () => throwIfStopped(this.deps.scope))
   }
 
   private async offloadDue(topic: Topic): Promise<void> {

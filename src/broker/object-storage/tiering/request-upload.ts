@@ -8,9 +8,8 @@ import { toEastGuardError } from '../../common/errors.ts'
 import type { BrokerOptions } from '../../common/options.ts'
 import type { SegmentOfRange } from '../../metadata/changed-segments.ts'
 import type { PeerCalls } from '../../rpc/peer-calls.ts'
-import { UPLOAD_POLL_MS, UPLOAD_SEGMENT } from './uploader.ts'
-
-const CALL_MS = UPLOAD_POLL_MS + 5000
+import { TRANSFER_CALL_MS } from '../timings.ts'
+import { UPLOAD_SEGMENT } from './uploader.ts'
 
 export interface UploadCalls {
   readonly options: Pick<BrokerOptions, 'nodeId' | 'others'>
@@ -42,7 +41,9 @@ export async function requestUpload(
   let failure: EastGuardError | undefined
   for (const node of uploadersOf(of.segment).filter((each) => isAlive(options, each))) {
     for (let sent = 0; ; ) {
-      const reply = await calls.call(node, UPLOAD_SEGMENT, request, CALL_MS).catch(toEastGuardError)
+      const reply = await calls
+        .call(node, UPLOAD_SEGMENT, request, TRANSFER_CALL_MS)
+        .catch(toEastGuardError)
       if (reply instanceof EastGuardError) {
         if (failure?.code !== 'OBJECT_STORE_UNAVAILABLE') failure = reply
         break

@@ -2,13 +2,15 @@
 // share them, because a Kafka fetch keeps no position between requests.
 
 import { assert } from '../../../base/assert.ts'
-import type { Clock, Timer } from '../../../ports/clock.ts'
+import { PeriodicTask } from '../../../base/periodic-task.ts'
+import type { Scope } from '../../../base/scope.ts'
+import type { Clock } from '../../../base/timing.ts'
 import type { RemotePiece } from '../../../storage/remote/remote-index.ts'
 import { bytesOfPieces, type RemoteSpan } from '../../../storage/remote/remote-segment.ts'
+import { CACHE_IDLE_MS } from '../timings.ts'
 
 /** Read-ahead leaves the rest of the limit to the reads that a client waits for. */
 const AHEAD_SHARE = 3 / 4
-const IDLE_MS = 15_000
 
 export interface CachedSpan {
   /** Names the upload and the partition. */
@@ -30,10 +32,12 @@ export class SpanCache {
   private readonly byReader = new Map<string, CachedSpan[]>()
   /** Least recently used first. */
   private readonly spans = new Set<CachedSpan>()
-  private timer: Timer | undefined
+  private readonly expiry: PeriodicTask
 
-  constructor(clock: Clock, bytesMax: number) {
-    this.clock = clock
+  constructor(scope: Scope, bytesMax: number) {
+    this.clock = scope.clock
+    const schedule = { intervalMs: CACHE_IDLE_MS, repeatWhile: () => this.spans.size > 0 }
+    this.expiry = new PeriodicTask(scope, schedule, () => this.removeIdle())
     this.bytesMax = bytesMax
   }
 
@@ -87,7 +91,7 @@ export class SpanCache {
       },
       () => this.remove(span),
     )
-    this.timer ??= this.clock.after(IDLE_MS, () => this.removeIdle())
+    this.expiry.start()
     return span
   }
 
@@ -107,10 +111,6 @@ export class SpanCache {
     else this.byReader.delete(span.reader)
   }
 
-  stop(): void {
-    this.timer?.cancel()
-  }
-
   private makeRoom(bytes: number, isAwaited: boolean): boolean {
     const limit = isAwaited ? this.bytesMax : this.bytesMax * AHEAD_SHARE
     const evict = (mayGo: (span: CachedSpan) => boolean): boolean => {
@@ -126,10 +126,8 @@ export class SpanCache {
   }
 
   private removeIdle(): void {
-    const idleBeforeMs = this.clock.monotonic() - IDLE_MS
+    const idleBeforeMs = this.clock.monotonic() - CACHE_IDLE_MS
     for (const span of this.spans)
       if (span.isLoaded && span.usedMs <= idleBeforeMs) this.remove(span)
-    this.timer =
-      this.spans.size > 0 ? this.clock.after(IDLE_MS, () => this.removeIdle()) : undefined
   }
 }

@@ -2,9 +2,9 @@
 // cause, if it fails repeatedly while the store keeps returning the cluster's `cluster.json`.
 
 import { EastGuardError } from '../../../base/errors.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { backoffMs } from '../../../base/timing.ts'
 import type { Upload } from '../../../model/segment/upload.ts'
-import type { Clock } from '../../../ports/clock.ts'
 import { type ListedObject, ObjectStoreError } from '../../../ports/object-store.ts'
 import { listAll, type UploadLocation } from '../../../storage/remote/keys.ts'
 import {
@@ -16,8 +16,8 @@ import {
   type ObjectReader,
 } from '../../../storage/remote/remote-segment.ts'
 import { verifyUpload } from '../../../storage/remote/verify.ts'
-import { type BackgroundBudget, PacedTask } from '../../common/background-budget.ts'
-import { brokerStopping } from '../../common/errors.ts'
+import type { BackgroundBudget } from '../../common/background-budget.ts'
+import { pace } from '../jobs/pace.ts'
 import type { StoreConnection } from '../store/store-connection.ts'
 
 const ATTEMPTS = 4
@@ -33,17 +33,17 @@ interface CheckOptions {
   readonly onPiece?: ((bytes: number) => Promise<void>) | undefined
 }
 
+interface Dependencies {
+  readonly scope: Scope
+  readonly budget: BackgroundBudget
+  readonly connection: StoreConnection
+}
+
 export class UploadChecker {
-  private readonly connection: StoreConnection
-  private readonly task: PacedTask
+  private readonly deps: Dependencies
 
-  constructor(connection: StoreConnection, clock: Clock, budget: BackgroundBudget) {
-    this.connection = connection
-    this.task = new PacedTask(clock, budget, 'upload_check')
-  }
-
-  stop(): void {
-    this.task.stop()
+  constructor(deps: Dependencies) {
+    this.deps = deps
   }
 
   /** Returns the damage, if any. Rejects if the store does not answer. */
@@ -55,16 +55,16 @@ export class UploadChecker {
       } catch (error) {
         if (!isDamage(error)) throw error
         // An unmounted volume lacks every object, and bytes can be corrupted on their way.
-        await this.connection.verify()
+        await this.deps.connection.verify()
         if (damagedKey(error) === suspect || reading === READINGS_MAX) return error
         suspect = damagedKey(error)
       }
     }
   }
 
-  /** Its `get` is repeated as by `insist`. */
+  /** Returns a reader that repeats each failed `get`, as `insist` does. */
   async reader(): Promise<ObjectReader> {
-    const store = await this.connection.ready()
+    const store = await this.deps.connection.ready()
     return {
       url: store.url,
       get: (key, range) => this.insist(key, () => store.get(key, range)),
@@ -79,16 +79,16 @@ export class UploadChecker {
         return await request()
       } catch (error) {
         if (!(error instanceof ObjectStoreError) || isNotFound(error)) throw error
-        const store = await this.connection.verify()
+        const store = await this.deps.connection.verify()
         const why = `requests for it fail, though the store answers others: ${error.message}`
         if (attempt === ATTEMPTS) throw damagedObject(store, key, why)
-        await this.task.sleep(backoffMs(attempt, RETRY_MS, Infinity))
+        await this.deps.scope.sleep(backoffMs(attempt, RETRY_MS, Infinity))
       }
     }
   }
 
   private async read({ key, id, dir }: UploadLocation, options: CheckOptions): Promise<void> {
-    const { upload, suspect, onPiece = (bytes) => this.pace(bytes) } = options
+    const { upload, suspect, onPiece = (bytes) => pace(this.deps, 'upload_check', bytes) } = options
     const store = await this.reader()
     await verifyUpload(store, key, id, onPiece, suspect)
     if (upload === undefined) return
@@ -96,10 +96,5 @@ export class UploadChecker {
     for await (const object of listAll(store, dir)) objects.push(object)
     if (!isComplete(upload, objects))
       throw damagedObject(store, dir, 'its parts differ in number or size from those uploaded')
-  }
-
-  private async pace(bytes: number): Promise<void> {
-    await this.task.afterStep(bytes)
-    if (this.task.stopped) throw brokerStopping()
   }
 }

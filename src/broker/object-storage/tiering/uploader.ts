@@ -10,6 +10,7 @@ import { assert } from '../../../base/assert.ts'
 import { EMPTY, equalBytes, toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { PrioritySemaphore } from '../../../base/limits/priority-semaphore.ts'
+import type { Scope } from '../../../base/scope.ts'
 import { backoffMs, waitAtMost } from '../../../base/timing.ts'
 import { endOffsetsOf, rangeByNumber, segmentByNumber } from '../../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../../core/metadata/types.ts'
@@ -23,20 +24,22 @@ import { RemoteIndex } from '../../../storage/remote/remote-index.ts'
 import { damagedKey, isDamage, isNotFound } from '../../../storage/remote/remote-segment.ts'
 import { RemoteWriter } from '../../../storage/remote/remote-writer.ts'
 import type { SegmentLog } from '../../../storage/types.ts'
-import { PacedTask } from '../../common/background-budget.ts'
+import type { BackgroundBudget } from '../../common/background-budget.ts'
+import { throwIfStopped } from '../../common/errors.ts'
 import type { BrokerPorts, ObjectStoreSettings } from '../../common/options.ts'
 import type { RangeContext } from '../../range/context.ts'
 import { isPastForcedEnd } from '../../range/segment-sealer.ts'
 import { endOf } from '../../read/committed.ts'
 import { JSON_TOPIC_ID, json } from '../../rpc/json.ts'
 import type { PeerCalls } from '../../rpc/peer-calls.ts'
+import { pace } from '../jobs/pace.ts'
+import { RequestedJobs } from '../jobs/runner.ts'
 import { asBrokerError, type StoreConnection } from '../store/store-connection.ts'
 import { UploadDeadline } from '../store/upload-deadline.ts'
+import { TRANSFER_POLL_MS, TRANSFER_RETRY_MS_MAX, TRANSFER_RETRY_MS_MIN } from '../timings.ts'
 import type { UploadChecker } from './upload-checker.ts'
 
-/** A call returns after this long, and the caller repeats it until the upload is done. */
-export const UPLOAD_POLL_MS = 2000
-/** Handled in one turn of the event loop. */
+/** An upload reads this much in one turn of the event loop. */
 const READ_BYTES = 256 * 1024
 /** The memory that the upload of a large segment can need. */
 const LARGE_BYTES = 32 * MIB
@@ -45,8 +48,6 @@ const SMALL_BYTES_MAX = MIB
 const JOBS_MAX = 256
 const PUT_ATTEMPTS = 3
 const PUT_RETRY_MS = 200
-const RETRY_MS_MIN = 500
-const RETRY_MS_MAX = 30_000
 
 const REQUEST = z.object({
   key: z.object({ topicId: JSON_TOPIC_ID, range: z.number(), segment: z.number() }),
@@ -63,7 +64,9 @@ export const UPLOAD_SEGMENT = {
 }
 
 interface Dependencies {
-  readonly context: Pick<RangeContext, 'budget' | 'damaged' | 'metadata' | 'nodeId' | 'store'>
+  readonly scope: Scope
+  readonly budget: BackgroundBudget
+  readonly context: Pick<RangeContext, 'damaged' | 'metadata' | 'nodeId' | 'store'>
   readonly ports: BrokerPorts
   readonly calls: PeerCalls
   readonly limits: MemoryLimits
@@ -86,8 +89,7 @@ interface LocalCopy {
 
 export class Uploader {
   private readonly deps: Dependencies
-  private readonly task: PacedTask
-  private readonly jobs = new Map<string, { progress: Progress; done: Promise<void> }>()
+  private readonly jobs: RequestedJobs<Progress>
   /** Copies that differ from their settled segments. Another replica has to upload those. */
   private readonly differing = new WeakSet<SegmentLog>()
   private readonly attempts = new WeakMap<SegmentLog, UploadAttempt>()
@@ -96,29 +98,21 @@ export class Uploader {
 
   constructor(deps: Dependencies) {
     this.deps = deps
-    this.task = new PacedTask(deps.ports.clock, deps.context.budget, 'upload')
+    this.jobs = new RequestedJobs(deps.scope, { runningMax: JOBS_MAX, endedMax: 0 })
     this.large = new PrioritySemaphore(transfersAtOnce(deps.limits, LARGE_BYTES))
-    deps.calls.register(UPLOAD_SEGMENT, (request) => this.poll(request))
   }
 
-  /** Close the store first, which ends the requests in progress. */
-  async stop(): Promise<void> {
-    this.task.stop()
-    await Promise.allSettled(Array.from(this.jobs.values(), ({ done }) => done))
+  serve(): void {
+    this.deps.calls.register(UPLOAD_SEGMENT, (request) => this.poll(request))
   }
 
   private async poll(request: UploadRequest): Promise<Progress> {
-    const name = keyText(request.key)
-    let job = this.jobs.get(name)
-    if (job === undefined) {
-      if (this.jobs.size >= JOBS_MAX)
-        throw new EastGuardError('TOO_MANY_REQUESTS', 'too many uploads are queued on a broker')
+    const { scope } = this.deps
+    const job = this.jobs.findOrStart('upload', keyText(request.key), () => {
       const progress = { isDone: false, bytes: 0 }
-      const done = this.run(request, progress).finally(() => this.jobs.delete(name))
-      job = { progress, done }
-      this.jobs.set(name, job)
-    }
-    await waitAtMost(this.deps.ports.clock, UPLOAD_POLL_MS, job.done)
+      return { progress, done: scope.track(this.run(request, progress)) }
+    })
+    await waitAtMost(scope.clock, TRANSFER_POLL_MS, job.done)
     return job.progress
   }
 
@@ -131,7 +125,7 @@ export class Uploader {
         const log = store.find(key)
         const waitMs =
           ((log && this.attempts.get(log))?.retryAtMs ?? -Infinity) - ports.clock.monotonic()
-        if (waitMs > 0) await this.task.sleep(waitMs)
+        if (waitMs > 0) await this.deps.scope.sleep(waitMs)
         const slots = (log?.bytes ?? 0) <= SMALL_BYTES_MAX ? this.small : this.large
         progress.isDone = await slots.run(() => this.attempt(request, progress))
       }
@@ -159,7 +153,7 @@ export class Uploader {
       // It is no failure if retention or compaction has dropped the segment meanwhile.
       if (context.store.find(request.key) !== copy.log && !(await this.localCopy(request)))
         return true
-      const waitMs = backoffMs(++attempt.failures, RETRY_MS_MIN, RETRY_MS_MAX)
+      const waitMs = backoffMs(++attempt.failures, TRANSFER_RETRY_MS_MIN, TRANSFER_RETRY_MS_MAX)
       attempt.retryAtMs = ports.clock.monotonic() + waitMs
       if (attempt.stored.size <= storedBefore || attempt.deadline.hasPassed) throw error
       return false
@@ -179,7 +173,7 @@ export class Uploader {
 
   /** Undefined if the segment needs no upload any more. */
   private async localCopy({ key, replaces }: UploadRequest): Promise<LocalCopy | undefined> {
-    this.task.throwIfStopped()
+    throwIfStopped(this.deps.scope)
     const { metadata, store, nodeId } = this.deps.context
     const topic = await metadata.readBarrier({ topicId: key.topicId })
     const range = topic && rangeByNumber(topic, key.range)
@@ -204,9 +198,10 @@ export class Uploader {
     const { upload, hasHoles } = await this.write(copy, id, progress, (name, bytes) =>
       attempt.put(name, () => this.retried(() => store.put(name, bytes))),
     )
-    // Last, so that attempts during an outage of the store cost little.
+    // The digest is checked last, so that attempts during an outage of the store cost little.
     await this.checkDigest(copy, hasHoles)
-    // Otherwise a store that damages every object would get one upload after another.
+    // A replacement is read back first. Otherwise a store that damages every object would get one
+    // upload after another.
     const damage =
       replaces === '' ? undefined : await checker.check(uploadLocation(key, id), { upload })
     if (damage !== undefined) {
@@ -287,12 +282,11 @@ export class Uploader {
   /** Returns the copy's digest. Rejects if the copy must not be uploaded. */
   private async checkDigest({ log, segment }: LocalCopy, hasHoles: boolean): Promise<string> {
     const { context } = this.deps
-    const throttle = (bytes: number): Promise<void> =>
-      this.task.afterStep(bytes, 'digest').then(() => this.task.throwIfStopped())
+    const throttle = (bytes: number): Promise<void> => pace(this.deps, 'digest', bytes)
     // The upload has just verified the checksum of every entry that it read.
     const digest = (await log.knownDigest(throttle)) ?? (await log.digest(undefined, throttle))
-    // An operator has accepted that loss, and there is no better copy. An upload may be one, even
-    // while it cannot be read.
+    // The only copy may have holes, because an operator has accepted that loss with a repair. An
+    // existing upload may be a better copy, even while it cannot be read.
     const isRepaired = hasHoles && segment.replicas.length === 1 && segment.upload === undefined
     if (digest !== segment.digest && !isRepaired) this.differing.add(log)
     if (this.differing.has(log) || context.store.find(log.key) !== log) throw differs()
@@ -328,8 +322,7 @@ export class Uploader {
         const bytes = entries.reduce((sum, { batch }) => sum + batch.length, 0)
         sent += bytes
         progress.bytes = Math.max(progress.bytes, sent)
-        await this.task.afterStep(bytes)
-        this.task.throwIfStopped()
+        await pace(this.deps, 'upload', bytes)
       }
     }
     return { upload: await writer.finish(), hasHoles }
@@ -341,8 +334,8 @@ export class Uploader {
       try {
         return await put()
       } catch (error) {
-        if (attempt === PUT_ATTEMPTS || this.task.stopped) throw error
-        await this.task.sleep(attempt * PUT_RETRY_MS)
+        if (attempt === PUT_ATTEMPTS || this.deps.scope.stopped) throw error
+        await this.deps.scope.sleep(attempt * PUT_RETRY_MS)
       }
     }
   }

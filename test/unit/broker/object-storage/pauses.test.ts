@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Scope } from '../../../../src/base/scope.ts'
 import { sleep } from '../../../../src/base/timing.ts'
 import { Pauses } from '../../../../src/broker/object-storage/backup/pauses.ts'
 import type { TopicSummary } from '../../../../src/model/topic/summary.ts'
@@ -13,7 +14,7 @@ function topic(topicId: number, replicas: readonly string[]): TopicSummary {
 test('every replica gets the pauses of many topics in a few calls, until they are released', async () => {
   const clock = new SimClock()
   const calls: string[] = []
-  const pauses = new Pauses(clock, async (node, topicIds) =>
+  const pauses = new Pauses(new Scope(clock), async (node, topicIds) =>
     calls.push(`${node} ${topicIds.length}`),
   )
   await driven(clock, async () => {
