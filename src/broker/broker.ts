@@ -140,9 +140,8 @@ export class Broker {
     this.control = parts.control(replication, this.replicas, () => config.autoBalance)
     const topicList = new TopicList(scope, { options, metadata, clock, calls })
     this.topicList = topicList
-    const objectStorage = new ObjectStorage(options, parts, context, calls)
+    const objectStorage = new ObjectStorage(scope, options, parts, context, calls)
     this.objectStorage = objectStorage
-    scope.onStop(() => void scope.track(objectStorage.stop()))
     const { reader: offloaded, connection: storeConnection } = objectStorage
     const creator = new TopicCreator(options, { ...parts, storeConnection }, this.control)
     const systemTopics = new SystemTopics(context, runtimes, creator)

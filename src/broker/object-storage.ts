@@ -1,6 +1,6 @@
 // Wires tiering and backups together. Without an object store it only answers that there is none.
 
-import { Scope } from '../base/scope.ts'
+import type { Scope } from '../base/scope.ts'
 import type { Topic } from '../core/metadata/types.ts'
 import type { TopicId } from '../model/ids.ts'
 import type { ByteRange, ObjectStore } from '../ports/object-store.ts'
@@ -63,12 +63,17 @@ export class ObjectStorage {
   private housekeeping: Housekeeping | undefined
   private scrubber: ObjectScrubber | undefined
 
-  constructor(options: BrokerOptions, parts: BrokerParts, context: RangeContext, calls: PeerCalls) {
+  constructor(
+    scope: Scope,
+    options: BrokerOptions,
+    parts: BrokerParts,
+    context: RangeContext,
+    calls: PeerCalls,
+  ) {
     const { metadata, ports, memory } = parts
     const objectStore =
       parts.objectStore &&
       watchedStore(parts.objectStore, (key, range) => this.damaged.onGetFailed(key, range))
-    const scope = new Scope(ports.clock)
     this.scope = scope
     this.options = options
     this.parts = parts
@@ -184,11 +189,6 @@ export class ObjectStorage {
     }
     this.last = { atMs: nowMs, state }
     return state
-  }
-
-  /** Waits for the uploads and downloads, because they use the local segments. */
-  stop(): Promise<void> {
-    return this.scope.stop()
   }
 }
 

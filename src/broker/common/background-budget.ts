@@ -2,6 +2,7 @@
 // while clients write, and wakes the steps that wait. An idle broker has no timer here.
 
 import { PeriodicTask } from '../../base/periodic-task.ts'
+import type { Wait } from '../../base/scope.ts'
 import { Scope } from '../../base/scope.ts'
 import { WORK_KINDS, type WorkCaps, type WorkKind } from '../../core/budget/kinds.ts'
 import { BUDGET_WINDOW_MS } from '../../core/budget/timings.ts'
@@ -10,8 +11,6 @@ import { CATCH_UP_MIN_DEFAULT } from '../../model/cluster/config.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { StoreBudget } from '../../storage/types.ts'
-import { brokerStopping } from './errors.ts'
-import { Sleeper, type Wait } from './sleeper.ts'
 
 const SAMPLE_MS = 25
 /** A flush checks between its steps whether it has become urgent. */
@@ -146,27 +145,6 @@ export class BackgroundBudget implements StoreBudget {
     this.windowEndMs = nowMs + BUDGET_WINDOW_MS
     if (this.core.endWindow(nowMs)) this.sampler.runWithin(SAMPLE_MS)
     this.scheduleWake()
-  }
-}
-
-/** A background task of one kind. Stopping it ends its waits. */
-export class PacedTask extends Sleeper {
-  private readonly budget: BackgroundBudget
-  private readonly kind: WorkKind
-
-  constructor(clock: Clock, budget: BackgroundBudget, kind: WorkKind) {
-    super(clock)
-    this.budget = budget
-    this.kind = kind
-  }
-
-  /** Reports a step that was done, and resolves when the next may start. */
-  afterStep(bytes: number, kind: WorkKind = this.kind): Promise<void> {
-    return this.wait(this.budget.afterStep(kind, bytes))
-  }
-
-  throwIfStopped(): void {
-    if (this.stopped) throw brokerStopping()
   }
 }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { BackgroundBudget, PacedTask } from '../../../../src/broker/common/background-budget.ts'
+import { Scope } from '../../../../src/base/scope.ts'
+import { BackgroundBudget } from '../../../../src/broker/common/background-budget.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import { manualClock, settle } from '../../../support/storage/ports.ts'
 
@@ -25,14 +26,14 @@ function rig() {
 test('steps go on in order at the cap, and a stopped task leaves its turn to the others', async () => {
   const { clock, metrics, budget, note, doneAfter } = rig()
   budget.setCaps({ scrub: 1000 })
-  const [a, b] = [new PacedTask(clock, budget, 'scrub'), new PacedTask(clock, budget, 'scrub')]
-  note('first', a.afterStep(1100))
-  note('huge', b.afterStep(1e9))
-  note('last', a.afterStep(1000))
+  const [a, b] = [new Scope(clock), new Scope(clock)]
+  note('first', a.wait(budget.afterStep('scrub', 1100)))
+  note('huge', b.wait(budget.afterStep('scrub', 1e9)))
+  note('last', a.wait(budget.afterStep('scrub', 1000)))
   assert.deepEqual(await doneAfter(999), [])
   assert.match(await metrics.render(), /^eastguard_background_waiting\{kind="scrub"\} 3$/m)
   assert.deepEqual(await doneAfter(1), ['first'])
-  b.stop()
+  await b.stop()
   assert.deepEqual(await doneAfter(999), ['huge'])
   assert.deepEqual(await doneAfter(1), ['last'])
   assert.match(await metrics.render(), /wait_seconds_total\{kind="scrub",reason="cap"\} 2$/m)
