@@ -82,6 +82,7 @@ async function runPhases(startup: Startup): Promise<RunningBroker> {
   const member = await recovery(loadJournal(startup, dataDir, discovery))
   const metadata = await join(catchUpMetadata(startup, member))
   const started = await recovery(startBroker(startup, member, metadata, listeners.addresses))
+  startup.hooks.onBroker?.(started.broker)
   await recovery(finishRecovery(startup, discovery, metadata, started.broker))
   await serve(startup, member, metadata, started, listeners)
   let stopped: Promise<void> | undefined

@@ -1,6 +1,7 @@
 // The ports, settings and hooks passed to `startServer`, and the handle it returns.
 
 import type { AuthOptions } from '../broker/auth/options.ts'
+import type { Broker } from '../broker/broker.ts'
 import type { Capabilities } from '../broker/capabilities.ts'
 import type {
   BrokerOptions,
@@ -227,6 +228,8 @@ export interface BrokerHooks {
     readonly cluster: Address | undefined
     readonly shards: ShardsControl
   }): void
+  /** Called when the log is recovered, before any request is served. Lets a simulation inspect the broker. */
+  onBroker?(broker: Broker): void
 }
 
 export interface ServerOptions {

@@ -11,6 +11,7 @@
 
 import { assert } from '../base/assert.ts'
 import type { EastGuardError } from '../base/errors.ts'
+import type { Broker } from '../broker/broker.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Disk } from '../ports/disk.ts'
@@ -63,6 +64,8 @@ export interface MachineOptions {
   readonly clock?: MachineClock
   /** A start that takes longer is reported as a violation. */
   readonly startMsMax?: number
+  /** How long the process keeps running after a fatal error or a failed start. Default: one turn. */
+  readonly exitMs?: number
   /** Called before each start. */
   readonly onStart?: () => void
   /** Return false to keep the broker down. */
@@ -88,7 +91,7 @@ export class Machine {
   private readonly watcher: Watcher
   private process: SimProcess | undefined
   private running: RunningBroker | undefined
-  private readonly latest: { process?: SimProcess; broker?: RunningBroker } = {}
+  private readonly latest: { process?: SimProcess; broker?: RunningBroker; internals?: Broker } = {}
   private metadata:
     | { readonly life: SimProcess; readonly shards: RunningBroker['shards'] }
     | undefined
@@ -123,6 +126,12 @@ export class Machine {
   get broker(): RunningBroker {
     assert(this.latest.broker !== undefined, `a broker has started on ${this.host}`)
     return this.latest.broker
+  }
+
+  /** The components of the broker that recovered last, for tests of what no client can see. */
+  get internals(): Broker {
+    assert(this.latest.internals !== undefined, `a broker has recovered on ${this.host}`)
+    return this.latest.internals
   }
 
   /** The process that started last. It may have ended since. */
@@ -215,6 +224,9 @@ export class Machine {
           this.onExit(life, `fatal error: ${error.message}`)
         },
         ...(onRemoved && { onRemoved }),
+        onBroker: (broker) => {
+          if (life.alive) this.latest.internals = broker
+        },
         onMetadata: ({ nodeId, shards }) => {
           this.nodeId = nodeId
           this.metadata = { life, shards }
@@ -436,7 +448,7 @@ export class Machine {
   private onExit(life: SimProcess, reason: string): void {
     if (this.process !== life) return
     // The callbacks of this turn still run, as in a process that is about to exit.
-    this.world.clock.nextTurn(() => {
+    this.world.clock.after(this.options.exitMs ?? 0, () => {
       if (this.process === life) this.kill(KEEP_UNSYNCED, RESTART_MS, `exits, ${reason}`)
     })
   }

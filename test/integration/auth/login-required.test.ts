@@ -12,7 +12,7 @@ import { NO_QUOTA } from '../../../src/model/access/types.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import { simWorld } from '../../../src/sim/world.ts'
 import { outcomeOf, REQUIRED } from '../../support/access.ts'
-import { MemoryMetadata } from '../../support/broker/harness.ts'
+import { MemoryMetadata } from '../../support/broker/memory-metadata.ts'
 
 type Call = (context: RequestContext, ...args: unknown[]) => unknown
 

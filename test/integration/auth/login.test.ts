@@ -13,7 +13,7 @@ import { NO_QUOTA } from '../../../src/model/access/types.ts'
 import type { LogLine } from '../../../src/sim/ports/log.ts'
 import { simWorld } from '../../../src/sim/world.ts'
 import { hashes, outcomeOf, PASSWORD, REQUIRED } from '../../support/access.ts'
-import { MemoryMetadata } from '../../support/broker/harness.ts'
+import { MemoryMetadata } from '../../support/broker/memory-metadata.ts'
 
 const FAILED = { code: 'AUTHENTICATION_FAILED' }
 

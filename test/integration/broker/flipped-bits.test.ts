@@ -9,6 +9,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { openOf, segmentsOf } from '../../../src/core/metadata/lookup.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import type { Machine } from '../../../src/sim/machine.ts'
+import type { SimDisk } from '../../../src/sim/ports/disk.ts'
 import { type DiskImage, simDisk } from '../../../src/sim/ports/disk.ts'
 import { HEADER_PAGE_BYTES } from '../../../src/storage/segment/format.ts'
 import {
@@ -16,14 +19,13 @@ import {
   expectedOf,
   fill,
   makeTopic,
-  openStored,
   type ReadBatch,
   type ReadPartition,
   readAll,
-  type StoredBroker,
-} from '../../support/broker/stored-broker.ts'
+} from '../../support/broker/batches.ts'
+import { startOn, TINY_FILES } from '../../support/broker/lone-broker.ts'
 import { SOAK } from '../../support/seed-count.ts'
-import { settle } from '../../support/storage/ports.ts'
+import { simulate } from '../../support/simulate.ts'
 
 const ALL: boolean = process.env['EASTGUARD_FLIP_ALL'] === '1'
 /** A byte among zeros counts 1, others 8; a position is taken whenever so much has come together. */
@@ -37,27 +39,24 @@ interface Written {
 }
 
 /** Two topics: one with sealed segments, all in files; one whose entries only the WAL has. */
-async function written(): Promise<Written> {
+async function written(cluster: Cluster): Promise<Written> {
   const sim = simDisk()
-  const disk = sim.mount()
-  const first = await openStored(disk, 1)
+  const first = await startOn(cluster, sim)
   const rolled = await makeTopic(first, 'rolled', { partitions: 2, segmentEntries: 5 })
   const young = await makeTopic(first, 'young', { partitions: 1 })
   await fill(first, rolled, 2, 12)
-  await first.close()
-  const running = await openStored(disk, 2)
+  await first.stop()
+  const running = await startOn(cluster, sim)
   await fill(running, young, 1, 4)
   await fill(running, rolled, 2, 3)
-  await settle()
   // The last mark is on disk: damage to the last group is known as such.
-  running.clock.advance(25)
-  await settle()
+  await cluster.sleep(25)
   const truth = [
     await expectedOf(running, 'rolled', rolled, 2),
     await expectedOf(running, 'young', young, 1),
   ]
   const open = new Set<string>()
-  for (const { name, active } of running.metadata.localTopics().values()) {
+  for (const { name, active } of running.internals.parts.metadata.localTopics().values()) {
     for (const range of active) open.add(`${name} ${openOf(range)?.segment}`)
   }
   return { image: sim.snapshot(), truth, open }
@@ -70,31 +69,36 @@ const REFUSES: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** 'right', or what was said. */
-async function judge(written: Written, path: string, byte: number): Promise<string> {
+async function judge(
+  cluster: Cluster,
+  written: Written,
+  path: string,
+  byte: number,
+): Promise<string> {
   const sim = simDisk({ image: written.image })
   sim.flipBit(path, byte, byte % 8)
   const at = `bit ${byte % 8} of byte ${byte} in ${path}`
-  const said = await start(written, sim.mount(), path, at)
+  const said = await start(cluster, written, sim, path, at)
   if (said === 'right' || said.startsWith('refused')) return said
   const may = mayCost(written, path, byte)
   for (const segment of said.replace('damaged: ', '').split(', ')) {
     assert.ok(may(segment), `${at}: ${segment} is not served`)
   }
   // Damage that was found once is found again, whatever the first start did to the WAL.
-  sim.crash({ keepUnsynced: true })
-  assert.equal(await start(written, sim.mount(), path, `${at}, second start`), said)
+  assert.equal(await start(cluster, written, sim, path, `${at}, second start`), said)
   return said
 }
 
 async function start(
+  cluster: Cluster,
   written: Written,
-  disk: Parameters<typeof openStored>[0],
+  disk: SimDisk,
   path: string,
   at: string,
 ): Promise<string> {
-  let running: StoredBroker
+  let running: Machine
   try {
-    running = await openStored(disk, 3)
+    running = await startOn(cluster, disk)
   } catch (error) {
     if (!(error instanceof EastGuardError)) throw new Error(at, { cause: error })
     const may = REFUSES[path.split('/')[0] as string] ?? []
@@ -102,11 +106,14 @@ async function start(
     assert.ok(error.message.length > 20, at)
     return `refused: ${error.code}`
   }
-  const names = Array.from(running.metadata.localTopics().values(), ({ name }) => name).sort()
+  const names = Array.from(
+    running.internals.parts.metadata.localTopics().values(),
+    ({ name }) => name,
+  ).sort()
   assert.deepEqual(names, ['rolled', 'young'], at)
   const damaged = new Set<string>()
   for (const { topicId, name, batches } of written.truth) {
-    const topic = running.metadata.localTopics().get(topicId)
+    const topic = running.internals.parts.metadata.localTopics().get(topicId)
     assert.ok(topic !== undefined)
     for (const [p, expected] of batches.entries()) {
       for (const { segment, firstOffset, endOffset } of segmentsOf(topic, p)) {
@@ -144,26 +151,27 @@ function mayCost({ open }: Written, path: string, byte: number): (segment: strin
   return (one) => !spare && one === `${name} ${segment}`
 }
 
-test('after any bit flip in a data directory, the broker serves correct records or reports the damage', async (t) => {
-  const all = await written()
-  const outcomes = new Map<string, number>()
-  let count = 0
-  let skip = 0
-  const whole = simDisk({ image: all.image })
-  for (const path of whole.paths()) {
-    const bytes = whole.bytesOf(path)
-    for (let byte = 0; byte < bytes.length; byte++) {
-      skip += bytes[byte] === 0 && bytes[byte + 16] === 0 ? 1 : 8
-      if (!ALL && skip < STRIDE) continue
-      skip = 0
-      const outcome = await judge(all, path, byte)
-      const said = `${path.replace(/\d{6,}|[0-9a-f]{32}/g, '*')} ${outcome}`
-      outcomes.set(said, (outcomes.get(said) ?? 0) + 1)
-      count++
+test('after any bit flip in a data directory, the broker serves correct records or reports the damage', (t) =>
+  simulate(TINY_FILES, async (cluster) => {
+    const all = await written(cluster)
+    const outcomes = new Map<string, number>()
+    let count = 0
+    let skip = 0
+    const whole = simDisk({ image: all.image })
+    for (const path of whole.paths()) {
+      const bytes = whole.bytesOf(path)
+      for (let byte = 0; byte < bytes.length; byte++) {
+        skip += bytes[byte] === 0 && bytes[byte + 16] === 0 ? 1 : 8
+        if (!ALL && skip < STRIDE) continue
+        skip = 0
+        const outcome = await judge(cluster, all, path, byte)
+        const said = `${path.replace(/\d{6,}|[0-9a-f]{32}/g, '*')} ${outcome}`
+        outcomes.set(said, (outcomes.get(said) ?? 0) + 1)
+        count++
+      }
     }
-  }
-  t.diagnostic(`${count} positions`)
-  for (const [said, times] of outcomes) t.diagnostic(`${times} x ${said}`)
-  const kinds = new Set([...outcomes.keys()].map((said) => said.split(/[ :]/)[1]))
-  assert.deepEqual(kinds, new Set(['damaged', 'refused', 'right']), 'the test reached all of it')
-})
+    t.diagnostic(`${count} positions`)
+    for (const [said, times] of outcomes) t.diagnostic(`${times} x ${said}`)
+    const kinds = new Set([...outcomes.keys()].map((said) => said.split(/[ :]/)[1]))
+    assert.deepEqual(kinds, new Set(['damaged', 'refused', 'right']), 'the test reached all of it')
+  }))

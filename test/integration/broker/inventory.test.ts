@@ -5,47 +5,30 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
-import { repairDataDir } from '../../../src/server/offline-repair.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { FILE_LOSSES, loseFiles } from '../../../src/sim/faults/lost-files.ts'
 import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
-import { simLog } from '../../../src/sim/ports/log.ts'
 import { directoryOf } from '../../../src/storage/checked-file.ts'
-import {
-  fill,
-  makeTopic,
-  openStored,
-  plainBatch,
-  produce,
-  readAll,
-  SMALL,
-} from '../../support/broker/stored-broker.ts'
-import { manualClock, seededRandom } from '../../support/storage/ports.ts'
+import { fill, makeTopic, plainBatch, produce, readAll } from '../../support/broker/batches.ts'
+import { repair, startOn, TINY_FILES } from '../../support/broker/lone-broker.ts'
+import { simulate } from '../../support/simulate.ts'
 
 /** A stopped broker with 12 records, and a backup from the same run when it had 6. */
-async function written() {
+async function written(cluster: Cluster) {
   const disk = simDisk()
-  const running = await openStored(disk.mount(), 1)
+  const running = await startOn(cluster, disk)
   const topicId = await makeTopic(running, 'orders', { partitions: 1 })
   await fill(running, topicId, 1, 3)
-  await running.store.flush()
+  await running.internals.parts.store.flush()
   const backup = simDisk({ image: disk.snapshot() })
   await fill(running, topicId, 1, 3)
-  await running.close()
+  await running.stop()
   return { disk, backup, topicId }
 }
 
 /** Returns the number of losses reported. */
-async function acceptLoss(disk: SimDisk): Promise<number> {
-  let reported = 0
-  await repairDataDir({
-    ports: { disk: disk.mount(), clock: manualClock(), random: seededRandom(7), log: simLog() },
-    settings: { ...SMALL, displayName: 'test', journalFileBytes: 16 * 1024 },
-    accept: async ({ losses }) => {
-      reported = losses.length
-      return true
-    },
-  })
-  return reported
+async function acceptLoss(cluster: Cluster, disk: SimDisk): Promise<number> {
+  return (await repair(cluster, disk, true)).losses.length
 }
 
 type Fault = (disk: SimDisk, backup: SimDisk) => unknown
@@ -67,57 +50,63 @@ const FAULTS = new Map<string, Fault>([
 for (const loss of FILE_LOSSES) FAULTS.set(`segment file: ${loss}`, (disk) => loseFiles(disk, loss))
 
 for (const [name, fault] of FAULTS) {
-  test(`lost or stale files are reported as damage until the loss is accepted (${name})`, async () => {
-    const { disk, backup, topicId } = await written()
-    fault(disk, backup)
-    assert.ok((await acceptLoss(simDisk({ image: disk.snapshot() }))) > 0, 'before any start')
-    for (const seed of [2, 3]) {
-      const running = await openStored(disk.mount(), seed)
-      await assert.rejects(produce(running, topicId, 0, plainBatch(100, 1, 0, 1)), {
-        code: 'DAMAGED',
-      })
-      assert.equal((await readAll(running, topicId, 0)).error?.code, 'DAMAGED')
-      await running.close()
-      // Deleting the list of damaged segments does not hide the loss.
-      disk.replace('damaged', undefined)
-    }
-    assert.ok((await acceptLoss(disk)) > 0)
-    assert.equal(await acceptLoss(disk), 0)
-    const running = await openStored(disk.mount(), 4)
-    const offset = await produce(running, topicId, 0, plainBatch(100, 1, 0, 1))
-    assert.equal((await readAll(running, topicId, 0, offset)).batches.length, 1)
-    await running.close()
-  })
+  test(`lost or stale files are reported as damage until the loss is accepted (${name})`, () =>
+    simulate(TINY_FILES, async (cluster) => {
+      const { disk, backup, topicId } = await written(cluster)
+      fault(disk, backup)
+      assert.ok(
+        (await acceptLoss(cluster, simDisk({ image: disk.snapshot() }))) > 0,
+        'before any start',
+      )
+      for (let start = 0; start < 2; start++) {
+        const running = await startOn(cluster, disk)
+        await assert.rejects(produce(running, topicId, 0, plainBatch(100, 1, 0, 1)), {
+          code: 'DAMAGED',
+        })
+        assert.equal((await readAll(running, topicId, 0)).error?.code, 'DAMAGED')
+        await running.stop()
+        // Deleting the list of damaged segments does not hide the loss.
+        disk.replace('damaged', undefined)
+      }
+      assert.ok((await acceptLoss(cluster, disk)) > 0)
+      assert.equal(await acceptLoss(cluster, disk), 0)
+      const running = await startOn(cluster, disk)
+      const offset = await produce(running, topicId, 0, plainBatch(100, 1, 0, 1))
+      assert.equal((await readAll(running, topicId, 0, offset)).batches.length, 1)
+      await running.stop()
+    }))
 }
 
-test('offsets of a deleted segment file are not reused if its index is left', async () => {
-  const { disk, topicId } = await written()
-  loseFiles(disk, 'deleted')
-  await acceptLoss(disk)
-  const running = await openStored(disk.mount(), 2)
-  assert.equal((await readAll(running, topicId, 0)).error?.code, 'RECORDS_LOST')
-  assert.equal(await produce(running, topicId, 0, plainBatch(100, 1, 0, 1)), 12)
-  await running.close()
-})
+test('offsets of a deleted segment file are not reused if its index is left', () =>
+  simulate(TINY_FILES, async (cluster) => {
+    const { disk, topicId } = await written(cluster)
+    loseFiles(disk, 'deleted')
+    await acceptLoss(cluster, disk)
+    const running = await startOn(cluster, disk)
+    assert.equal((await readAll(running, topicId, 0)).error?.code, 'RECORDS_LOST')
+    assert.equal(await produce(running, topicId, 0, plainBatch(100, 1, 0, 1)), 12)
+    await running.stop()
+  }))
 
-test('a data directory with node.json format 4 opens intact, and later file loss is detected', async () => {
-  // Path -> base64 content, written by the last version without an inventory: 12 records.
-  const packed = gunzipSync(readFileSync('test/integration/broker/before-inventory.json.gz'))
-  const disk = simDisk()
-  for (const [path, content] of Object.entries(
-    JSON.parse(packed.toString()) as Record<string, string>,
-  )) {
-    await disk.mount().makeDir(directoryOf(path))
-    disk.replace(path, Buffer.from(content, 'base64'))
-  }
-  const upgraded = await openStored(disk.mount(), 2)
-  const topicId = upgraded.store.keys()[0]?.topicId
-  assert.ok(topicId !== undefined)
-  const { batches, end, error } = await readAll(upgraded, topicId, 0)
-  assert.deepEqual([batches.length, end, error], [6, 12, undefined])
-  await upgraded.close()
-  loseFiles(disk, 'with-inventory')
-  const damaged = await openStored(disk.mount(), 3)
-  assert.equal((await readAll(damaged, topicId, 0)).error?.code, 'DAMAGED')
-  await damaged.close()
-})
+test('a data directory with node.json format 4 opens intact, and later file loss is detected', () =>
+  simulate(TINY_FILES, async (cluster) => {
+    // Path -> base64 content, written by the last version without an inventory: 12 records.
+    const packed = gunzipSync(readFileSync('test/integration/broker/before-inventory.json.gz'))
+    const disk = simDisk()
+    for (const [path, content] of Object.entries(
+      JSON.parse(packed.toString()) as Record<string, string>,
+    )) {
+      await disk.mount().makeDir(directoryOf(path))
+      disk.replace(path, Buffer.from(content, 'base64'))
+    }
+    const upgraded = await startOn(cluster, disk)
+    const topicId = upgraded.internals.parts.store.keys()[0]?.topicId
+    assert.ok(topicId !== undefined)
+    const { batches, end, error } = await readAll(upgraded, topicId, 0)
+    assert.deepEqual([batches.length, end, error], [6, 12, undefined])
+    await upgraded.stop()
+    loseFiles(disk, 'with-inventory')
+    const damaged = await startOn(cluster, disk)
+    assert.equal((await readAll(damaged, topicId, 0)).error?.code, 'DAMAGED')
+    await damaged.stop()
+  }))

@@ -7,26 +7,25 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
-import { type Disk, DiskError } from '../../../src/ports/disk.ts'
-import { repairDataDir } from '../../../src/server/offline-repair.ts'
+import { DiskError } from '../../../src/ports/disk.ts'
+import { type BrokerSetup, type Cluster } from '../../../src/sim/cluster.ts'
+import type { Machine } from '../../../src/sim/machine.ts'
 import { type DiskImage, type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
-import { simLog } from '../../../src/sim/ports/log.ts'
 import type { DataDirScan } from '../../../src/storage/repair/scan-data-dir.ts'
 import {
   type Expected,
   expectedOf,
   fill,
   makeTopic,
-  openStored,
   plainBatch,
   produce,
   type ReadBatch,
   readAll,
-  SMALL,
-  type StoredBroker,
-} from '../../support/broker/stored-broker.ts'
+} from '../../support/broker/batches.ts'
+import { repair, startOn, TINY_FILES } from '../../support/broker/lone-broker.ts'
 import { SOAK, seedCount } from '../../support/seed-count.ts'
-import { manualClock, seededRandom, settle } from '../../support/storage/ports.ts'
+import { atLevel } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
 import { untilCrash } from '../../support/storage/until-crash.ts'
 
 const ALL: boolean = process.env['EASTGUARD_FLIP_ALL'] === '1'
@@ -34,51 +33,40 @@ const STRIDE = SOAK ? 1500 : 6000
 const CRASH_STRIDE = 23
 
 interface Written {
+  readonly setup: BrokerSetup
   readonly image: DiskImage
   readonly truth: readonly Expected[]
 }
 
-async function repair(disk: Disk, accept: boolean): Promise<DataDirScan> {
-  let found: DataDirScan | undefined
-  await repairDataDir({
-    ports: { disk, clock: manualClock(), random: seededRandom(77), log: simLog() },
-    settings: { ...SMALL, displayName: 'test', journalFileBytes: 16 * 1024 },
-    accept: async (survey) => {
-      found = survey
-      return accept
-    },
-  })
-  assert.ok(found !== undefined)
-  return found
-}
-
 /** Sealed segments, an open one that is in its file in part, and one that only the WAL has. */
-async function written(featureLevel: number = 1, packSegmentsMin?: number): Promise<Written> {
+async function written(
+  cluster: Cluster,
+  featureLevel: number = 1,
+  packSegmentsMin?: number,
+): Promise<Written> {
   const sim = simDisk()
-  const disk = sim.mount()
-  const first = await openStored(disk, 1, { featureLevel, packSegmentsMin })
+  const setup = { settings: { ...atLevel(featureLevel), packSegmentsMin } }
+  const first = await startOn(cluster, sim, setup)
   const rolled = await makeTopic(first, 'rolled', { partitions: 2, segmentEntries: 8 })
   await fill(first, rolled, 2, 20)
-  await first.close()
-  const running = await openStored(disk, 2, { featureLevel, packSegmentsMin })
+  await first.stop()
+  const running = await startOn(cluster, sim, setup)
   const young = await makeTopic(running, 'young', { partitions: 1 })
   await fill(running, rolled, 2, 3)
-  await running.store.flush()
+  await running.internals.parts.store.flush()
   await fill(running, young, 1, 4)
   await fill(running, rolled, 2, 2)
-  await settle()
-  running.clock.advance(25)
-  await settle()
+  await cluster.sleep(25)
   const truth = [
     await expectedOf(running, 'rolled', rolled, 2),
     await expectedOf(running, 'young', young, 1),
   ]
-  return { image: sim.snapshot(), truth }
+  return { setup, image: sim.snapshot(), truth }
 }
 
 /** Continues reading after each gap. */
 async function readOver(
-  running: StoredBroker,
+  running: Machine,
   topicId: TopicId,
   partition: number,
 ): Promise<{ batches: ReadBatch[]; lost: Set<number>; end: number }> {
@@ -118,8 +106,14 @@ function endUnknown(survey: DataDirScan, topicId: TopicId): boolean {
 }
 
 /** The repaired directory serves exactly the records not reported as lost, and accepts new ones. */
-async function check(written: Written, survey: DataDirScan, disk: Disk, at: string): Promise<void> {
-  const running = await openStored(disk, 9)
+async function check(
+  cluster: Cluster,
+  written: Written,
+  survey: DataDirScan,
+  disk: SimDisk,
+  at: string,
+): Promise<void> {
+  const running = await startOn(cluster, disk, written.setup)
   for (const { topicId, name, batches, ends } of written.truth) {
     for (const [p, expected] of batches.entries()) {
       const note = `${at}, ${name} ${p}`
@@ -142,17 +136,22 @@ async function check(written: Written, survey: DataDirScan, disk: Disk, at: stri
       assert.equal((await readOver(running, topicId, p)).batches.length, read.batches.length + 1)
     }
   }
-  await running.close()
+  await running.stop()
 }
 
-async function judge(written: Written, path: string, byte: number): Promise<string> {
+async function judge(
+  cluster: Cluster,
+  written: Written,
+  path: string,
+  byte: number,
+): Promise<string> {
   const at = `bit ${byte % 8} of byte ${byte} in ${path}`
   const sim = simDisk({ image: written.image })
   sim.flipBit(path, byte, byte % 8)
   const before = contentOf(sim)
   let survey: DataDirScan
   try {
-    survey = await repair(sim.mount(), false)
+    survey = await repair(cluster, sim, false)
   } catch (error) {
     if (!(error instanceof EastGuardError)) throw new Error(at, { cause: error })
     assert.ok(/^(node\.json|journal)/.test(path), `${at}: ${error.message}`)
@@ -161,14 +160,14 @@ async function judge(written: Written, path: string, byte: number): Promise<stri
   assert.deepEqual(contentOf(sim), before, `${at}: a look changes nothing`)
   // As often as not the broker has started on the damage before the operator comes.
   if (byte % 2 === 0 && path !== 'damaged') {
-    const started = await openStored(sim.mount(), 5)
-    await started.close()
-    survey = await repair(sim.mount(), false)
+    const started = await startOn(cluster, sim, written.setup)
+    await started.stop()
+    survey = await repair(cluster, sim, false)
   }
-  await repair(sim.mount(), true)
-  const after = await repair(sim.mount(), false)
+  await repair(cluster, sim, true)
+  const after = await repair(cluster, sim, false)
   assert.deepEqual(after.losses, [], `${at}: nothing is left to repair`)
-  await check(written, survey, sim.mount(), at)
+  await check(cluster, written, survey, sim, at)
   return survey.losses.length === 0 ? 'right' : 'repaired'
 }
 
@@ -176,145 +175,155 @@ function contentOf(sim: SimDisk): unknown {
   return sim.paths().map((path) => [path, Buffer.from(sim.bytesOf(path)).toString('base64')])
 }
 
-test('after any bit flip, repair reports the exact loss, the rest is served and writes continue [long]', async (t) => {
-  const all = await written()
-  const whole = simDisk({ image: all.image })
-  const outcomes = new Map<string, number>()
-  let skip = 0
-  for (const path of whole.paths()) {
-    const bytes = whole.bytesOf(path)
-    for (let byte = 0; byte < bytes.length; byte++) {
-      skip += bytes[byte] === 0 && bytes[byte + 16] === 0 ? 1 : 24
-      if (!ALL && skip < STRIDE) continue
-      skip = 0
-      const said = `${path.replace(/\d{6,}|[0-9a-f]{32}/g, '*')} ${await judge(all, path, byte)}`
-      outcomes.set(said, (outcomes.get(said) ?? 0) + 1)
+test('after any bit flip, repair reports the exact loss, the rest is served and writes continue [long]', (t) =>
+  simulate(TINY_FILES, async (cluster) => {
+    const all = await written(cluster)
+    const whole = simDisk({ image: all.image })
+    const outcomes = new Map<string, number>()
+    let skip = 0
+    for (const path of whole.paths()) {
+      const bytes = whole.bytesOf(path)
+      for (let byte = 0; byte < bytes.length; byte++) {
+        skip += bytes[byte] === 0 && bytes[byte + 16] === 0 ? 1 : 24
+        if (!ALL && skip < STRIDE) continue
+        skip = 0
+        const said = `${path.replace(/\d{6,}|[0-9a-f]{32}/g, '*')} ${await judge(cluster, all, path, byte)}`
+        outcomes.set(said, (outcomes.get(said) ?? 0) + 1)
+      }
     }
-  }
-  for (const [said, times] of outcomes) t.diagnostic(`${times} x ${said}`)
-})
+    for (const [said, times] of outcomes) t.diagnostic(`${times} x ${said}`)
+  }))
 
-test('after many bit flips in segments and the WAL, repair reports every loss and no wrong record is served', async () => {
-  const all = await written()
-  for (let seed = 1; seed <= (ALL ? 1000 : seedCount(25, 5)); seed++) {
-    const chance = prng(seed)
+test('after many bit flips in segments and the WAL, repair reports every loss and no wrong record is served', () =>
+  simulate(TINY_FILES, async (cluster) => {
+    const all = await written(cluster)
+    for (let seed = 1; seed <= (ALL ? 1000 : seedCount(25, 5)); seed++) {
+      const chance = prng(seed)
+      const sim = simDisk({ image: all.image })
+      const paths = sim.paths().filter((path) => /^topics.*(log|index)$|^wal/.test(path))
+      for (let flips = 1 + chance.below(8); flips > 0; flips--) {
+        const path = paths[chance.below(paths.length)] as string
+        const bytes = sim.bytesOf(path)
+        let byte = chance.below(bytes.length)
+        while (bytes[byte] === 0 && chance.below(50) > 0) byte = chance.below(bytes.length)
+        sim.flipBit(path, byte, chance.below(8))
+      }
+      if (chance.below(2) === 0) await (await startOn(cluster, sim)).stop()
+      const survey = await repair(cluster, sim, true)
+      await check(cluster, all, survey, sim, `seed ${seed}`)
+    }
+  }))
+
+test('repair reports no loss for a damaged file that was restored, and its records are served again', () =>
+  simulate(TINY_FILES, async (cluster) => {
+    const all = await written(cluster)
     const sim = simDisk({ image: all.image })
-    const paths = sim.paths().filter((path) => /^topics.*(log|index)$|^wal/.test(path))
-    for (let flips = 1 + chance.below(8); flips > 0; flips--) {
-      const path = paths[chance.below(paths.length)] as string
-      const bytes = sim.bytesOf(path)
-      let byte = chance.below(bytes.length)
-      while (bytes[byte] === 0 && chance.below(50) > 0) byte = chance.below(bytes.length)
-      sim.flipBit(path, byte, chance.below(8))
+    // With its index the block would be found all the same.
+    await sim.mount().remove(sim.paths().find((path) => /rolled.*2\.index$/.test(path)) ?? '')
+    flipIn(sim, /rolled.*2\.log$/, 4096 + 30)
+    const marked = await startOn(cluster, sim)
+    await marked.stop()
+    flipIn(sim, /rolled.*2\.log$/, 4096 + 30)
+    const still = await startOn(cluster, sim)
+    assert.equal((await readAll(still, all.truth[0]?.topicId as TopicId, 0)).error?.code, 'DAMAGED')
+    await still.stop()
+    const { losses, findings } = await repair(cluster, sim, true)
+    assert.deepEqual(losses, [])
+    assert.equal(findings.length, 1)
+    await check(cluster, all, { losses, findings, notices: [], states: [] }, sim, 'put back')
+  }))
+
+test('a missing or truncated sealed segment file is detected at startup, and repair reports the exact loss', () =>
+  simulate(TINY_FILES, async (cluster) => {
+    for (const length of [undefined, 4096]) {
+      const all = await written(cluster)
+      const sim = simDisk({ image: all.image })
+      const disk = sim.mount()
+      for (const path of sim.paths().filter((each) => /rolled.*2\.(log|index)$/.test(each))) {
+        if (length === undefined || path.endsWith('.index')) await disk.remove(path)
+        else await (await disk.open(path, { mode: 'write' })).truncate(length)
+      }
+      const started = await startOn(cluster, sim)
+      const key = { topicId: all.truth[0]?.topicId as TopicId, range: 0, segment: 2 }
+      assert.match(
+        String(started.internals.parts.store.find(key)?.damage),
+        /sealed at 8 entries, 0 are left/,
+      )
+      await started.stop()
+      const survey = await repair(cluster, sim, true)
+      assert.deepEqual(
+        survey.losses.map(({ entries }) => entries),
+        [{ first: 0, end: 8 }],
+      )
+      await check(cluster, all, survey, sim, `cut to ${length}`)
     }
-    if (chance.below(2) === 0) await (await openStored(sim.mount(), 5)).close()
-    const survey = await repair(sim.mount(), true)
-    await check(all, survey, sim.mount(), `seed ${seed}`)
-  }
-})
+  }))
 
-test('repair reports no loss for a damaged file that was restored, and its records are served again', async () => {
-  const all = await written()
-  const sim = simDisk({ image: all.image })
-  // With its index the block would be found all the same.
-  await sim.mount().remove(sim.paths().find((path) => /rolled.*2\.index$/.test(path)) ?? '')
-  flipIn(sim, /rolled.*2\.log$/, 4096 + 30)
-  const marked = await openStored(sim.mount(), 5)
-  await marked.close()
-  flipIn(sim, /rolled.*2\.log$/, 4096 + 30)
-  const still = await openStored(sim.mount(), 6)
-  assert.equal((await readAll(still, all.truth[0]?.topicId as TopicId, 0)).error?.code, 'DAMAGED')
-  await still.close()
-  const { losses, findings } = await repair(sim.mount(), true)
-  assert.deepEqual(losses, [])
-  assert.equal(findings.length, 1)
-  await check(all, { losses, findings, notices: [], states: [] }, sim.mount(), 'put back')
-})
-
-test('a missing or truncated sealed segment file is detected at startup, and repair reports the exact loss', async () => {
-  for (const length of [undefined, 4096]) {
-    const all = await written()
+test('a disk read error aborts startup without marking damage; repair skips the unreadable data', () =>
+  simulate(TINY_FILES, async (cluster) => {
+    const all = await written(cluster)
     const sim = simDisk({ image: all.image })
     const disk = sim.mount()
-    for (const path of sim.paths().filter((each) => /rolled.*2\.(log|index)$/.test(each))) {
-      if (length === undefined || path.endsWith('.index')) await disk.remove(path)
-      else await (await disk.open(path, { mode: 'write' })).truncate(length)
+    const path = sim.paths().find((each) => /rolled.*2\.log$/.test(each)) ?? ''
+    await disk.remove(path.replace('.log', '.index'))
+    let bad = true
+    sim.before = ({ kind, path: at, to, position = 0, bytes = 0 }) => {
+      // The file that takes its place lies elsewhere on the disk.
+      if (kind === 'rename' && to === path) bad = false
+      if (bad && kind === 'read' && at === path && position + bytes > 4200) {
+        throw new DiskError('io', path, `${path} cannot be read`)
+      }
     }
-    const started = await openStored(disk, 5)
-    const key = { topicId: all.truth[0]?.topicId as TopicId, range: 0, segment: 2 }
-    assert.match(String(started.store.find(key)?.damage), /sealed at 8 entries, 0 are left/)
-    await started.close()
-    const survey = await repair(disk, true)
-    assert.deepEqual(
-      survey.losses.map(({ entries }) => entries),
-      [{ first: 0, end: 8 }],
-    )
-    await check(all, survey, disk, `cut to ${length}`)
-  }
-})
+    await assert.rejects(startOn(cluster, sim), { message: /cannot be read/ })
+    const { losses } = await repair(cluster, sim, false)
+    assert.ok(losses.length > 0)
+    const survey = await repair(cluster, sim, true)
+    assert.equal(bad, false)
+    await check(cluster, all, survey, sim, 'a bad page')
+  }))
 
-test('a disk read error aborts startup without marking damage; repair skips the unreadable data', async () => {
-  const all = await written()
-  const sim = simDisk({ image: all.image })
-  const disk = sim.mount()
-  const path = sim.paths().find((each) => /rolled.*2\.log$/.test(each)) ?? ''
-  await disk.remove(path.replace('.log', '.index'))
-  let bad = true
-  sim.before = ({ kind, path: at, to, position = 0, bytes = 0 }) => {
-    // The file that takes its place lies elsewhere on the disk.
-    if (kind === 'rename' && to === path) bad = false
-    if (bad && kind === 'read' && at === path && position + bytes > 4200) {
-      throw new DiskError('io', path, `${path} cannot be read`)
+test('range states go to the staging log from feature level 2, and repair finds them there', () =>
+  simulate(TINY_FILES, async (cluster) => {
+    const stagedIn = ({ image }: Written): readonly string[] =>
+      simDisk({ image })
+        .paths()
+        .flatMap((path) => /\.(state|stage)$/.exec(path)?.[1] ?? [])
+    assert.deepEqual(stagedIn(await written(cluster, 1)), ['state'])
+    const all = await written(cluster, 2)
+    assert.deepEqual(stagedIn(all), ['stage'])
+    const sim = simDisk({ image: all.image })
+    assert.deepEqual((await repair(cluster, sim, false)).losses, [])
+    // The last record is the open segment's.
+    flipIn(sim, /\.stage$/, -1)
+    const survey = await repair(cluster, sim, true)
+    assert.equal(survey.losses.length, 1)
+    assert.match(survey.losses[0]?.what ?? '', /producer state is lost/)
+    assert.deepEqual((await repair(cluster, sim, false)).losses, [])
+    await check(cluster, all, survey, sim, 'a record of the staging log')
+  }))
+
+test('repair reports the exact loss after a bit flip or a bad sector in a pack [long]', () =>
+  simulate(TINY_FILES, async (cluster) => {
+    const all = await written(cluster, 2, 1)
+    const whole = simDisk({ image: all.image })
+    const path = whole.paths().find((each) => each.endsWith('.pack')) ?? assert.fail('no pack')
+    const { length } = whole.bytesOf(path)
+    const outcomes = new Set<string>()
+    for (let byte = 9; byte < length; byte += Math.ceil(length / seedCount(100, 6))) {
+      outcomes.add(await judge(cluster, all, path, byte))
     }
-  }
-  await assert.rejects(openStored(disk, 5), { message: /cannot be read/ })
-  const { losses } = await repair(disk, false)
-  assert.ok(losses.length > 0)
-  const survey = await repair(disk, true)
-  assert.equal(bad, false)
-  await check(all, survey, disk, 'a bad page')
-})
+    assert.deepEqual(outcomes, new Set(['right', 'repaired']))
 
-test('range states go to the staging log from feature level 2, and repair finds them there', async () => {
-  const stagedIn = ({ image }: Written): readonly string[] =>
-    simDisk({ image })
-      .paths()
-      .flatMap((path) => /\.(state|stage)$/.exec(path)?.[1] ?? [])
-  assert.deepEqual(stagedIn(await written(1)), ['state'])
-  const all = await written(2)
-  assert.deepEqual(stagedIn(all), ['stage'])
-  const sim = simDisk({ image: all.image })
-  assert.deepEqual((await repair(sim.mount(), false)).losses, [])
-  // The last record is the open segment's.
-  flipIn(sim, /\.stage$/, -1)
-  const survey = await repair(sim.mount(), true)
-  assert.equal(survey.losses.length, 1)
-  assert.match(survey.losses[0]?.what ?? '', /producer state is lost/)
-  assert.deepEqual((await repair(sim.mount(), false)).losses, [])
-  await check(all, survey, sim.mount(), 'a record of the staging log')
-})
-
-test('repair reports the exact loss after a bit flip or a bad sector in a pack [long]', async () => {
-  const all = await written(2, 1)
-  const whole = simDisk({ image: all.image })
-  const path = whole.paths().find((each) => each.endsWith('.pack')) ?? assert.fail('no pack')
-  const { length } = whole.bytesOf(path)
-  const outcomes = new Set<string>()
-  for (let byte = 9; byte < length; byte += Math.ceil(length / seedCount(100, 6))) {
-    outcomes.add(await judge(all, path, byte))
-  }
-  assert.deepEqual(outcomes, new Set(['right', 'repaired']))
-
-  let isBad = true
-  whole.before = ({ kind, path: at, to }) => {
-    if (kind === 'rename' && (to === path || at === path)) isBad = false
-    if (isBad && kind === 'read' && at === path) throw new DiskError('io', path, 'cannot be read')
-  }
-  await assert.rejects(openStored(whole.mount(), 5), { message: /cannot be read/ })
-  const survey = await repair(whole.mount(), true)
-  assert.ok(survey.losses.length > 0)
-  await check(all, survey, whole.mount(), 'an unreadable pack')
-})
+    let isBad = true
+    whole.before = ({ kind, path: at, to }) => {
+      if (kind === 'rename' && (to === path || at === path)) isBad = false
+      if (isBad && kind === 'read' && at === path) throw new DiskError('io', path, 'cannot be read')
+    }
+    await assert.rejects(startOn(cluster, whole, all.setup), { message: /cannot be read/ })
+    const survey = await repair(cluster, whole, true)
+    assert.ok(survey.losses.length > 0)
+    await check(cluster, all, survey, whole, 'an unreadable pack')
+  }))
 
 /** Something bad in a segment's middle, in its WAL, in a range state, and in the list of what is bad. */
 const HURTS: Readonly<Record<string, (sim: SimDisk, truth: readonly Expected[]) => void>> = {
@@ -350,8 +359,8 @@ function flipEntry(sim: SimDisk, { topicId }: Expected, which: 'first' | 'last')
   }
 }
 
-async function servedBy(written: Written, disk: Disk): Promise<unknown> {
-  const running = await openStored(disk, 9)
+async function servedBy(cluster: Cluster, written: Written, disk: SimDisk): Promise<unknown> {
+  const running = await startOn(cluster, disk, written.setup)
   const served: unknown[] = []
   for (const { topicId, batches } of written.truth) {
     for (const p of batches.keys()) {
@@ -359,67 +368,71 @@ async function servedBy(written: Written, disk: Disk): Promise<unknown> {
       served.push({ ...read, lost: [...lost] })
     }
   }
-  await running.close()
+  await running.stop()
   return served
 }
 
 for (const [what, hurt] of Object.entries(HURTS)) {
-  test(`repairing damage to ${what} gives the same result when rerun after a crash at any operation [long]`, async (t) => {
-    const all = await written()
+  test(`repairing damage to ${what} gives the same result when rerun after a crash at any operation [long]`, (t) =>
+    simulate(TINY_FILES, async (cluster) => {
+      const all = await written(cluster)
+      const hurtDisk = (): SimDisk => {
+        const sim = simDisk({ image: all.image, seed: 7 })
+        hurt(sim, all.truth)
+        return sim
+      }
+      const once = hurtDisk()
+      const before = once.operations
+      await repair(cluster, once, true)
+      const operations = once.operations - before
+      const expected = await servedBy(cluster, all, once)
+      for (let at = 1; at <= operations; at += ALL ? 1 : CRASH_STRIDE) {
+        const sim = hurtDisk()
+        const keepUnsynced = ([true, false, 'some'] as const)[at % 3] ?? true
+        await untilCrash(sim, sim.operations + at, { keepUnsynced }, () =>
+          repair(cluster, sim, true),
+        )
+        await repair(cluster, sim, true)
+        assert.deepEqual((await repair(cluster, sim, false)).losses, [], `operation ${at}`)
+        assert.deepEqual(await servedBy(cluster, all, sim), expected, `operation ${at}`)
+      }
+      t.diagnostic(`${operations} operations`)
+    }))
+}
+
+test('a crash during startup on a damaged WAL loses neither the record of the damage nor intact entries [long]', (t) =>
+  simulate(TINY_FILES, async (cluster) => {
+    const all = await written(cluster)
     const hurtDisk = (): SimDisk => {
-      const sim = simDisk({ image: all.image, seed: 7 })
-      hurt(sim, all.truth)
+      const sim = simDisk({ image: all.image, seed: 9 })
+      flipEntry(sim, all.truth[1] as Expected, 'first')
       return sim
     }
     const once = hurtDisk()
-    const before = once.operations
-    await repair(once.mount(), true)
-    const operations = once.operations - before
-    const expected = await servedBy(all, once.mount())
-    for (let at = 1; at <= operations; at += ALL ? 1 : CRASH_STRIDE) {
+    const { losses } = await repair(cluster, once, true)
+    const expected = await servedBy(cluster, all, once)
+    assert.ok(losses.length > 0)
+    const probe = hurtDisk()
+    const before = probe.operations
+    await (await startOn(cluster, probe)).stop()
+    const operations = probe.operations - before
+    for (let at = 1; at <= operations; at += ALL ? 1 : 9) {
       const sim = hurtDisk()
       const keepUnsynced = ([true, false, 'some'] as const)[at % 3] ?? true
-      await untilCrash(sim, sim.operations + at, { keepUnsynced }, () => repair(sim.mount(), true))
-      await repair(sim.mount(), true)
-      assert.deepEqual((await repair(sim.mount(), false)).losses, [], `operation ${at}`)
-      assert.deepEqual(await servedBy(all, sim.mount()), expected, `operation ${at}`)
+      await untilCrash(sim, sim.operations + at, { keepUnsynced }, async () => {
+        await (await startOn(cluster, sim)).stop()
+      })
+      const again = await startOn(cluster, sim)
+      const read = await readAll(again, (all.truth[1] as Expected).topicId, 0)
+      assert.equal(read.error?.code, 'DAMAGED', `operation ${at}`)
+      await again.stop()
+      const survey = await repair(cluster, sim, true)
+      assert.deepEqual(
+        survey.losses.map(({ entries, offsets }) => ({ entries, offsets })),
+        losses.map(({ entries, offsets }) => ({ entries, offsets })),
+        `operation ${at}`,
+      )
+      assert.deepEqual(await servedBy(cluster, all, sim), expected, `operation ${at}`)
     }
     t.diagnostic(`${operations} operations`)
-  })
-}
-
-test('a crash during startup on a damaged WAL loses neither the record of the damage nor intact entries [long]', async (t) => {
-  const all = await written()
-  const hurtDisk = (): SimDisk => {
-    const sim = simDisk({ image: all.image, seed: 9 })
-    flipEntry(sim, all.truth[1] as Expected, 'first')
-    return sim
-  }
-  const once = hurtDisk()
-  const { losses } = await repair(once.mount(), true)
-  const expected = await servedBy(all, once.mount())
-  assert.ok(losses.length > 0)
-  const probe = hurtDisk()
-  const before = probe.operations
-  await (await openStored(probe.mount(), 5)).close()
-  const operations = probe.operations - before
-  for (let at = 1; at <= operations; at += ALL ? 1 : 9) {
-    const sim = hurtDisk()
-    const keepUnsynced = ([true, false, 'some'] as const)[at % 3] ?? true
-    await untilCrash(sim, sim.operations + at, { keepUnsynced }, async () => {
-      await (await openStored(sim.mount(), 5)).close()
-    })
-    const again = await openStored(sim.mount(), 6)
-    const read = await readAll(again, (all.truth[1] as Expected).topicId, 0)
-    assert.equal(read.error?.code, 'DAMAGED', `operation ${at}`)
-    await again.close()
-    const survey = await repair(sim.mount(), true)
-    assert.deepEqual(
-      survey.losses.map(({ entries, offsets }) => ({ entries, offsets })),
-      losses.map(({ entries, offsets }) => ({ entries, offsets })),
-      `operation ${at}`,
-    )
-    assert.deepEqual(await servedBy(all, sim.mount()), expected, `operation ${at}`)
-  }
-  t.diagnostic(`${operations} operations`)
-})
+  }))

@@ -18,7 +18,7 @@ import {
   type TopicPolicy,
 } from '../../../src/model/topic/policy.ts'
 import { OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
-import { MemoryMetadata } from '../../support/broker/harness.ts'
+import { MemoryMetadata } from '../../support/broker/memory-metadata.ts'
 
 const context = requestContext()
 const NODES = [1, 2, 3, 4].map((number) => nodeId(String(number).padStart(32, '0')))

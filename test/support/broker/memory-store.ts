@@ -1,16 +1,13 @@
-// An in-memory log store for broker tests. `sync` selects when a group commit completes: on the
-// next event loop turn, or when the test releases it.
+// An in-memory log store for tests of single components. Its commits complete at once.
 
 import { assert } from '../../../src/base/assert.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { crc32c } from '../../../src/base/checksum.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
-import { systemClock } from '../../../src/io/clock/system-clock.ts'
 import { maxTimestamp } from '../../../src/model/batch/header.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../../src/model/segment/entry.ts'
 import { keyText, parseKeyText, type SegmentKey } from '../../../src/model/segment/key.ts'
-import type { Clock } from '../../../src/ports/clock.ts'
 import type {
   AppendCapacity,
   LogStore,
@@ -38,21 +35,11 @@ export class MemoryLog implements SegmentLog {
   endEntry: number | undefined
   fencedAt: number | undefined
   damage: string | undefined
-  /** With damage: entries below can be read. */
-  goodTo = 0
-  /** Reads go the slow way. */
-  cold = false
   private readonly listener: SegmentListener
-  /** Whether a fence has to wait for a group commit that the test lets go. */
-  private readonly held: () => boolean
-  private readonly now: () => number
-  private fences: (() => void)[] = []
 
-  constructor(key: SegmentKey, listener: SegmentListener, held: () => boolean, now: () => number) {
+  constructor(key: SegmentKey, listener: SegmentListener) {
     this.key = key
     this.listener = listener
-    this.held = held
-    this.now = now
   }
 
   get end(): number {
@@ -63,11 +50,9 @@ export class MemoryLog implements SegmentLog {
     assert(!this.sealed && entry.entryNumber === this.end, 'entries are dense')
     this.entries.push(entry)
     this.bytes += ENVELOPE_BYTES + entry.batch.length
-    this.firstAppendAt ??= this.now()
   }
 
   synced(): void {
-    for (const done of this.fences.splice(0)) done()
     if (this.durableEnd === this.end) return
     this.durableEnd = this.end
     this.listener.durable(this)
@@ -82,11 +67,9 @@ export class MemoryLog implements SegmentLog {
     return this.highWatermark
   }
 
-  /** Its group commit takes a fence with it, so it waits for no more than that. */
   async fence(): Promise<number> {
     this.fencedAt ??= this.end
-    if (this.held()) await new Promise<void>((resolve) => this.fences.push(resolve))
-    else this.synced()
+    this.synced()
     return this.fencedAt
   }
 
@@ -128,7 +111,6 @@ export class MemoryLog implements SegmentLog {
   }
 
   readEntries(fromEntry: number, maxBytes: number): readonly Entry[] | undefined {
-    if (this.cold) return undefined
     const found: Entry[] = []
     let bytes = 0
     for (const entry of this.entries.slice(fromEntry)) {
@@ -140,7 +122,7 @@ export class MemoryLog implements SegmentLog {
   }
 
   readCached(partition: number, offset: number, maxBytes: number): readonly Entry[] | undefined {
-    return this.cold ? undefined : this.find(partition, offset, maxBytes)
+    return this.find(partition, offset, maxBytes)
   }
 
   private find(partition: number, offset: number, maxBytes: number): readonly Entry[] {
@@ -168,10 +150,8 @@ export class MemoryLog implements SegmentLog {
     yield this.entries.slice(fromEntry, this.durableEnd)
   }
 
-  async *salvage(fromEntry: number): AsyncIterable<readonly Entry[]> {
-    const good = Math.min(this.durableEnd, this.goodTo)
-    if (fromEntry < good) yield this.entries.slice(fromEntry, good)
-    if (good < this.durableEnd) throw new EastGuardError('DAMAGED', this.damage ?? 'bad bytes')
+  salvage(fromEntry: number): AsyncIterable<readonly Entry[]> {
+    return this.scan(fromEntry)
   }
 }
 
@@ -179,40 +159,17 @@ export class MemoryStore implements LogStore {
   readonly logs: Map<string, MemoryLog> = new Map()
   readonly states: Map<string, Uint8Array> = new Map()
   readonly tails: Map<string, readonly Entry[]> = new Map()
-  roomNow: AppendCapacity = 'ok'
-  /** False: groups gather until `release`. */
-  automatic = true
-  commits = 0
-  /** The next staged state fails with it. */
-  failStage: Error | undefined
-  private readonly now: () => number
-  private running = false
-  private runningSince = 0
-
-  constructor(clock: Pick<Clock, 'monotonic'> = systemClock()) {
-    this.now = () => clock.monotonic()
-  }
 
   capacity(): AppendCapacity {
-    return this.roomNow
+    return 'ok'
   }
 
   commit(): void {
-    if (this.running || !this.automatic) return
-    this.running = true
-    this.runningSince = this.now()
-    setImmediate(() => this.release())
-  }
-
-  release(): void {
-    this.running = false
-    this.commits++
     for (const log of this.logs.values()) log.synced()
-    if ([...this.logs.values()].some((log) => log.durableEnd < log.end)) this.commit()
   }
 
   create(key: SegmentKey, listener: SegmentListener): MemoryLog {
-    const log = new MemoryLog(key, listener, () => !this.automatic, this.now)
+    const log = new MemoryLog(key, listener)
     this.logs.set(keyText(key), log)
     return log
   }
@@ -237,13 +194,10 @@ export class MemoryStore implements LogStore {
   readonly freeBytes: number = 2 ** 40
   readonly reserveBytes: number = 0
   oldestSyncAgeMs(): number {
-    return this.running ? this.now() - this.runningSince : 0
+    return 0
   }
 
   async stageState(key: SegmentKey, token: string, state: Uint8Array): Promise<void> {
-    const error = this.failStage
-    this.failStage = undefined
-    if (error !== undefined) throw error
     this.states.set(`${keyText(key)}.${token}`, state.slice())
   }
 
@@ -265,11 +219,8 @@ export class MemoryStore implements LogStore {
     return { states: stagedFiles(this.states), tails: stagedFiles(this.tails), ranges: [] }
   }
 
-  async clearDamageIfIntact(key: SegmentKey, end: number): Promise<boolean> {
-    const log = this.find(key)
-    if (log === undefined || log.durableEnd < end || log.goodTo < end) return false
-    log.damage = undefined
-    return true
+  async clearDamageIfIntact(): Promise<boolean> {
+    return false
   }
 
   async quarantine(): Promise<void> {}

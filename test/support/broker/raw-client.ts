@@ -1,12 +1,13 @@
-// A bare socket with the native codecs, for sending arbitrary requests.
+// A bare connection, real or simulated, with the native codecs, for sending arbitrary requests.
 
 import assert from 'node:assert/strict'
-import { connect, type Socket } from 'node:net'
 import { EastGuardError, type ErrorCode, errorCodeOf } from '../../../src/base/errors.ts'
+import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../../src/model/batch/encode.ts'
 import { FrameReader } from '../../../src/model/frame-reader.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
+import type { Connection, Streams } from '../../../src/ports/streams.ts'
 import { type ConsumeData, readConsumeData } from '../../../src/wire/native/consume-data.ts'
 import { type FetchedPartition, fetch } from '../../../src/wire/native/fetch.ts'
 import {
@@ -28,6 +29,7 @@ import {
   readProduced,
 } from '../../../src/wire/native/produce.ts'
 import { createTopic } from '../../../src/wire/native/topics.ts'
+import { produce } from './batches.ts'
 
 export interface Idempotence {
   readonly producerId: number
@@ -50,7 +52,7 @@ export function slotOf(topicId: TopicId, partition: number, batch: Uint8Array): 
 }
 
 export class RawClient {
-  readonly socket: Socket
+  readonly socket: Connection
   readonly pushes: ConsumeData[] = []
   /** Frames that answer nothing that was asked. */
   readonly strays: Uint8Array[] = []
@@ -59,27 +61,29 @@ export class RawClient {
   private onPush: (() => void) | undefined
   private nextId = 1
 
-  private constructor(socket: Socket) {
+  private constructor(socket: Connection) {
     this.socket = socket
     const reader = new FrameReader(72 * 1024 * 1024)
-    socket.on('data', (chunk) => reader.push(chunk, (frame) => this.take(frame.slice())))
-    socket.on('error', () => {})
     this.closed = new Promise((resolve) => {
-      socket.once('close', () => resolve())
+      socket.handle({
+        // The connection reuses its read buffer, so each frame is copied.
+        onData: (chunk) => reader.push(chunk, (frame) => this.take(new Uint8Array(frame))),
+        onClose: () => resolve(),
+      })
     })
   }
 
-  static async connect(port: number, host: string = '127.0.0.1'): Promise<RawClient> {
-    const socket = connect({ port, host, noDelay: true })
-    await new Promise<void>((resolve, reject) => {
-      socket.once('connect', resolve).once('error', reject)
-    })
-    return new RawClient(socket)
+  static async connect(
+    port: number,
+    host: string = '127.0.0.1',
+    streams: Streams = nodeStreams,
+  ): Promise<RawClient> {
+    return new RawClient(await streams.connect({ host, port }, { timeoutMs: 30_000 }))
   }
 
-  /** Connected, and greeted. */
-  static async ready(port: number, host?: string): Promise<RawClient> {
-    const client = await RawClient.connect(port, host)
+  /** Connects and exchanges the hello. */
+  static async ready(port: number, host?: string, streams?: Streams): Promise<RawClient> {
+    const client = await RawClient.connect(port, host, streams)
     await client.ask(hello, { versionMin: 1, versionMax: 1, clientName: 'test', clusterId: '' })
     return client
   }
@@ -97,6 +101,10 @@ export class RawClient {
       this.waiting.delete(requestIdOf(frame))
       waiting(frame)
     }
+  }
+
+  write(bytes: Uint8Array): void {
+    this.socket.write([bytes])
   }
 
   id(): number {
@@ -118,14 +126,14 @@ export class RawClient {
   async ask<Q, S>(message: Message<Q, S>, request: Q): Promise<S> {
     const id = this.id()
     const answer = this.answer(id)
-    this.socket.write(requestFrame(message, 1, id, request))
+    this.write(requestFrame(message, 1, id, request))
     return readResponse(message, await answer)
   }
 
   /** The error code that answers a frame that was sent as it is. */
   async refusal(frame: Uint8Array, id: number): Promise<ErrorCode> {
     const answer = this.answer(id)
-    this.socket.write(frame)
+    this.write(frame)
     const got = await answer
     assert.notEqual(statusOf(got), 0)
     assert.ok(readError(got).message.length > 0)
@@ -145,7 +153,7 @@ export class RawClient {
   ): Promise<readonly ProduceResult[]> {
     const id = this.id()
     const answer = this.answer(id)
-    this.socket.write(Buffer.concat(produceFrame(1, id, acks, timeoutMs, slots)))
+    this.write(Buffer.concat(produceFrame(1, id, acks, timeoutMs, slots)))
     const frame = await answer
     if (statusOf(frame) !== 0) throw readError(frame)
     return readProduced(frame)

@@ -8,7 +8,21 @@ import type { MetadataState, Segment, Topic } from '../../../../src/core/metadat
 import { nodeId, topicId } from '../../../../src/model/ids.ts'
 import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import { createTopic, randomRun } from '../../../support/metadata.ts'
-import { A, B, C, Rig } from '../replication/rig.ts'
+import {
+  A,
+  B,
+  brokerAt,
+  C,
+  commit,
+  keyOf,
+  placeOn,
+  produce,
+  segmentsIn,
+  stopInspections,
+  topicOf,
+  untilSegments,
+  withReplicas,
+} from '../replication/support.ts'
 
 const ID = topicId('11'.repeat(16))
 const placement = { replicas: [nodeId('22'.repeat(16))], token: '', stateDigest: '' }
@@ -150,22 +164,27 @@ function checkShares(
   return trimmed.length
 }
 
-test('size retention counts settled segments of which the leader has no replica', async () => {
-  await using rig = await Rig.make({ segmentEntries: 1, retentionMs: -1, retentionBytes: MIB })
-  rig.placement = [A, B]
-  for (let segment = 1; segment <= 3; segment++) {
-    if (segment === 3) rig.placement = [C, A]
-    await rig.produce(A, 'x'.repeat(600_000))
-    await rig.until('the next is open', () => rig.key.segment > segment)
-    const key = { ...rig.key, segment }
-    const answer = await rig.node(A).replicas.inspect(key)
-    assert.ok(answer.kind === 'whole')
-    await rig.metadata.propose({ ...key, ...answer, kind: 'SettleSegment' })
-  }
-  const runtime = { topic: rig.topic, replicaOfRange: () => undefined }
-  await applyRetention({ ...rig.node(C).broker.parts, nodeId: C }, runtime, at(0))
-  assert.deepEqual(
-    rig.segments().map(({ segment }) => segment),
-    [2, 3, 4],
-  )
-})
+test('size retention counts settled segments of which the leader has no replica', () =>
+  withReplicas({ segmentEntries: 1, retentionMs: -1, retentionBytes: MIB }, async (cluster) => {
+    stopInspections(cluster)
+    placeOn(cluster, [A, B])
+    for (let segment = 1; segment <= 3; segment++) {
+      if (segment === 3) placeOn(cluster, [C, A])
+      await produce(cluster, A, 'x'.repeat(600_000))
+      await untilSegments(cluster, segment + 1)
+      const key = keyOf(cluster, segment)
+      const answer = await brokerAt(cluster, A).replicas.inspect(key)
+      assert.ok(answer.kind === 'whole')
+      await commit(cluster, { ...key, ...answer, kind: 'SettleSegment' })
+    }
+    const runtime = { topic: topicOf(cluster), replicaOfRange: () => undefined }
+    await applyRetention(
+      { ...brokerAt(cluster, C).parts, nodeId: cluster.broker(C).nodeId },
+      runtime,
+      at(0),
+    )
+    assert.deepEqual(
+      segmentsIn(cluster).map(({ segment }) => segment),
+      [2, 3, 4],
+    )
+  }))

@@ -12,16 +12,30 @@ import {
   Stager,
   storeSnapshot,
 } from '../../../../src/broker/staging/stager.ts'
-import type { CommandOf } from '../../../../src/core/metadata/commands.ts'
-import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
+import { emptyState } from '../../../../src/core/metadata/machine.ts'
 import { RangeState } from '../../../../src/core/producers/range-state.ts'
 import { SegmentLeader } from '../../../../src/core/segment/leader.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import { nodeId, topicId } from '../../../../src/model/ids.ts'
 import type { StageReport } from '../../../../src/model/segment/ends.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { entryOf } from '../../../support/producers.ts'
 import { manualClock } from '../../../support/storage/ports.ts'
-import { A, B, C, Rig } from './rig.ts'
+import {
+  A,
+  B,
+  brokerAt,
+  C,
+  commit,
+  commitAtOnce,
+  keyOf,
+  placeOn,
+  produce,
+  rollFirstSegment,
+  storeAt,
+  twoRolls,
+  withReplicas,
+} from './support.ts'
 
 const MIB = 1024 * 1024
 const OTHER = nodeId('bb'.repeat(16))
@@ -143,55 +157,39 @@ test('snapshot transfers stop when their staging token is replaced or cancelled'
 })
 
 /** A leader stages a successor, and no replica confirms storing it. */
-async function staging(): Promise<{ rig: Rig; givenUp: string[] }> {
-  const rig = await Rig.make({ segmentEntries: 1 })
+async function staging(cluster: Cluster): Promise<string[]> {
   let asked = 0
   for (const id of [B, C]) {
-    rig.node(id).store.stageSnapshot = () => {
+    storeAt(cluster, id).stageSnapshot = () => {
       asked++
       return new Promise(() => {})
     }
   }
-  void rig.produce(A, '0')
-  await rig.until('it is staged', () => asked === 2)
+  void produce(cluster, A, '0')
+  await cluster.until('it is staged', () => asked === 2)
   const givenUp: string[] = []
-  const roads = rig.node(A).broker['stager']['transport']
+  const roads = brokerAt(cluster, A)['stager']['transport']
   const giveUp = roads.cancel.bind(roads)
   roads.cancel = (token) => {
     givenUp.push(token)
     giveUp(token)
   }
-  return { rig, givenUp }
+  return givenUp
 }
 
-function rollOf(rig: Rig, segment: number): CommandOf<'RollSegment'> {
-  return {
-    kind: 'RollSegment',
-    ...rig.key,
-    segment,
-    attempt: 0,
-    endEntry: 2 - segment,
-    tailFrom: 0,
-    nextOffsets: [1, 0],
-    placement: { replicas: [B, C], token: `${segment}`.repeat(32), stateDigest: '' },
-    timeMs: 2,
-  }
-}
+test('snapshot transfers stop when other brokers have rolled the segment and its successor', () =>
+  withReplicas({ segmentEntries: 1 }, async (cluster) => {
+    const givenUp = await staging(cluster)
+    await commitAtOnce(cluster, twoRolls(cluster, [B, C]))
+    assert.equal(givenUp.length, 1)
+  }))
 
-test('snapshot transfers stop when other brokers have rolled the segment and its successor', async () => {
-  const { rig, givenUp } = await staging()
-  await using _ = rig
-  apply(rig.metadata.state, rollOf(rig, 1), rig.metadata.state.appliedIndex + 1)
-  assert.ok((await rig.metadata.propose(rollOf(rig, 2))).ok)
-  assert.equal(givenUp.length, 1)
-})
-
-test('snapshot transfers stop when their topic is deleted', async () => {
-  const { rig, givenUp } = await staging()
-  await using _ = rig
-  await rig.metadata.propose({ kind: 'DeleteTopic', topicId: rig.key.topicId })
-  assert.equal(givenUp.length, 1)
-})
+test('snapshot transfers stop when their topic is deleted', () =>
+  withReplicas({ segmentEntries: 1 }, async (cluster) => {
+    const givenUp = await staging(cluster)
+    await commit(cluster, { kind: 'DeleteTopic', topicId: keyOf(cluster).topicId })
+    assert.equal(givenUp.length, 1)
+  }))
 
 test('a leader does not cancel its roll while staging makes progress', async () => {
   const { frozenTimeoutMs } = SEGMENT_TIMING
@@ -212,33 +210,34 @@ test('a leader does not cancel its roll while staging makes progress', async () 
   assert.equal(segment.needsCancel, true)
 })
 
-test('a staged snapshot is discarded if its segment opens under another token during the write', async () => {
-  await using rig = await Rig.make()
-  await rig.produce(A, '0')
-  rig.placement = [A, B]
-  const { broker, store } = rig.node(C)
-  const context = broker['context']
-  const key = { ...rig.key, segment: 2 }
-  const tail = rig.node(A).store.find(rig.key)?.readEntries(0, 1024) ?? []
-  let written = (): void => {}
-  const stage = store.stageSnapshot.bind(store)
-  store.stageSnapshot = async (...of) => {
-    await new Promise<void>((resolve) => {
-      written = resolve
+test('a staged snapshot is discarded if its segment opens under another token during the write', () =>
+  withReplicas({}, async (cluster) => {
+    await produce(cluster, A, '0')
+    placeOn(cluster, [A, B])
+    const broker = brokerAt(cluster, C)
+    const store = storeAt(cluster, C)
+    const context = broker['context']
+    const key = keyOf(cluster, 2)
+    const tail = storeAt(cluster, A).find(keyOf(cluster))?.readEntries(0, 1024) ?? []
+    let written = (): void => {}
+    const stage = store.stageSnapshot.bind(store)
+    store.stageSnapshot = async (...of) => {
+      await new Promise<void>((resolve) => {
+        written = resolve
+      })
+      await stage(...of)
+    }
+    const pack = { key, token: 'in vain', state: new Uint8Array(3), tailFrom: 0, tail }
+    const stored = storeSnapshot(context, pack)
+    await rollFirstSegment(cluster)
+    written()
+    await stored
+    await cluster.until('nothing is left', async () => {
+      const { states, tails } = await store.staged()
+      return states.length + tails.length === 0
     })
-    await stage(...of)
-  }
-  const pack = { key, token: 'in vain', state: new Uint8Array(3), tailFrom: 0, tail }
-  const stored = storeSnapshot(context, pack)
-  await rig.rollFirstSegment()
-  written()
-  await stored
-  await rig.until('nothing is left', async () => {
-    const { states, tails } = await store.staged()
-    return states.length + tails.length === 0
-  })
-  assert.equal(context.staged.has(key, 'in vain'), false)
-})
+    assert.equal(context.staged.has(key, 'in vain'), false)
+  }))
 
 test('a large state reports progress while it is still being built', async () => {
   const state = new RangeState(0, [0], 1000)

@@ -5,14 +5,19 @@ import { test } from 'node:test'
 import { NativeConnection } from '../../../../src/listeners/native/connection.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import type { Connection, ConnectionHandlers } from '../../../../src/ports/streams.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { consume } from '../../../../src/wire/native/consume.ts'
 import { fetch } from '../../../../src/wire/native/fetch.ts'
 import { operationOf, requestFrame } from '../../../../src/wire/native/header.ts'
 import { hello } from '../../../../src/wire/native/hello.ts'
 import { OPERATION } from '../../../../src/wire/native/operations.ts'
-import { type Running, runBroker, SETTINGS } from '../../../support/broker/harness.ts'
-import { RawClient } from '../../../support/broker/raw-client.ts'
-import { eventually } from '../../../support/virtual-time.ts'
+import {
+  LISTENER_LIMITS,
+  LONE,
+  rawClient,
+  segmentLogs,
+} from '../../../support/broker/lone-broker.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 const MIB = 1024 * 1024
 
@@ -47,21 +52,23 @@ class Client implements Connection {
   destroy(): void {}
 }
 
-async function connected(running: Running): Promise<Client> {
+async function connected(cluster: Cluster): Promise<Client> {
   const client = new Client()
-  new NativeConnection(running.broker.api, running.broker.parts.ports, SETTINGS, client, () => {})
+  new NativeConnection(
+    cluster.machine().internals.api,
+    cluster.machine().internals.parts.ports,
+    LISTENER_LIMITS,
+    client,
+    () => {},
+  )
   const greeting = { versionMin: 1, versionMax: 1, clientName: 'test', clusterId: '' }
   client.handlers?.onData(requestFrame(hello, 1, 1, greeting))
-  await turns()
+  await cluster.sleep(50)
   return client
 }
 
-async function turns(): Promise<void> {
-  for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve))
-}
-
-async function withTopic(running: Running): Promise<TopicId> {
-  const client = await RawClient.ready(running.port)
+async function topicWithLargeBatch(cluster: Cluster): Promise<TopicId> {
+  const client = await rawClient(cluster)
   const topicId = await client.createTopic('t', { partitions: 1 })
   await client.send(topicId, 0, 'x'.repeat(500_000))
   client.close()
@@ -82,45 +89,43 @@ function counted<K extends string>(
   return () => times
 }
 
-test("fetches beyond a connection's response memory limit wait for earlier responses", async () => {
-  await using running = await runBroker()
-  const topicId = await withTopic(running)
-  const client = await connected(running)
-  const taken = counted(running.broker.partitions, 'cursor')
-  const partitions = [{ topicId, partition: 0, offset: 1, maxBytes: 1 }]
-  const request = { maxWaitMs: 100, minBytes: 1, maxBytes: 1, partitions }
-  const frames = Array.from({ length: 20 }, (_, i) => requestFrame(fetch, 1, i + 2, request))
-  client.handlers?.onData(Buffer.concat(frames))
-  await turns()
-  // Each may be answered with a whole batch of the topic: a MiB.
-  const most = SETTINGS.connectionBytesMax / MIB
-  assert.deepEqual([taken(), client.paused, client.answers], [most, true, 0])
-  await eventually(() => {
-    running.clock.advance(100)
-    return client.answers === 20
-  })
-  assert.deepEqual([taken(), client.paused], [20, false])
-})
+test("fetches beyond a connection's response memory limit wait for earlier responses", () =>
+  simulate(LONE, async (cluster) => {
+    const topicId = await topicWithLargeBatch(cluster)
+    const client = await connected(cluster)
+    const taken = counted(cluster.machine().internals.partitions, 'cursor')
+    const partitions = [{ topicId, partition: 0, offset: 1, maxBytes: 1 }]
+    const request = { maxWaitMs: 100, minBytes: 1, maxBytes: 1, partitions }
+    const frames = Array.from({ length: 20 }, (_, i) => requestFrame(fetch, 1, i + 2, request))
+    client.handlers?.onData(Buffer.concat(frames))
+    await cluster.sleep(50)
+    // Each may be answered with a whole batch of the topic: a MiB.
+    const most = LISTENER_LIMITS.connectionBytesMax / MIB
+    assert.deepEqual([taken(), client.paused, client.answers], [most, true, 0])
+    await cluster.until(() => client.answers === 20)
+    assert.deepEqual([taken(), client.paused], [20, false])
+  }))
 
-test('disk reads and queued bytes stay bounded for a client that does not read its 100 streams', async () => {
-  await using running = await runBroker()
-  const topicId = await withTopic(running)
-  const [log] = running.store.logs.values()
-  assert.ok(log !== undefined)
-  log.cold = true
-  const reads = counted(log, 'read')
-  const client = await connected(running)
-  client.reads = false
-  const partitions = [{ topicId, partition: 0, offset: 0 }]
-  const request = { creditBytes: 10 * MIB, keySpan: undefined, partitions }
-  const frames = Array.from({ length: 100 }, (_, i) => requestFrame(consume, 1, i + 2, request))
-  client.handlers?.onData(Buffer.concat(frames))
-  await turns()
-  assert.ok(client.queuedBytes <= 8 * MIB, `${client.queuedBytes} bytes wait for the client`)
-  assert.ok(reads() <= 16, `${reads()} reads`)
-  client.reads = true
-  client.queuedBytes = 0
-  client.handlers?.onSent?.()
-  client.handlers?.onDrain?.()
-  await eventually(() => reads() >= 100)
-})
+test('disk reads and queued bytes stay bounded for a client that does not read its 100 streams', () =>
+  simulate(LONE, async (cluster) => {
+    const topicId = await topicWithLargeBatch(cluster)
+    // A restart empties the cache.
+    await cluster.start(0)
+    const [log] = segmentLogs(cluster)
+    assert.ok(log !== undefined)
+    const reads = counted(log, 'read')
+    const client = await connected(cluster)
+    client.reads = false
+    const partitions = [{ topicId, partition: 0, offset: 0 }]
+    const request = { creditBytes: 10 * MIB, keySpan: undefined, partitions }
+    const frames = Array.from({ length: 100 }, (_, i) => requestFrame(consume, 1, i + 2, request))
+    client.handlers?.onData(Buffer.concat(frames))
+    await cluster.sleep(50)
+    assert.ok(client.queuedBytes <= 8 * MIB, `${client.queuedBytes} bytes wait for the client`)
+    assert.ok(reads() <= 16, `${reads()} reads`)
+    client.reads = true
+    client.queuedBytes = 0
+    client.handlers?.onSent?.()
+    client.handlers?.onDrain?.()
+    await cluster.until(() => reads() >= 100)
+  }))

@@ -2,17 +2,22 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EastGuard } from '../../../../src/app/client.ts'
 import { NativeConnection } from '../../../../src/listeners/native/connection.ts'
-import { holeBatch } from '../../../../src/model/batch/hole.ts'
 import type { Connection, ConnectionHandlers } from '../../../../src/ports/streams.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { describeTopics } from '../../../../src/wire/native/describe-topics.ts'
 import { fetch } from '../../../../src/wire/native/fetch.ts'
 import { readResponse, requestFrame } from '../../../../src/wire/native/header.ts'
 import { hello } from '../../../../src/wire/native/hello.ts'
 import { OPERATION } from '../../../../src/wire/native/operations.ts'
-import { type Running, runBroker, SETTINGS } from '../../../support/broker/harness.ts'
-import { runWithTopic } from '../../broker/support.ts'
+import {
+  LISTENER_LIMITS,
+  LONE,
+  loseBatches,
+  segmentLogs,
+  withTopic,
+} from '../../../support/broker/lone-broker.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 /** A connection that keeps the very buffers that it is given. */
 class Kept implements Connection {
@@ -47,99 +52,94 @@ class Kept implements Connection {
   destroy(): void {}
 }
 
-async function greeted(running: Running): Promise<Kept> {
+async function greeted(cluster: Cluster): Promise<Kept> {
   const kept = new Kept()
-  new NativeConnection(running.broker.api, running.broker.parts.ports, SETTINGS, kept, () => {})
+  new NativeConnection(
+    cluster.machine().internals.api,
+    cluster.machine().internals.parts.ports,
+    LISTENER_LIMITS,
+    kept,
+    () => {},
+  )
   const versions = { versionMin: 1, versionMax: 1 }
   await kept.ask(requestFrame(hello, 1, 1, { ...versions, clientName: 'test', clusterId: '' }))
   return kept
 }
 
-test('a fetch response uses the stored batch buffers without copying them', async () => {
-  await using running = await runWithTopic({ partitions: 1 })
-  const { client, topic: topicId } = running
-  for (const value of ['one', 'two', 'three']) await client.send(topicId, 0, value)
-  client.close()
-  const log = [...running.store.logs.values()][0]
-  const stored = (log?.entries ?? []).map((entry) => entry.batch)
-  assert.equal(stored.length, 3)
+test('a fetch response uses the buffers that the store returns without copying them', (t) =>
+  withTopic({ partitions: 1 }, async (cluster, client, topicId) => {
+    for (const value of ['one', 'two', 'three']) await client.send(topicId, 0, value)
+    client.close()
+    const read = t.mock.method(segmentLogs(cluster)[0] ?? assert.fail(), 'readCached')
 
-  const maxBytes = 1024 * 1024
-  const partitions = [{ topicId, partition: 0, offset: 0, maxBytes }]
-  const kept = await greeted(running)
-  const request = { maxWaitMs: 0, minBytes: 1, maxBytes, partitions }
-  const parts = await kept.ask(requestFrame(fetch, 1, 7, request))
-  for (const batch of stored) {
-    const same = parts.filter(
-      (part) => part.buffer === batch.buffer && part.byteOffset === batch.byteOffset,
+    const maxBytes = 1024 * 1024
+    const partitions = [{ topicId, partition: 0, offset: 0, maxBytes }]
+    const kept = await greeted(cluster)
+    const request = { maxWaitMs: 0, minBytes: 1, maxBytes, partitions }
+    const parts = await kept.ask(requestFrame(fetch, 1, 7, request))
+    const stored = read.mock.calls.flatMap(({ result = [] }) => result.map(({ batch }) => batch))
+    assert.equal(stored.length, 3)
+    for (const batch of stored) {
+      const same = parts.filter(
+        (part) => part.buffer === batch.buffer && part.byteOffset === batch.byteOffset,
+      )
+      assert.equal(same.length, 1)
+    }
+    const answer = readResponse(fetch, Buffer.concat(parts).subarray(4))
+    assert.equal(
+      Buffer.compare(Buffer.concat(answer.partitions[0]?.batches ?? []), Buffer.concat(stored)),
+      0,
     )
-    assert.equal(same.length, 1)
-  }
-  const answer = readResponse(fetch, Buffer.concat(parts).subarray(4))
-  assert.equal(
-    Buffer.compare(Buffer.concat(answer.partitions[0]?.batches ?? []), Buffer.concat(stored)),
-    0,
-  )
-})
+  }))
 
-test('a consumer that reaches lost records receives the offset to resume from', async () => {
-  await using running = await runWithTopic({ partitions: 1 })
-  const { client, topic: topicId } = running
-  for (const value of ['0', '1', '2', '3']) await client.send(topicId, 0, value)
-  client.close()
-  const [log] = running.store.logs.values()
-  assert.ok(log !== undefined)
-  for (const lost of [1, 2]) {
-    const entry = log.entries[lost]
-    assert.ok(entry !== undefined)
-    log.entries[lost] = { ...entry, batch: holeBatch(1) }
-  }
-  // Holes come out of files: they are made while no broker runs.
-  log.cold = true
+test('a consumer that reaches lost records receives the offset to resume from', () =>
+  withTopic({ partitions: 1 }, async (cluster, client, topicId) => {
+    for (const value of ['0', 'lost 1', 'lost 2', '3']) await client.send(topicId, 0, value)
+    client.close()
+    await loseBatches(cluster, 'lost')
 
-  await using eastguard = new EastGuard({ seeds: [`127.0.0.1:${running.port}`] })
-  const read = async (offset: number, values: string[]): Promise<void> => {
-    const consumer = eastguard.consumer({ topic: 't', from: { offset }, stopAtEnd: true })
-    for await (const { value } of consumer) values.push(Buffer.from(value ?? []).toString())
-  }
-  const before: string[] = []
-  await assert.rejects(read(0, before), {
-    code: 'RECORDS_LOST',
-    message:
-      "offsets 1 to 2 of 't', partition 0: the records, or the outcome of their transactions, were lost; the next offset that can be read is 3",
-    detail: { topic: 't', partition: 0, offset: 1, nextOffset: 3 },
-  })
-  const behind: string[] = []
-  await read(3, behind)
-  assert.deepEqual([before, behind], [['0'], ['3']])
-})
+    const eastguard = cluster.client
+    const read = async (offset: number, values: string[]): Promise<void> => {
+      const consumer = eastguard.consumer({ topic: 't', from: { offset }, stopAtEnd: true })
+      for await (const { value } of consumer) values.push(Buffer.from(value ?? []).toString())
+    }
+    const before: string[] = []
+    await assert.rejects(read(0, before), {
+      code: 'RECORDS_LOST',
+      message:
+        "offsets 1 to 2 of 't', partition 0: the records, or the outcome of their transactions, were lost; the next offset that can be read is 3",
+      detail: { topic: 't', partition: 0, offset: 1, nextOffset: 3 },
+    })
+    const behind: string[] = []
+    await read(3, behind)
+    assert.deepEqual([before, behind], [['0'], ['3']])
+  }))
 
-test('a brief topic description omits old segments and log start offsets; a full one has them', async () => {
-  await using running = await runWithTopic({ partitions: 2, segmentEntries: 1 })
-  const { client, topic: topicId } = running
-  for (let i = 0; i < 4; i++) await client.send(topicId, 0, `${i}`)
-  const views = async (brief: boolean): Promise<[unknown, number, number]> => {
-    const { topics } = await client.ask(describeTopics, { names: ['t'], brief })
-    const [only] = topics
-    assert.ok(only !== undefined && 'topic' in only)
-    const { logStartOffsets, ranges } = only.topic
-    return [only.brief, logStartOffsets.length, ranges[0]?.segments.length ?? 0]
-  }
-  assert.deepEqual(await views(true), [true, 0, 1])
-  const [brief, starts, segments] = await views(false)
-  assert.deepEqual([brief, starts], [false, 2])
-  assert.ok(segments >= 4, `${segments} segments`)
-})
+test('a brief topic description omits old segments and log start offsets; a full one has them', () =>
+  withTopic({ partitions: 2, segmentEntries: 1 }, async (_cluster, client, topicId) => {
+    for (let i = 0; i < 4; i++) await client.send(topicId, 0, `${i}`)
+    const views = async (brief: boolean): Promise<[unknown, number, number]> => {
+      const { topics } = await client.ask(describeTopics, { names: ['t'], brief })
+      const [only] = topics
+      assert.ok(only !== undefined && 'topic' in only)
+      const { logStartOffsets, ranges } = only.topic
+      return [only.brief, logStartOffsets.length, ranges[0]?.segments.length ?? 0]
+    }
+    assert.deepEqual(await views(true), [true, 0, 1])
+    const [brief, starts, segments] = await views(false)
+    assert.deepEqual([brief, starts], [false, 2])
+    assert.ok(segments >= 4, `${segments} segments`)
+  }))
 
-test('every request type has a handler', async () => {
-  await using running = await runBroker()
-  const unanswered = new Set<number>([OPERATION.CONSUME_CREDIT, OPERATION.CONSUME_CLOSE])
-  const kept = await greeted(running)
-  for (const [name, operation] of Object.entries(OPERATION)) {
-    // Most handlers reject this invalid body, which shows that they read it.
-    const frame = Buffer.from([0, 0, 0, 9, operation, 1, 0, 0, 0, 9, 1, 1, 1])
-    if (unanswered.has(operation)) continue
-    const [answer] = await kept.ask(frame)
-    assert.equal(answer?.[4], operation, name)
-  }
-})
+test('every request type has a handler', () =>
+  simulate(LONE, async (cluster) => {
+    const unanswered = new Set<number>([OPERATION.CONSUME_CREDIT, OPERATION.CONSUME_CLOSE])
+    const kept = await greeted(cluster)
+    for (const [name, operation] of Object.entries(OPERATION)) {
+      // Most handlers reject this invalid body, which shows that they read it.
+      const frame = Buffer.from([0, 0, 0, 9, operation, 1, 0, 0, 0, 9, 1, 1, 1])
+      if (unanswered.has(operation)) continue
+      const [answer] = await kept.ask(frame)
+      assert.equal(answer?.[4], operation, name)
+    }
+  }))

@@ -6,12 +6,12 @@ import { nodeStreams } from '../../../../src/io/tcp/node-streams.ts'
 import { NativeListener } from '../../../../src/listeners/native/listener.ts'
 import { simLog } from '../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
-import { SETTINGS } from '../../../support/broker/harness.ts'
+import { LISTENER_LIMITS } from '../../../support/broker/lone-broker.ts'
 
 test('before the broker is ready, the port is bound and connections are rejected at once', async () => {
   const clock = systemClock({ keepAlive: false })
   const ports = { streams: nodeStreams, clock, log: simLog(), metrics: simMetrics() }
-  const listener = new NativeListener(ports, SETTINGS)
+  const listener = new NativeListener(ports, LISTENER_LIMITS)
   const { port } = await listener.listen({ host: '127.0.0.1', port: 0 })
   const socket = connect(port, '127.0.0.1')
   socket.resume()

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import type { WallClocks } from '../../../../src/broker/common/wall-clocks.ts'
 import type { Job } from '../../../../src/broker/object-storage/jobs/job.ts'
 import { restoreUsers } from '../../../../src/broker/object-storage/restore/users.ts'
-import { MemoryMetadata } from '../../../support/broker/harness.ts'
+import { MemoryMetadata } from '../../../support/broker/memory-metadata.ts'
 
 test('a restore skips, with a warning, the users that need a higher feature level', async () => {
   const saved = new MemoryMetadata()

@@ -19,7 +19,7 @@ import { NEW_CONSUMER_GROUP } from '../../../../../src/model/group/consumer-grou
 import { topicId } from '../../../../../src/model/ids.ts'
 import type { Entry } from '../../../../../src/model/segment/entry.ts'
 import { simWorld } from '../../../../../src/sim/world.ts'
-import { MemoryMetadata } from '../../../../support/broker/harness.ts'
+import { MemoryMetadata } from '../../../../support/broker/memory-metadata.ts'
 import { joinRequest } from '../../../core/kafka-group/requests.ts'
 
 function setUp(topicCount: number, partitions: number) {
