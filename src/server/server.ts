@@ -230,10 +230,8 @@ async function finishRecovery(
   // the local metadata does not list yet.
   await finishDeletions(broker.parts)
   metadata.log.finishRecovery((topicId) => broker.needsTopic(topicId))
-  shutdown.onStop(
-    activateDeferredShards(metadata.log, broker.parts, broker, (error) =>
-      fatal.onDiskFailed(error),
-    ),
+  activateDeferredShards(shutdown.stage(), metadata.log, broker.parts, broker, (error) =>
+    fatal.onDiskFailed(error),
   )
 }
 

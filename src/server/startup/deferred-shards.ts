@@ -1,24 +1,25 @@
 // Finishes the start-up of metadata shards that had no quorum when the broker started. Each goes
 // through the same steps as at start-up: catch up, apply segment ends, serve, remove deleted data.
 
+import type { Scope } from '../../base/scope.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { finishDeletions, settleRecovered } from '../../broker/maintenance/recovery.ts'
 import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import type { BrokerParts } from '../../broker/parts.ts'
 
-/** Returns a function that stops the work and waits for storage changes in progress. */
+/** The stop of `scope` waits for the storage changes in progress. */
 export function activateDeferredShards(
+  scope: Scope,
   metadata: ShardedLog,
   parts: BrokerParts,
   broker: Broker,
   onFailed: (error: Error) => void,
-): () => Promise<void> {
-  let stopped = false
+): void {
   let queue = Promise.resolve()
   const activate = async (shard: number): Promise<void> => {
-    if (stopped) return
+    if (scope.stopped) return
     await settleRecovered(parts, undefined, metadata.topicsOf(shard))
-    if (stopped) return
+    if (scope.stopped) return
     broker.whileRecovering(() => metadata.activate(shard))
     parts.ports.log.info('a metadata shard has a quorum again; its topics are served', { shard })
     await finishDeletions(parts, (topicId) => metadata.shardOf(topicId) === shard)
@@ -27,14 +28,10 @@ export function activateDeferredShards(
   for (const shard of metadata.deferred) {
     metadata.catchUp(shard).then(
       () => {
-        queue = queue.then(() => activate(shard)).catch(onFailed)
+        queue = scope.track(queue.then(() => activate(shard)).catch(onFailed))
       },
       // The metadata log was closed, or it failed and has reported that itself.
       () => {},
     )
-  }
-  return () => {
-    stopped = true
-    return queue
   }
 }
