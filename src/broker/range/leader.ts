@@ -441,7 +441,8 @@ export class RangeLeader implements RangeRole {
       return
     }
     if (!this.queue.push(request)) {
-      const message = "the broker's produce queue is full"
+      const message =
+        "the broker's produce queue is full of batches that wait for their ranges; send the batch again later"
       request.sink.refused(request.slot, 'TOO_MANY_REQUESTS', message)
       return
     }

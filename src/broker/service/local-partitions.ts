@@ -4,18 +4,15 @@ import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { ProducerStatus } from '../../core/producers/types.ts'
-import { BATCH_HEADER_BYTES, batchFault, isTransactional } from '../../model/batch/header.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { redirectError, redirectIn } from '../../model/topic/redirect.ts'
-import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import type { Isolation } from '../../model/transaction/types.ts'
 import { brokerStopping, toEastGuardError } from '../common/errors.ts'
-import { ACKS_ALL, type ProduceRequest } from '../common/sinks.ts'
+import { type ProduceRequest } from '../common/sinks.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import { missingTopic } from '../metadata/topic-lookup.ts'
 import { reachable } from '../monitoring/describe-cluster.ts'
-import type { RangeLeader } from '../range/leader.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { OutcomeSource } from '../read/committed.ts'
 import { Cursor, type CursorDeps } from '../read/cursor.ts'
@@ -25,28 +22,40 @@ import { earliestOffset, latestOffset, offsetByTime } from '../read/offsets.ts'
 import { type FoundOffset, TimeSearch } from '../read/time-search.ts'
 import type { Uses } from '../rpc/service-parts.ts'
 import type { BatchVerifier } from '../transactions/batch-verifier.ts'
-import { RecordChecker } from './record-checker.ts'
+import { Admission } from './admission.ts'
 
 interface Dependencies extends Uses<'options' | 'ports' | 'metadata' | 'runtimes'> {
   readonly context: CursorDeps
   readonly reads: FileReads
   readonly memory: MemoryBudget
   readonly outcomes: OutcomeSource
-  readonly verifier: Pick<BatchVerifier, 'admit'>
+  readonly verifier: Pick<BatchVerifier, 'verify'>
   readonly scope: Scope
 }
 
 export class LocalPartitions {
   private readonly deps: Dependencies
-  private readonly checker: RecordChecker
+  private readonly admission: Admission
   /** Apart from other reads, because a seek by time keeps its batch while it waits to decompress it. */
   readonly seeks: FileReads
 
   constructor(deps: Dependencies) {
     this.deps = deps
     this.seeks = new FileReads(deps.memory.limits.fileReadBytes / 2)
-    this.checker = new RecordChecker(deps.ports, deps.memory.decompression, () => {
-      if (!deps.scope.stopped) deps.context.store.commit()
+    this.admission = new Admission({
+      ports: deps.ports,
+      decompression: deps.memory.decompression,
+      verifier: deps.verifier,
+      leaderOf: (runtime, partition) => {
+        const isServed = !(runtime.deleted || deps.scope.stopped)
+        return (
+          (isServed ? runtime.leaderOf(partition) : undefined) ??
+          this.routingError(runtime, partition)
+        )
+      },
+      commit: () => {
+        if (!deps.scope.stopped) deps.context.store.commit()
+      },
     })
   }
 
@@ -71,49 +80,7 @@ export class LocalPartitions {
       sink.refused(slot, error.code, error.message, redirectIn(error))
       return
     }
-    if (this.checker.applies(runtime.topic, request)) this.produceChecked(runtime, request)
-    else this.append(runtime, leader, request)
-  }
-
-  private append(runtime: TopicRuntime, leader: RangeLeader, request: ProduceRequest): void {
-    const { batch, partition, sink, slot } = request
-    if (batch.length < BATCH_HEADER_BYTES || !isTransactional(batch)) return leader.produce(request)
-    // Markers do not pass through here, so a transaction that is already open can still end.
-    if (runtime.topic.policy.transactions === 'disabled') {
-      const message = `the topic ${runtime.topic.name} refuses transactional writes: its policy has transactions=disabled`
-      return sink.refused(slot, 'TRANSACTIONS_DISABLED', message)
-    }
-    // A damaged batch must not add its partition to a transaction.
-    const fault = batchFault(batch, batchBytesMax(runtime.topic.policy))
-    if (fault !== undefined) return sink.refused(slot, fault.code, fault.message)
-    this.deps.verifier.admit(leader, request, (refusal) => {
-      if (refusal !== undefined) return sink.refused(slot, refusal.code, refusal.message)
-      // A commit must not include a batch that a fail-over can lose.
-      this.leaderAfterWait(runtime, partition, request)?.produce({ ...request, acks: ACKS_ALL })
-    })
-  }
-
-  /** Leadership may have moved. The request is then refused. */
-  private leaderAfterWait(
-    runtime: TopicRuntime,
-    partition: number,
-    { sink, slot }: ProduceRequest,
-  ): RangeLeader | undefined {
-    const leader =
-      runtime.deleted || this.deps.scope.stopped ? undefined : runtime.leaderOf(partition)
-    if (leader !== undefined) return leader
-    const error = this.routingError(runtime, partition)
-    sink.refused(slot, error.code, error.message, redirectIn(error))
-    return undefined
-  }
-
-  private produceChecked(runtime: TopicRuntime, request: ProduceRequest): void {
-    const { partition, sink, slot } = request
-    this.checker.check(runtime.topic, request, (fault) => {
-      if (fault !== undefined) return sink.refused(slot, fault.code, fault.message)
-      const leader = this.leaderAfterWait(runtime, partition, request)
-      if (leader !== undefined) this.append(runtime, leader, request)
-    })
+    this.admission.admit(runtime, leader, request)
   }
 
   /** See RecordsApi.producers. */

@@ -1,22 +1,16 @@
 // Before a transaction's first batch in a partition, asks its coordinator whether the partition belongs
-// to it. The producer's later batches wait behind that batch. Other producers do not.
+// to it. The batch waits for the answer in `service/admission.ts`.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
-import { producerEpoch, producerId } from '../../model/batch/header.ts'
+import { producerId } from '../../model/batch/header.ts'
 import type { TopicPartition } from '../../model/group/offsets.ts'
-import { MIB } from '../../model/topic/policy.ts'
 import {
   TRANSACTION_PARTITIONS_MAX,
   type TransactionalProducer,
 } from '../../model/transaction/types.ts'
 import { toEastGuardError } from '../common/errors.ts'
-import type { ProduceRequest } from '../common/sinks.ts'
 import type { RangeLeader } from '../range/leader.ts'
 import type { CoordinatorCalls } from './coordinator-calls.ts'
-
-const QUEUED_BYTES_MAX = 64 * MIB
-/** The memory of a waiting batch, apart from its bytes. */
-const OVERHEAD_BYTES = 1024
 
 const REFUSALS = new Set<ErrorCode>([
   'PRODUCER_FENCED',
@@ -27,8 +21,6 @@ const REFUSALS = new Set<ErrorCode>([
   'INVALID_ARGUMENT',
 ])
 
-type Refusal = EastGuardError | undefined
-
 /** The partitions that one turn asks about, in one call. */
 interface Join {
   readonly partitions: TopicPartition[]
@@ -38,52 +30,14 @@ interface Join {
 interface Dependencies {
   readonly coordinators: Pick<CoordinatorCalls, 'join'>
   readonly transactionalLeaders: Set<RangeLeader>
-  /** Starts a group commit. */
-  commit(): void
 }
 
 export class BatchVerifier {
   private readonly deps: Dependencies
-  /** The last waiting batch of each partition and producer. */
-  private readonly tails = new Map<string, Promise<Refusal>>()
   private readonly joins = new Map<string, Join>()
-  private queuedBytes = 0
 
   constructor(deps: Dependencies) {
     this.deps = deps
-  }
-
-  /** Calls `done` in the order of the producer's batches, at once if nothing needs to be asked. */
-  admit(leader: RangeLeader, request: ProduceRequest, done: (refusal: Refusal) => void): void {
-    const { partition, batch, transaction } = request
-    const [id, epoch] = [producerId(batch), producerEpoch(batch)]
-    if (transaction === undefined || id < 0 || epoch < 0) {
-      const message = 'a transactional batch needs a transactional id, a producer id and an epoch'
-      return done(new EastGuardError('UNSUPPORTED_BATCH', message))
-    }
-    const { transactionalId, addsPartition } = transaction
-    const key = `${leader.replica.topic.topicId}/${partition}/${id}/${epoch}/${transactionalId}`
-    const previous = this.tails.get(key)
-    if (previous === undefined && leader.transactions.covers(request)) return done(undefined)
-    if (this.queuedBytes >= QUEUED_BYTES_MAX)
-      return done(new EastGuardError('TOO_MANY_REQUESTS', "the broker's produce queue is full"))
-    const bytes = batch.length + OVERHEAD_BYTES
-    this.queuedBytes += bytes
-    const producer = { transactionalId, producerId: id, epoch }
-    const verified =
-      previous ??
-      this.verify(leader, partition, producer, addsPartition).then(
-        () => undefined,
-        toEastGuardError,
-      )
-    const tail = verified.then((refusal) => {
-      this.queuedBytes -= bytes
-      if (this.tails.get(key) === tail) this.tails.delete(key)
-      done(refusal)
-      this.deps.commit()
-      return refusal
-    })
-    this.tails.set(key, tail)
   }
 
   /** Rejects with the coordinator's refusal, or with CONCURRENT_TRANSACTIONS if it has no answer. */
