@@ -282,10 +282,10 @@ export class ShardedLog implements MetadataLog {
   }
 
   /**
-   * Resolves when every shard has caught up with its leader. With `mayDefer`, it also resolves when
-   * some shards have and the others still have no quorum; those are then `deferred`.
+   * Resolves when every shard has caught up with its leader. It also resolves when some shards have,
+   * and `mayDefer` accepts each of those that still have no quorum; those are then `deferred`.
    */
-  async catchUpAll(mayDefer: boolean = false): Promise<void> {
+  async catchUpAll(mayDefer: (shard: number) => boolean = () => false): Promise<void> {
     let waiting = Array.from({ length: this.shardCount }, (_, shard) => shard)
     for (let round = 0, partialRounds = 0; ; round++) {
       const failures = await Promise.all(waiting.map((shard) => this.tryCatchUp(shard)))
@@ -295,7 +295,8 @@ export class ShardedLog implements MetadataLog {
       if (round === 0)
         this.log.warn(`waiting for metadata: ${failure.message}`, { hint: failure.hint })
       if (waiting.length < this.shardCount) partialRounds++
-      if (mayDefer && partialRounds >= ROUNDS_BEFORE_DEFERRING) return this.defer(waiting)
+      if (partialRounds >= ROUNDS_BEFORE_DEFERRING && waiting.every(mayDefer))
+        return this.defer(waiting)
     }
   }
 

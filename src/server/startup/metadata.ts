@@ -274,7 +274,9 @@ export async function joinMetadata(options: MetadataOptions, log: ShardedLog): P
   const { featureLevel } = options.settings.capabilities ?? CAPABILITIES
   checkFeatureLevel(log, featureLevel)
   reportFeatureLevel(options.ports.metrics, log, featureLevel)
-  await (isForRecovery(options) ? log.startForRecovery() : log.catchUpAll(true))
+  // A new broker must register in shard 0 before it is ready, or no command could name it.
+  const mayDefer = (shard: number): boolean => shard !== CLUSTER_SHARD || options.dataDir.hasServed
+  await (isForRecovery(options) ? log.startForRecovery() : log.catchUpAll(mayDefer))
   const join = async (): Promise<void> => {
     await storeBans(options, log)
     await register(options, log)

@@ -91,6 +91,8 @@ export interface DataDir extends StartMemory {
   readonly starts: Starts
   /** Whether this boot initialised the directory. */
   readonly fresh: boolean
+  /** Whether an earlier boot came as far as opening the WAL. */
+  readonly hasServed: boolean
   /** Written into the file headers of the journal and the WAL. */
   readonly identity: LogIdentity
   /** Durably records the node's cluster, which never changes afterwards. */
@@ -291,6 +293,7 @@ function opened(
     bootCount,
     starts,
     fresh,
+    hasServed: record.walBoots > 0,
     identity: { nodeIdBytes: fromHex(record.nodeId), bootCount },
     saveCluster: async (joined) => {
       assert(cluster === undefined, 'a node belongs to one cluster')

@@ -83,3 +83,29 @@ for (const lostShard of [0, 5]) {
     })
   })
 }
+
+test('a new broker is not ready until it has registered in shard 0, even after a restart [long]', () => {
+  const settings = { metadataShards: SHARDS, membership: membershipOf([0, 1, 2, 3, 4], 600_000) }
+  return simulate({ brokers: 6, warmUpMs: 20_000, settings }, async (cluster) => {
+    const voters = cluster.broker().shards.copies.of(0).current.members?.voters ?? []
+    const stopped = cluster.machines.filter(({ broker }) => voters.includes(broker.nodeId)).slice(1)
+    const joining =
+      cluster.machines.findLast((one) => !voters.includes(one.broker.nodeId)) ?? assert.fail()
+    for (const machine of [...stopped, joining]) machine.kill()
+    joining.wipe()
+    let isReady = false
+    const start = () =>
+      joining.startOnce().then(
+        () => (isReady = true),
+        () => {},
+      )
+    void start()
+    await cluster.sleep(20_000)
+    joining.kill()
+    const started = start()
+    await cluster.sleep(20_000)
+    assert.equal(isReady, false)
+    await Promise.all([started, ...stopped.map((machine) => machine.startOnce())])
+    await cluster.admin.setBrokerRole(joining.broker.nodeId, 'draining')
+  })
+})

@@ -256,8 +256,7 @@ export class ZonesRun extends ScenarioRun<ZonesPlan> {
   }
 
   private waitFor(what: string, obstacle: () => Promise<string | undefined>): Promise<void> {
-    const onError = (error: unknown): string =>
-      expected(error, exempt('ready-before-registered', 'UNKNOWN_BROKER')).message
+    const onError = (error: unknown): string => expected(error).message
     return untilNone(this, what, () => obstacle().catch(onError), WAIT_MS)
   }
 }
