@@ -180,7 +180,7 @@ export class EastGuardClient implements Client {
    * an abort. A call that succeeds has waited for that, unless its time-out was too short.
    */
   changesSettled(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
-    return this.cluster.changesSettled(options.signal)
+    return this.cluster.unanswered.allSettled(options.signal)
   }
 
   close(options?: CloseOptions): Promise<void> {

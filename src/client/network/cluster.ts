@@ -6,7 +6,6 @@ import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { aborted, Backoff, type Deadline, remainingMs, sleep, within } from '../../base/timing.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
-import { CHANGE_MS_MAX } from '../../model/limits.ts'
 import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
 import { redirectIn } from '../../model/topic/redirect.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -31,6 +30,7 @@ import {
   SECOND_CONNECTION_RETRY_MS,
   SEED_HELLO_MS,
 } from './timings.ts'
+import { changeOf, UnansweredChanges } from './unanswered-changes.ts'
 
 const GROUP_OPERATIONS: ReadonlySet<number> = new Set([
   OPERATION.GROUP_PUBLISH,
@@ -108,6 +108,7 @@ export class Cluster {
   readonly ports: ClientPorts
   readonly settings: ClusterSettings
   readonly callOptions: CallOptionsReader
+  readonly unanswered: UnansweredChanges
   private readonly seedCheck: SeedCheck
   /** From the latest topic lookup. */
   private membership: DescribeClusterResponse | undefined
@@ -122,10 +123,6 @@ export class Cluster {
   private discovered: readonly Address[] = []
   private seed = 0
   private leftSeedAtMs = Number.NEGATIVE_INFINITY
-  /** Until then, an attempt at a change that got no answer can still take effect. */
-  private settledMs = 0
-  /** The calls of `changesSettled` that are waiting. */
-  private readonly settling = new Set<() => void>()
   private keepsProcessAlive = false
   private closed = false
 
@@ -133,6 +130,7 @@ export class Cluster {
     this.ports = ports
     this.settings = settings
     this.callOptions = new CallOptionsReader(ports.log)
+    this.unanswered = new UnansweredChanges(ports.clock)
     this.seedCheck = new SeedCheck(settings.seeds, ports, settings)
     this.batcher = new LookupBatcher(ports.clock, (batch) => this.load(batch, true))
   }
@@ -248,9 +246,13 @@ export class Cluster {
     let to = address
     const failed = new FailedAttempts(message.operation)
     let mismatches = 0
-    const isOrdered = ORDERED_CHANGES.has(message.operation)
+    const change = ORDERED_CHANGES.has(message.operation)
+      ? changeOf(message.operation, request)
+      : undefined
+    const isOrdered = change !== undefined
+    if (isOrdered) await this.unanswered.awaitTurn(what, change, deadline)
     const settle = (): Promise<void> =>
-      this.changesSettled(deadline.signal, deadline.atMs - AFTER_CHANGE_MS)
+      this.unanswered.silentSettled(deadline.signal, deadline.atMs - AFTER_CHANGE_MS)
     for (let limitMs = deadline.firstAttemptMs ?? Infinity; ; limitMs *= 2) {
       if (deadline.signal?.aborted === true) throw aborted(deadline.signal, what)
       const sentMs = clock.monotonic()
@@ -272,10 +274,9 @@ export class Cluster {
       } catch (error) {
         if (!(error instanceof EastGuardError)) throw error
         const wasSilent = clock.monotonic() - sentMs >= BROKER_ATTEMPT_MS && isSilence(error)
-        if (isOrdered && wasSilent) {
-          this.settledMs = Math.max(this.settledMs, sentMs + CHANGE_MS_MAX)
-          connection.hasAbandonedChange = true
-        }
+        if (isOrdered && (wasSilent || mayHaveArrived(error, connection)))
+          this.unanswered.add(change, sentMs, wasSilent)
+        if (isOrdered && wasSilent) connection.hasAbandonedChange = true
         // A refusal can count as success, as UNKNOWN_TOPIC does for a deletion.
         if (isOrdered && !error.retriable) await settle()
         // One broker may have been wiped while the others still form this client's cluster.
@@ -295,20 +296,6 @@ export class Cluster {
         await sleep(clock, restMs, deadline.signal)
       }
     }
-  }
-
-  /** Resolves once no unanswered attempt at a change can take effect, at `limitMs`, or on an abort or close. */
-  async changesSettled(signal?: AbortSignal, limitMs: number = Infinity): Promise<void> {
-    const { clock } = this.ports
-    const atMs = Math.min(this.settledMs, limitMs)
-    if (atMs <= clock.monotonic() || this.closed) return
-    let end!: () => void
-    const closed = new Promise<void>((resolve) => {
-      end = resolve
-    })
-    this.settling.add(end)
-    await within(clock, { atMs, signal }, 'a pause', closed).catch(() => {})
-    this.settling.delete(end)
   }
 
   /**
@@ -424,7 +411,7 @@ export class Cluster {
 
   close(): void {
     this.closed = true
-    for (const end of this.settling) end()
+    this.unanswered.close()
     this.seedCheck.close()
     for (const connection of this.allConnections) connection.close()
     this.batcher.close()
@@ -623,6 +610,13 @@ class BrokerConnections {
 /** A broker that knows no shard's leader may be the only one that has lost them. */
 function mayBeCutOff({ shards, shardsLed }: DescribeClusterResponse): boolean {
   return shards > 0 && shardsLed === 0
+}
+
+/** Whether the broker may have received a request that it has not answered. */
+function mayHaveArrived(error: EastGuardError, { ready }: BrokerConnection): boolean {
+  return (
+    error.code === 'CONNECTION_LOST' || (ready && (error.code === 'ABORTED' || isSilence(error)))
+  )
 }
 
 /** A broker's own TIMEOUT names a shard, and it has stopped proposing by then. */

@@ -80,8 +80,8 @@ export const EXEMPTIONS = {
     'A read of the only replica may fail if its disk reports an error meanwhile.',
   'unknown-outcome':
     'A request that failed with an unknown outcome may have taken effect or not (reference/edge-cases.md).',
-  'late-admin-request':
-    'After an admin call that failed or reached its time-out, an attempt may take effect for another 17 s, and so after later calls (reference/edge-cases.md).',
+  'late-request-of-another-client':
+    'After an admin call that failed or reached its time-out, an attempt may take effect for another 17 s, and so after the calls of another client (reference/sdk.md#administration).',
   'repeated-deletion':
     'A deletion whose answer was lost gives UNKNOWN_TOPIC when it is repeated (reference/native-protocol.md).',
   'overtaken-policy-change':
@@ -112,8 +112,6 @@ export const EXEMPTIONS = {
   'backup-loses-its-broker': 'A backup fails if the broker that takes it stops.',
   'recovery-refused':
     'A recovery is refused while a survivor is down or another is running (operate/disaster.md#recover-from-a-lost-majority).',
-  'ready-before-registered':
-    'A new broker is ready before it has registered if shard 0 has no leader, and is unknown until then.',
   'broker-exits-after-disk-error':
     'A broker stops when its disk reports an error, and is started again.',
   'stale-disk-is-refused':

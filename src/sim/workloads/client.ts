@@ -74,7 +74,7 @@ export function ignoreTransient(error: unknown): undefined {
   return undefined
 }
 
-/** Tracks the admin calls to one object, to tell when an abandoned attempt may undo a later call. */
+/** Tracks the admin calls to one object, to tell when an abandoned attempt may undo the call of another client. */
 export class AdminCalls {
   private readonly context: Context
   private readonly timeoutMs: number
@@ -87,7 +87,7 @@ export class AdminCalls {
 
   /** Whether an attempt of an earlier call may still take effect. */
   get isUncertain(): boolean {
-    return this.context.nowMs() < this.uncertainUntilMs && exempt('late-admin-request')
+    return this.context.nowMs() < this.uncertainUntilMs && exempt('late-request-of-another-client')
   }
 
   /** A call that succeeds before its time-out leaves no attempt behind. */

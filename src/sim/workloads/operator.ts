@@ -11,7 +11,6 @@ import { describeCluster } from '../../wire/native/cluster.ts'
 import type { Context } from '../context.ts'
 import type { ProcessPorts } from '../process.ts'
 import { brokerHost, CLIENT_PORT } from '../settings.ts'
-import { AdminCalls } from './client.ts'
 
 const TIMEOUT_MS = 3000
 const CHECK_EVERY_MS = 3000
@@ -33,9 +32,6 @@ export class Operator {
   private readonly direct: Cluster
   private readonly numbers = new Map<NodeId, number>()
   private readonly owners = new Map<number, NodeId>()
-  private readonly calls: AdminCalls
-  /** The nodes whose role a late attempt may have overwritten. */
-  private readonly uncertain = new Set<NodeId>()
   private polls = 0
   private last: Promise<void> = Promise.resolve()
 
@@ -44,7 +40,6 @@ export class Operator {
     const ports = cluster.clientPorts('operator')
     this.context = context
     this.ports = ports
-    this.calls = new AdminCalls(context, TIMEOUT_MS)
     const settings = {
       clientName: 'operator',
       connectTimeoutMs: 300,
@@ -74,13 +69,9 @@ export class Operator {
 
   private async retryRole(node: NodeId, role: NodeRole): Promise<void> {
     const { ports, context } = this
-    if (this.calls.isUncertain) this.uncertain.add(node)
-    else this.uncertain.delete(node)
     for (;;) {
       try {
-        await this.calls.run(() =>
-          this.client.admin().setBrokerRole(node, role, { timeoutMs: TIMEOUT_MS }),
-        )
+        await this.client.admin().setBrokerRole(node, role, { timeoutMs: TIMEOUT_MS })
         this.roles.set(node, role)
         context.trace(`operator: ${node} is ${role}`)
         break
@@ -94,22 +85,12 @@ export class Operator {
     this.pending--
   }
 
-  /** Reapplies a role that was overwritten by an earlier, timed-out request. */
-  private repeat({ nodeId, role }: BrokerView): void {
-    const wanted = this.roles.get(nodeId)
-    if (this.pending > 0 || wanted === undefined || wanted === role) return
-    if (this.uncertain.has(nodeId)) void this.setRole(nodeId, wanted)
-  }
-
   /** Fetches one broker's cluster description. Undefined if the request fails. */
   async describe(broker: number): Promise<Described | undefined> {
     const address = { host: brokerHost(broker), port: CLIENT_PORT }
     try {
       const described = await this.direct.at(address).request(describeCluster, {}, TIMEOUT_MS)
-      for (const other of described.brokers) {
-        this.checkNumber(other)
-        this.repeat(other)
-      }
+      for (const other of described.brokers) this.checkNumber(other)
       return described
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error

@@ -13,7 +13,7 @@ import { alterTopic } from '../../../src/wire/native/topics.ts'
 import { simulate } from '../../support/simulate.ts'
 
 interface Change {
-  readonly first: (admin: Admin) => Promise<unknown>
+  readonly first: (admin: Admin, options?: { timeoutMs: number }) => Promise<unknown>
   readonly second: (admin: Admin) => Promise<unknown>
   readonly state: (admin: Admin) => Promise<unknown>
 }
@@ -22,22 +22,22 @@ const names = (admin: Admin) => admin.listTopics()
 
 const CHANGES: Readonly<Record<string, Change>> = {
   'a purge by retention': {
-    first: (admin) => admin.alterTopic('t', { retentionMs: 1000 }),
+    first: (admin, options) => admin.alterTopic('t', { retentionMs: 1000 }, options),
     second: (admin) => admin.alterTopic('t', { retentionMs: -1 }),
     state: async (admin) => (await admin.describeTopic('t')).policy.retentionMs,
   },
   'the deletion of a topic': {
-    first: (admin) => admin.deleteTopic('t'),
+    first: (admin, options) => admin.deleteTopic('t', options),
     second: (admin) => admin.createTopic('t'),
     state: names,
   },
   'the deletion of a missing topic': {
-    first: (admin) => admin.deleteTopic('u'),
+    first: (admin, options) => admin.deleteTopic('u', options),
     second: (admin) => admin.createTopic('u'),
     state: names,
   },
   'the creation of a topic': {
-    first: (admin) => admin.createTopic('u'),
+    first: (admin, options) => admin.createTopic('u', options),
     second: (admin) => admin.deleteTopic('u'),
     state: names,
   },
@@ -57,6 +57,9 @@ for (const [change, { first, second, state }] of Object.entries(CHANGES)) {
           cluster.world.network.change('far', host, { latencyMs: [20, 20] })
         cluster.machine(2).pause(pauseMs, false)
         await first(admin)
+        // Its time-out ends before the unanswered attempt does, so the client cannot promise success.
+        await assert.rejects(second(admin), { code: 'TIMEOUT', message: /nothing was changed/ })
+        await cluster.sleep(6000)
         await second(admin)
         const expected = await state(admin)
         await cluster.sleep(pauseMs)
@@ -128,4 +131,37 @@ test('closing a client ends its wait for an unanswered attempt', () =>
     const closedMs = cluster.now
     await Promise.all([client.changesSettled(), client.close()])
     assert.ok(cluster.now - closedMs < 1000)
+  }))
+
+for (const [change, { first, second, state }] of Object.entries(CHANGES)) {
+  test(`${change} that timed out does not undo the client's next change`, () =>
+    simulate({ warmUpMs: 4000, settings: { metadataShards: 1 } }, async (cluster) => {
+      const seeds = cluster.machines.map(({ host }) => host).reverse()
+      const admin = cluster.connect({ seeds }, cluster.clientPorts('far')).admin()
+      await admin.createTopic('t', { policy: { retentionMs: -1 } })
+      cluster.machine(2).pause(4500, false)
+      await assert.rejects(first(admin, { timeoutMs: 500 }), { code: 'TIMEOUT' })
+      await first(admin).catch(() => {})
+      await second(admin)
+      const wanted = await state(admin)
+      await cluster.sleep(20_000)
+      assert.deepEqual(await state(admin), wanted)
+    }))
+}
+
+test('after an unanswered change, only a change that it could undo is held back', () =>
+  simulate({ warmUpMs: 4000, settings: { metadataShards: 1 } }, async (cluster) => {
+    const seeds = cluster.machines.map(({ host }) => host).reverse()
+    const admin = cluster.connect({ seeds }).admin()
+    const brief = { timeoutMs: 2000 }
+    await admin.createTopic('t')
+    cluster.machine(2).pause(30_000, false)
+    await assert.rejects(admin.deleteTopic('t', brief), { code: 'TIMEOUT' })
+    await admin.deleteTopic('t', brief)
+    await admin.createTopic('u', brief)
+    await assert.rejects(admin.createTopic('t', brief), {
+      code: 'TIMEOUT',
+      message: /earlier change .* could undo it for another 1\d s; nothing was changed/,
+    })
+    assert.deepEqual(await admin.listTopics(), ['u'])
   }))

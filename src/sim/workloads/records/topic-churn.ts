@@ -6,7 +6,7 @@ import { exempt } from '../../checkers/exemptions.ts'
 import type { RecordChecker } from '../../checkers/records.ts'
 import type { Context } from '../../context.ts'
 import type { Machine } from '../../machine.ts'
-import { AdminCalls, CLIENT_TIMEOUT_MS, codeOf, connectClient, rejectionOf } from '../client.ts'
+import { CLIENT_TIMEOUT_MS, codeOf, connectClient, rejectionOf } from '../client.ts'
 import { NEVER_FOR_READS, readToEnd } from './reader.ts'
 
 const NAME = 'passing'
@@ -30,14 +30,12 @@ export class TopicChurn {
   private readonly number: number
   private readonly client: EastGuardClient
   private readonly ids: string[] = []
-  private readonly deletions: AdminCalls
   private incarnations = 0
 
   constructor(context: Context, checker: RecordChecker, number: number) {
     this.context = context
     this.checker = checker
     this.number = number
-    this.deletions = new AdminCalls(context)
     this.client = connectClient(context, CHURN_HOST)
   }
 
@@ -49,21 +47,18 @@ export class TopicChurn {
   private async useOnce(untilMs: number): Promise<void> {
     const log = `${NAME}#${++this.incarnations}`
     const admin = this.client.admin()
-    const mayBeDeleted = this.deletions.isUncertain
     const created = await this.retryUntil('create', untilMs, async () => {
       const { topicId } = await admin.createTopic(NAME, { policy: POLICY, ifNotExists: true })
       return topicId
     })
     if (created === undefined) return
     await this.write(log)
-    await this.read(log, mayBeDeleted)
+    await this.read(log)
     await this.context.sleep(REST_MS)
     const gone = await this.retryUntil('delete', untilMs, async () => {
-      await this.deletions
-        .run(() => admin.deleteTopic(NAME))
-        .catch((error: unknown) => {
-          if (!(codeOf(error) === 'UNKNOWN_TOPIC' && exempt('repeated-deletion'))) throw error
-        })
+      await admin.deleteTopic(NAME).catch((error: unknown) => {
+        if (!(codeOf(error) === 'UNKNOWN_TOPIC' && exempt('repeated-deletion'))) throw error
+      })
       return created
     })
     if (gone !== undefined) this.ids.push(created)
@@ -85,13 +80,11 @@ export class TopicChurn {
     await producer.close()
   }
 
-  private async read(log: string, mayBeDeleted: boolean): Promise<void> {
+  private async read(log: string): Promise<void> {
     try {
       await readToEnd(this.client, this.checker, { topic: NAME, log, timeoutMs: CLIENT_TIMEOUT_MS })
     } catch (error) {
-      const code = codeOf(error)
-      const isDeletedLate = code === 'UNKNOWN_TOPIC' && mayBeDeleted
-      if (NEVER_FOR_READS.has(code) && !isDeletedLate) throw error
+      if (NEVER_FOR_READS.has(codeOf(error))) throw error
     }
   }
 

@@ -7,7 +7,7 @@ import { INCREMENTAL_ALTER_CONFIGS } from '../../../wire/kafka/messages/incremen
 import { exempt } from '../../checkers/exemptions.ts'
 import type { Cleanup, TopicHistory } from '../../checkers/topic-history.ts'
 import type { Machine } from '../../machine.ts'
-import { AdminCalls, expected, retry } from '../client.ts'
+import { expected, retry } from '../client.ts'
 import { answerOf, KafkaClient } from '../kafka-client.ts'
 import type { Step, TopicStep } from '../plan.ts'
 import type { CombinedContext } from '../workload.ts'
@@ -21,15 +21,11 @@ export class TopicAdmin implements Workload {
   private readonly admin: Admin
   private readonly topic: TopicHistory
   private changes: Promise<void> = Promise.resolve()
-  private readonly calls: AdminCalls
-  /** The policy versions that a late attempt may have put into effect again. */
-  private readonly delayed = new Set<unknown>()
 
   constructor(context: CombinedContext, admin: Admin, topic: TopicHistory) {
     this.context = context
     this.admin = admin
     this.topic = topic
-    this.calls = new AdminCalls(context)
   }
 
   take(step: Step): void {
@@ -40,14 +36,6 @@ export class TopicAdmin implements Workload {
 
   recover(): Promise<void> {
     return this.changes
-  }
-
-  async stop(): Promise<void> {
-    if (this.delayed.size === 0) return
-    await this.context.cluster.until(() => !this.calls.isUncertain)
-    this.delayed.clear()
-    const { cleanupPolicy, retentionMs } = this.topic.policy
-    await this.alter({ cleanupPolicy, retentionMs })
   }
 
   async pending(): Promise<undefined> {
@@ -84,14 +72,9 @@ export class TopicAdmin implements Workload {
     const version = { policy, requestedMs: context.nowMs(), replacedMs: Infinity }
     const earlier = [...topic.policies]
     topic.policies.push(version)
-    const replaced = earlier.filter(({ replacedMs }) => replacedMs === Infinity)
-    if (!this.calls.isUncertain) this.delayed.clear()
-    else for (const other of replaced) this.delayed.add(other)
-    await retry(context, () => this.calls.run(() => admin.alterTopic(topic.plan.name, to)))
+    await retry(context, () => admin.alterTopic(topic.plan.name, to))
     const nowMs = context.nowMs()
-    for (const other of earlier) {
-      if (!this.delayed.has(other)) other.replacedMs = Math.min(other.replacedMs, nowMs)
-    }
+    for (const other of earlier) other.replacedMs = Math.min(other.replacedMs, nowMs)
     context.count('policy changes')
   }
 
