@@ -56,7 +56,6 @@ export {
   ACKS_LEADER,
   ACKS_NONE,
   KEY_HASH_MAX,
-  ORDERED_LEASE_WAIT_MS,
   type ProduceSink,
   type TransactionalWrite,
   type Watcher,
@@ -72,7 +71,7 @@ export {
 export type { Charge } from './memory/pool.ts'
 export * from './memory/request-cost.ts'
 export type { TopicRef } from './metadata/topic-lookup.ts'
-export { STALE_METADATA_MS } from './range/leadership-terms.ts'
+export { ORDERED_LEASE_WAIT_MS, STALE_METADATA_MS } from './range/timings.ts'
 export { endOf, hasTransactions } from './read/committed.ts'
 export type { FetchedPartition, FetchPart } from './read/fetch.ts'
 export type { PartitionReader } from './read/partition-reader.ts'

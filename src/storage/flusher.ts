@@ -38,6 +38,7 @@ import { resumeTruncation } from './segment/truncation.ts'
 import type { OpenSegment, SegmentEngine, SegmentEnv, StoredSegment } from './segment/types.ts'
 import { TopicDeleted } from './segment/writer.ts'
 import { Segment } from './segment-log.ts'
+import { FLUSH_RETRY_MS_MAX, FLUSH_RETRY_MS_MIN } from './timings.ts'
 import type { SegmentListener } from './types.ts'
 
 const JOBS_MAX = 2
@@ -59,8 +60,6 @@ const DIRTY_PER_TICK = 512
  */
 const WAL_FILES_USUAL = 3
 const FEW_DIRTY = 16
-const RETRY_MS_MIN = 500
-const RETRY_MS_MAX = 30_000
 
 /** What a flush job writes: only full blocks, or everything. */
 type FlushLevel = 'blocks' | 'all'
@@ -445,7 +444,7 @@ class Flusher implements SegmentEngine, FlushRequests<Segment> {
 
   private backOff(segment: Segment): void {
     const before = this.backoffs.get(segment)?.ms ?? 0
-    const ms = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, 2 * before))
+    const ms = Math.min(FLUSH_RETRY_MS_MAX, Math.max(FLUSH_RETRY_MS_MIN, 2 * before))
     this.backoffs.set(segment, { until: this.env.clock.monotonic() + ms, ms })
   }
 
@@ -460,7 +459,7 @@ class Flusher implements SegmentEngine, FlushRequests<Segment> {
 
   private get tickMs(): number {
     const ms = Math.max(5, Math.floor(this.env.options.flushAgeMs / 4))
-    return Math.min(ms, RETRY_MS_MIN)
+    return Math.min(ms, FLUSH_RETRY_MS_MIN)
   }
 
   private schedule(): void {

@@ -49,6 +49,7 @@ import { StagedLog } from './staging/log.ts'
 import { listStaged } from './staging/staged.ts'
 import { StagedStates } from './staging/states.ts'
 import { StagedTails } from './staging/tails.ts'
+import { SPACE_POLL_MS } from './timings.ts'
 import { Trash } from './trash.ts'
 import type {
   AppendCapacity,
@@ -71,7 +72,6 @@ import { type LogIdentity, WAL_DIR } from './wal/types.ts'
 const WHOLE_RANGE = -1
 /** System topics may exceed the unflushed limit, so that producers do not hold up consumer groups. */
 const SYSTEM_EXTRA_SHARE = 1 / 16
-const SPACE_POLL_MS = 1000
 /** Non-fatal faults: space can be freed, and a concurrent deletion can remove files. */
 const TRANSIENT_FAULTS: ReadonlySet<DiskFault> = new Set<DiskFault>(['full', 'not-found'])
 

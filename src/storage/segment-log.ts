@@ -29,11 +29,9 @@ import { SegmentReads } from './segment/reads.ts'
 import type { StoredSegment } from './segment/types.ts'
 import { FileVerifier } from './segment/verifier.ts'
 import { type PendingTruncation, SegmentWriter, truncateSegment } from './segment/writer.ts'
+import { STALLED_SEGMENT_MS } from './timings.ts'
 import type { SegmentListener, SegmentLog, Throttle } from './types.ts'
 import { KIND_FENCE, KIND_SEAL } from './wal/types.ts'
-
-/** A segment is stalled if its pending entries stay uncommitted this long. That can last days. */
-const STALLED_MS = 5000
 
 export class Segment implements StoredSegment {
   readonly key: SegmentKey
@@ -170,7 +168,7 @@ export class Segment implements StoredSegment {
     else if (this.oldestOpen !== highWatermark) {
       this.oldestOpen = highWatermark
       this.openSinceMs = nowMs
-    } else if (nowMs - this.openSinceMs >= STALLED_MS) {
+    } else if (nowMs - this.openSinceMs >= STALLED_SEGMENT_MS) {
       this.stalled = true
       this.mayFlush(durableEnd)
     }

@@ -64,7 +64,7 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'an earlier wait for the network counts for a later refresh',
     file: `${ORDERED}/drain-barrier.js`,
-    find: 'startMs - usedMs < CONSECUTIVE_MS',
+    find: 'startMs - usedMs < CONSECUTIVE_DRAIN_MS',
     replace: 'true',
     judge: { file: LATE_TESTS, test: 'in a later refresh' },
   },

@@ -5,11 +5,11 @@ import { readFileSync } from 'node:fs'
 import { parse } from 'yaml'
 import {
   LAG_MIN,
-  MARGIN_REDUCED_MS,
   QUEUE_DEPTH_MIN,
   REPAIR_STALLED_SECONDS,
   RULES,
 } from '../../src/broker/monitoring/rules.ts'
+import { MARGIN_REDUCED_MS } from '../../src/broker/monitoring/timings.ts'
 import { ID_FILL_ALERT_RATIO } from '../../src/broker/range/id-meter.ts'
 
 interface PrometheusRule {

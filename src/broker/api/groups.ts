@@ -15,6 +15,6 @@ import type { RequestContext } from './request-context.ts'
 export interface GroupsApi {
   /** Resolves after the commit. Rejects with UNKNOWN_MEMBER, INSTANCE_FENCED or GROUP_FULL. */
   publish(context: RequestContext, request: PublishRequest): Promise<PublishResult>
-  /** Resolves when the group is newer than `version`, or with no changes after WATCH_MS. */
+  /** Resolves when the group is newer than `version`, or with no changes after GROUP_WATCH_MS. */
   watch(context: RequestContext, request: WatchRequest): Promise<GroupUpdate>
 }

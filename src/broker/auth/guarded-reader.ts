@@ -10,9 +10,8 @@ import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Watcher } from '../common/sinks.ts'
 import type { PartitionReader } from '../read/partition-reader.ts'
 import type { LoginSession } from './sessions.ts'
+import { READER_RECHECK_MS } from './timings.ts'
 
-/** A throttled reader checks its grant and quota at least this often. */
-const RECHECK_MS = 1000
 const NOTHING_CHARGED = { fromOffset: 0, endOffset: 0, bytes: 0, rate: 0 }
 
 export class GuardedReader implements PartitionReader {
@@ -47,7 +46,7 @@ export class GuardedReader implements PartitionReader {
         ? read.then((entries) => this.charge(entries, rate))
         : this.charge(read, rate)
     }
-    this.throttledMs = Math.min(delayMs, RECHECK_MS)
+    this.throttledMs = Math.min(delayMs, READER_RECHECK_MS)
     // Callers use `committedEnd` after a read, which needs the high watermark.
     if (!wasThrottled) return Promise.resolve(this.reader.highWatermark()).then(() => [])
     return new Promise<void>((resolve) => this.afterThrottle(resolve)).then(() =>

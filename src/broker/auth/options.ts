@@ -11,6 +11,7 @@ import type { RequestContext } from '../api/request-context.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import { IN_CLUSTER_SHARD, type TopicRef } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import { USERS_CATCH_UP_MS } from './timings.ts'
 
 export interface OidcOptions extends JwtRules {
   /** Part of the names of its users and roles. Absent for `oidc_issuer`. */
@@ -51,13 +52,11 @@ export interface AuthDependencies {
   defaultQuota(): Quota
 }
 
-const CATCH_UP_MS = 300
-
 /** Waits briefly for recent changes. Without a quorum, the local metadata decides. */
 export function catchUp(
   { metadata, ports }: AuthDependencies,
   ref: TopicRef = IN_CLUSTER_SHARD,
 ): Promise<void> {
   const barrier = Promise.allSettled([metadata.readBarrier(ref)])
-  return waitAtMost(ports.clock, CATCH_UP_MS, barrier)
+  return waitAtMost(ports.clock, USERS_CATCH_UP_MS, barrier)
 }

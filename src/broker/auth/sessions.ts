@@ -16,8 +16,7 @@ import { type Account, recordsOf } from './account.ts'
 import type { JwtLease } from './oidc/jwt-verifier.ts'
 import type { AuthDependencies } from './options.ts'
 import { ByteRate } from './rate-limit.ts'
-
-const SWEEP_MS = 1000
+import { SESSION_SWEEP_MS } from './timings.ts'
 
 interface SessionEvents {
   onRevoked(): void
@@ -115,7 +114,7 @@ export class LoginSessions {
 
   constructor(deps: AuthDependencies) {
     this.deps = deps
-    const schedule = { intervalMs: SWEEP_MS, repeatWhile: () => this.open.size > 0 }
+    const schedule = { intervalMs: SESSION_SWEEP_MS, repeatWhile: () => this.open.size > 0 }
     this.sweeper = new PeriodicTask(deps.scope, schedule, () => this.sweep())
   }
 

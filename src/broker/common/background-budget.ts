@@ -11,10 +11,7 @@ import { CATCH_UP_MIN_DEFAULT } from '../../model/cluster/config.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { StoreBudget } from '../../storage/types.ts'
-
-const SAMPLE_MS = 25
-/** A flush checks between its steps whether it has become urgent. */
-const FLUSH_WAIT_MS_MAX = 20
+import { FLUSH_WAIT_MS_MAX, LOOP_SAMPLE_MS } from './timings.ts'
 
 interface WaitingStep {
   readonly bytes: number
@@ -99,7 +96,7 @@ export class BackgroundBudget implements StoreBudget {
     const nowMs = this.clock.monotonic()
     this.core.beginWindow(nowMs)
     this.windowEndMs = nowMs + BUDGET_WINDOW_MS
-    this.sampler.runWithin(SAMPLE_MS)
+    this.sampler.runWithin(LOOP_SAMPLE_MS)
   }
 
   onWalSync(ms: number): void {
@@ -141,9 +138,9 @@ export class BackgroundBudget implements StoreBudget {
   private sample(lateMs: number): void {
     const nowMs = this.clock.monotonic()
     this.core.onLoopDelay(Math.max(0, lateMs))
-    if (nowMs < this.windowEndMs) return this.sampler.runWithin(SAMPLE_MS)
+    if (nowMs < this.windowEndMs) return this.sampler.runWithin(LOOP_SAMPLE_MS)
     this.windowEndMs = nowMs + BUDGET_WINDOW_MS
-    if (this.core.endWindow(nowMs)) this.sampler.runWithin(SAMPLE_MS)
+    if (this.core.endWindow(nowMs)) this.sampler.runWithin(LOOP_SAMPLE_MS)
     this.scheduleWake()
   }
 }

@@ -71,12 +71,6 @@ export interface ProduceSink {
   readonly isOrderedByArrival?: boolean
 }
 
-/**
- * How long a batch that is ordered by arrival and has no sequence waits for its leader's lease. The
- * leader may only be overloaded, and the client's retry would repeat or reorder the batch.
- */
-export const ORDERED_LEASE_WAIT_MS = 15_000
-
 /** Acknowledgement levels, as encoded in a native produce request. */
 export const ACKS_NONE = 0
 export const ACKS_LEADER = 1

@@ -18,21 +18,18 @@ import type { NodeId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Metrics } from '../../ports/metrics.ts'
+import {
+  CLOCK_GAP_MS_MIN,
+  CLOCK_READING_TTL_MS,
+  CLOCK_SLACK_MS,
+  SKEW_LOG_INTERVAL_MS,
+  SKEW_LOG_MS_MIN,
+} from './timings.ts'
 
-/** A peer's clock reading expires after this time, since the peer may be gone permanently. */
-const READING_TTL_MS = 600_000
 const DAY_MS = 86_400_000
-/** The minimum skew that is logged. Network delays and pauses can account for seconds. */
-const SKEW_LOG_MIN_MS = 60_000
-const SKEW_LOG_INTERVAL_MS = 3_600_000
-/** How far the clocks that record and check a time may differ. */
-const CLOCK_SLACK_MS = 60_000
 
 /** How much faster or slower than real time the monotonic clock may run. */
 const DRIFT_MAX = 0.05
-
-/** A shorter gap counts as an outage. */
-const GAP_MS_MIN = 3_600_000
 
 interface Reading {
   readonly wallMs: number
@@ -161,7 +158,7 @@ export class WallClocks {
     // The reading from start-up is in doubt, so it must not outvote a correction.
     this.own = [now, now]
     const timeMs = Math.floor(trusted.wallMs + now.atMs - trusted.atMs)
-    const isGap = Math.abs(now.wallMs - timeMs) >= GAP_MS_MIN
+    const isGap = Math.abs(now.wallMs - timeMs) >= CLOCK_GAP_MS_MIN
     if (isGap && now.atMs - sinceMs < limitMs && this.peerReadings.size === 0) return timeMs
     this.hold = undefined
     return undefined
@@ -206,7 +203,7 @@ export class WallClocks {
     if (heldMs !== undefined) return [Math.min(heldMs, now.wallMs)]
     if (now.atMs - this.own[0].atMs >= DAY_MS) this.own = [now, this.own[0]]
     for (const [node, { heard }] of this.peerReadings) {
-      if (now.atMs - heard.atMs >= READING_TTL_MS) this.peerReadings.delete(node)
+      if (now.atMs - heard.atMs >= CLOCK_READING_TTL_MS) this.peerReadings.delete(node)
     }
     const [, own] = this.own
     if (this.peerReadings.size === 0) return [Math.floor(own.wallMs + now.atMs - own.atMs)]
@@ -229,7 +226,7 @@ export class WallClocks {
   logSkew(): void {
     const offMs = this.skewMs()
     const { atMs } = this.read()
-    if (Math.abs(offMs) < SKEW_LOG_MIN_MS || atMs - this.loggedAtMs < SKEW_LOG_INTERVAL_MS) return
+    if (Math.abs(offMs) < SKEW_LOG_MS_MIN || atMs - this.loggedAtMs < SKEW_LOG_INTERVAL_MS) return
     this.loggedAtMs = atMs
     const clocksHeard = this.peerReadings.size
     this.ports.log.error(textOf(clocksHeard), {

@@ -29,7 +29,7 @@ import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { ChunkBuffer } from './chunk-buffer.ts'
 import { Job, type JobDeps } from './job.ts'
 import { lagDeadline } from './lag-deadline.ts'
-import { type CompactionRequest, IS_COMPACTING, REQUEST, STATUS_MS } from './methods.ts'
+import { type CompactionRequest, IS_COMPACTING, REQUEST } from './methods.ts'
 import { OnDemandWorker } from './on-demand-worker.ts'
 import {
   hasPendingWork,
@@ -43,10 +43,13 @@ import {
   totalBytes,
 } from './plan.ts'
 import { CompactionReplica } from './replica.ts'
+import {
+  COMPACTION_RETRY_AFTER_ALERT_MS,
+  COMPACTION_RETRY_MS,
+  COMPACTION_STATUS_MS,
+} from './timings.ts'
 
 const DEFAULTS = { memoryBytes: 4 * MIB }
-const RETRY_MS = 1000
-const RETRY_AFTER_ALERT_MS = 300_000
 /** Failures that need an operator. The others pass with a fail-over or a new plan. */
 const ALERTS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'STORAGE_FULL',
@@ -205,7 +208,7 @@ export class Compactor {
     const { dueInMs, missedInMs } = lagDeadline(topic, ranges, this.now())
     tracked.missedAtMs = clock.monotonic() + missedInMs
     if (dueInMs < this.options.retentionCheckMs)
-      tracked.lagTimer = this.deps.scope.after(dueInMs > 0 ? dueInMs : RETRY_MS, () =>
+      tracked.lagTimer = this.deps.scope.after(dueInMs > 0 ? dueInMs : COMPACTION_RETRY_MS, () =>
         this.checkSoon(topicId),
       )
     return dueInMs
@@ -281,7 +284,9 @@ export class Compactor {
     if (topic?.compaction === undefined) return
     for (const job of topic.compaction.jobs) {
       if (job.owner !== calls.nodeId && !this.leads(topic, job)) continue
-      if (await calls.call(job.owner, IS_COMPACTING, topicId, STATUS_MS).catch(() => false))
+      if (
+        await calls.call(job.owner, IS_COMPACTING, topicId, COMPACTION_STATUS_MS).catch(() => false)
+      )
         continue
       await metadata.propose({ kind: 'AbortCompaction', topicId, generation: job.generation })
     }
@@ -311,8 +316,11 @@ export class Compactor {
       else if (failures.get(firstPartition)?.error.code !== error.code) {
         log.info('compaction was postponed', { ...fields, why: error.message })
       }
-      const alertMs = Math.min(RETRY_AFTER_ALERT_MS, compactionLagLimit(topic.policy) / 2)
-      const retryAtMs = clock.monotonic() + Math.max(RETRY_MS, isAlert ? alertMs : 0)
+      const alertMs = Math.min(
+        COMPACTION_RETRY_AFTER_ALERT_MS,
+        compactionLagLimit(topic.policy) / 2,
+      )
+      const retryAtMs = clock.monotonic() + Math.max(COMPACTION_RETRY_MS, isAlert ? alertMs : 0)
       failures.set(firstPartition, { error, retryAtMs })
     } finally {
       this.job = undefined

@@ -34,7 +34,7 @@ import type { OffloadedReads } from '../read/offloaded.ts'
 import type { Uses } from '../rpc/service-parts.ts'
 import type { ChunkBuffer } from './chunk-buffer.ts'
 import { type FilterWorker, PartitionCleaner } from './cleaner.ts'
-import { CALL_MS, CHUNK_BYTES, type InputPosition, READ_INPUT } from './methods.ts'
+import { CHUNK_BYTES, type InputPosition, READ_INPUT } from './methods.ts'
 import type { OnDemandWorker } from './on-demand-worker.ts'
 import { OutputWriter } from './output.ts'
 import {
@@ -49,6 +49,7 @@ import {
   totalBytes,
 } from './plan.ts'
 import type { CompactionReplica } from './replica.ts'
+import { COMPACTION_CALL_MS } from './timings.ts'
 
 const BATCH_BYTES = 64 * 1024
 
@@ -304,7 +305,7 @@ export class Job {
         const entries =
           node === calls.nodeId
             ? await replica.read(at)
-            : (await calls.call(node, READ_INPUT, at, CALL_MS)).entries
+            : (await calls.call(node, READ_INPUT, at, COMPACTION_CALL_MS)).entries
         if (entries.some(({ recordCount }) => recordCount > 0)) return entries
       } catch (error) {
         failure = error

@@ -6,6 +6,7 @@ import { compactionLagLimit, compactionPolicy } from '../../model/topic/policy.t
 import { ageOf, type ClusterTime } from '../common/wall-clocks.ts'
 import { segmentTimes } from '../maintenance/segment-times.ts'
 import type { RangePlan } from './plan.ts'
+import { COMPACTION_SKEW_MS_MAX } from './timings.ts'
 
 export interface LagDeadline {
   /** The time until a job should start; negative if it is due. */
@@ -14,8 +15,6 @@ export interface LagDeadline {
   readonly missedInMs: number
 }
 
-/** With a larger skew, or without a reading of a peer's clock, the job is retried instead. */
-const SKEW_MS_MAX = 1000
 const NONE: LagDeadline = { dueInMs: Infinity, missedInMs: Infinity }
 
 /** The earliest deadline among the sealed, uncompacted inputs. */
@@ -37,7 +36,7 @@ export function lagDeadline(
     const { openedMs, sealedMs = now.latestMs } = timeOf(range, oldest)
     // A plan measures the minimum lag by the earlier clock, and would refuse a job that came sooner.
     const skewMs = minMs > 0 ? now.latestMs - sealedMs - ageOf(sealedMs, now) : 0
-    const eligibleAtMs = sealedMs + minMs + Math.min(SKEW_MS_MAX, Math.max(0, skewMs))
+    const eligibleAtMs = sealedMs + minMs + Math.min(COMPACTION_SKEW_MS_MAX, Math.max(0, skewMs))
     const dueAtMs = Math.max(openedMs + (minMs + maxMs) / 2, eligibleAtMs)
     dueInMs = Math.min(dueInMs, dueAtMs - now.latestMs)
     missedInMs = Math.min(missedInMs, sealedMs + maxMs - now.latestMs)

@@ -11,8 +11,6 @@ import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 
 /** The unit of reading and writing. Small, because writes share the WAL with producers. */
 export const CHUNK_BYTES: number = 256 * 1024
-export const CALL_MS = 30_000
-export const STATUS_MS = 3000
 
 export interface Chunk {
   readonly key: SegmentKey

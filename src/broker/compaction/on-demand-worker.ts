@@ -4,8 +4,7 @@ import type { Scope } from '../../base/scope.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { StartWorker, Worker } from '../../ports/worker.ts'
 import { throwIfStopped } from '../common/errors.ts'
-
-const IDLE_MS = 10_000
+import { COMPACTION_WORKER_IDLE_MS } from './timings.ts'
 
 export class OnDemandWorker<Request, Response> {
   private readonly scope: Scope
@@ -30,7 +29,8 @@ export class OnDemandWorker<Request, Response> {
     try {
       await job(worker)
     } finally {
-      if (worker.running) this.idleTimer = this.scope.after(IDLE_MS, () => void worker.stop())
+      if (worker.running)
+        this.idleTimer = this.scope.after(COMPACTION_WORKER_IDLE_MS, () => void worker.stop())
     }
   }
 }

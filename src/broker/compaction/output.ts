@@ -11,7 +11,8 @@ import { EntryDigest } from '../../storage/segment/digest.ts'
 import { entryBytes } from '../../wire/data/entries.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import type { BatchSink } from './cleaner.ts'
-import { CALL_MS, CHUNK_BYTES, SEAL_OUTPUT, WRITE_OUTPUT } from './methods.ts'
+import { CHUNK_BYTES, SEAL_OUTPUT, WRITE_OUTPUT } from './methods.ts'
+import { COMPACTION_CALL_MS } from './timings.ts'
 
 /** The slowest disk that is given time to verify its copy. */
 const VERIFY_BYTES_PER_MS = 2048
@@ -61,7 +62,7 @@ export class OutputWriter implements BatchSink {
   }
 
   private async verify(node: NodeId, digest: string): Promise<void> {
-    const timeoutMs = CALL_MS + this.bytes / VERIFY_BYTES_PER_MS
+    const timeoutMs = COMPACTION_CALL_MS + this.bytes / VERIFY_BYTES_PER_MS
     if ((await this.calls.call(node, SEAL_OUTPUT, this.key, timeoutMs)) === digest) return
     throw new EastGuardError('DAMAGED', `the compacted copy on broker ${node} has a wrong digest`)
   }
@@ -71,7 +72,7 @@ export class OutputWriter implements BatchSink {
     this.unsent = []
     this.sentBytes = this.bytes
     await Promise.all(
-      this.replicas.map((node) => this.calls.call(node, WRITE_OUTPUT, chunk, CALL_MS)),
+      this.replicas.map((node) => this.calls.call(node, WRITE_OUTPUT, chunk, COMPACTION_CALL_MS)),
     )
   }
 }

@@ -33,13 +33,12 @@ import {
 } from '../../model/topic/policy.ts'
 import { ageOf, type ClusterTime, isPlausibleTime } from '../common/wall-clocks.ts'
 import { relatives, segmentTimes } from '../maintenance/segment-times.ts'
+import { TOMBSTONE_RESTART_GRACE_MS } from './timings.ts'
 
 /** Outputs grow beyond `segment_bytes` rather than exceed about this many per range. */
 const OUTPUTS_TARGET = 64
 /** Retention drops whole segments, so an output combines at most this share of its limits. */
 const RETENTION_SHARE = 0.25
-/** After an outage, consumers get this long to read the tombstones that expired during it. */
-const RESTART_GRACE_MS = 600_000
 
 /** An output replaces the segments numbered from `segment` to below `belowSegment`. */
 interface PlannedOutput {
@@ -239,7 +238,7 @@ export function tombstoneHorizon(plan: Plan, checkpoint: CleanerCheckpoint): num
   const { deleteRetentionMs } = compactionPolicy(plan.topic.policy)
   const { uptimeMs } = plan.now
   if (!hasTombstoneDeadline(plan, checkpoint)) return 0
-  if (uptimeMs < Math.min(deleteRetentionMs, RESTART_GRACE_MS)) return 0
+  if (uptimeMs < Math.min(deleteRetentionMs, TOMBSTONE_RESTART_GRACE_MS)) return 0
   // The commit time can be slightly ahead of `earliestMs`.
   return Math.max(0, ageOf(checkpoint.tombstoneTimeMs, plan.now)) >= deleteRetentionMs
     ? checkpoint.tombstoneOffset

@@ -5,10 +5,8 @@ import { repeat } from '../../base/periodic-task.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { ControlOptions, RangeAlert } from '../coordinator/types.ts'
 import type { MessageBatcher } from './message-batcher.ts'
+import { ALERT_BROADCAST_MS, ALERT_TTL_MS } from './timings.ts'
 
-const EVERY_MS = 1000
-/** Alerts expire after this long unless repeated. */
-const TTL_MS = 3 * EVERY_MS
 /** Alerts per coordinator. More imply a broker outage, which is visible anyway. */
 const ALERTS_MAX = 256
 /** Longest accepted alert text, in characters. */
@@ -34,7 +32,7 @@ export class AlertBroadcaster {
     this.options = options
     this.send = send
     this.own = own
-    repeat(options.scope, { intervalMs: EVERY_MS, aligned: true }, () => {
+    repeat(options.scope, { intervalMs: ALERT_BROADCAST_MS, aligned: true }, () => {
       this.forgetOld()
       this.broadcast()
     })
@@ -55,7 +53,8 @@ export class AlertBroadcaster {
 
   private forgetOld(): void {
     const now = this.options.ports.clock.monotonic()
-    for (const [node, { atMs }] of this.byNode) if (now - atMs >= TTL_MS) this.byNode.delete(node)
+    for (const [node, { atMs }] of this.byNode)
+      if (now - atMs >= ALERT_TTL_MS) this.byNode.delete(node)
   }
 
   private broadcast(): void {

@@ -27,11 +27,7 @@ import { AlertBroadcaster } from './alert-broadcaster.ts'
 import { CoordinatorRequestHandler } from './coordinator-request-handler.ts'
 import { LeaseRenewer } from './lease-renewer.ts'
 import { MessageBatcher } from './message-batcher.ts'
-
-/** Interval between progress checks during a drain. */
-const DRAIN_POLL_MS = 100
-/** A drain gives up after this long without progress if too few brokers can take over. */
-const DRAIN_STALL_MS = 2000
+import { DRAIN_POLL_MS, DRAIN_STALL_MS } from './timings.ts'
 
 export class ControlPlane implements CoordinatorClient {
   /** Callbacks through which local replicas reach their coordinators. */

@@ -9,12 +9,8 @@ import type { NodeRecord } from '../../core/metadata/types.ts'
 import { countServers, serverId } from '../../model/cluster/servers.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { eligibleBrokers } from './placement/eligibility.ts'
+import { FULL_DISK_REPORT_TTL_MS, UNKNOWN_ALIVE_MS } from './timings.ts'
 import type { SeenBroker } from './types.ts'
-
-/** How long after start-up unknown brokers count as alive. */
-const UNKNOWN_ALIVE_MS = 10_000
-/** A full-disk report expires after this long unless repeated. */
-const FULL_FRESH_MS = 5000
 
 export interface BrokerStatusTrackerOptions {
   seen(): readonly SeenBroker[]
@@ -74,7 +70,7 @@ export class BrokerStatusTracker {
       differs = true
     }
     for (const [node, reportedMs] of this.full) {
-      if (nowMs - reportedMs < FULL_FRESH_MS) continue
+      if (nowMs - reportedMs < FULL_DISK_REPORT_TTL_MS) continue
       this.full.delete(node)
       differs = true
     }

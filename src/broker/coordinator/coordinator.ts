@@ -34,6 +34,7 @@ import { Autoscaler } from './resize/autoscaler.ts'
 import { PendingSplits } from './resize/pending-splits.ts'
 import { Resizer } from './resize/resizer.ts'
 import { SealedReconcileQueue } from './sealed-reconcile-queue.ts'
+import { OVERLOAD_HOLD_MS } from './timings.ts'
 import type { ControlOptions, RangeAlert } from './types.ts'
 import {
   type ClusterStatus,
@@ -51,9 +52,8 @@ const PAUSE_TICKS = 9
 const SCANS_MAX = 16
 /** A check starts no further shard once it has scanned this many topics. */
 const SCANNED_TOPICS_MAX = 200
-/** After a tick this many intervals late, background work yields for OVERLOAD_MS. */
+/** After a tick this many intervals late, background work yields for OVERLOAD_HOLD_MS. */
 const OVERLOAD_TICKS = 5
-const OVERLOAD_MS = 2000
 /** A broker that leads more fenced segments than this is granted no leases. */
 const WITHHELD_MAX = 4096
 
@@ -248,7 +248,7 @@ export class Coordinator {
     // After a process pause, missed lease requests are not leader failures.
     if (lateMs >= PAUSE_TICKS * this.tickMs)
       for (const led of this.led.values()) led.onResumed(this.now)
-    if (lateMs >= OVERLOAD_TICKS * this.tickMs) this.overloadEndMs = this.now + OVERLOAD_MS
+    if (lateMs >= OVERLOAD_TICKS * this.tickMs) this.overloadEndMs = this.now + OVERLOAD_HOLD_MS
     const period = Math.floor(Math.round(this.now / this.tickMs) / TICKS_PER_LEASE_SYNC)
     // A check visits every shard, so it keeps its idle interval if the work that woke the ticker is done.
     const periods = this.hasWork ? 1 : IDLE_TICKS / TICKS_PER_LEASE_SYNC

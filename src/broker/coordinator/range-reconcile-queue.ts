@@ -24,6 +24,7 @@ import type { SegmentKey } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Random } from '../../ports/random.ts'
 import type { LedShard } from './led-shard.ts'
+import { LOAD_SAMPLE_MS, RECONCILER_LINGER_MS } from './timings.ts'
 import type { RangeAlert } from './types.ts'
 import { type Priority, WaitingRanges } from './waiting-ranges.ts'
 
@@ -41,13 +42,9 @@ const LIMIT_SHARES: Readonly<Record<Exclude<Priority, 'drain'>, number>> = {
 const DRAIN_ROLLS_MAX = 3
 /** Other work is admitted while fewer rolls are in progress. Stuck rolls do not count. */
 const ROLLS_MIN = 16
-/** A new coordinator learns which ranges are written from the next load reports. */
-const RATES_UNKNOWN_MS = 2000
 /** Reconcilers stepped per tick for their time-outs, with a roll in progress and without. */
 const ROLL_CHECKS_MAX = 32
 const CHECKS_MAX = 8
-/** How long an idle reconciler is kept, to preserve its history of the leader. */
-const LINGER_MS = 15_000
 const IDLE_MAX = 256
 const TOKEN_BYTES = 16
 
@@ -235,7 +232,7 @@ export class RangeReconcileQueue {
 
   tick(): void {
     for (const task of this.idle) {
-      if (this.idle.size <= IDLE_MAX && this.now - (task.idleMs ?? 0) < LINGER_MS) break
+      if (this.idle.size <= IDLE_MAX && this.now - (task.idleMs ?? 0) < RECONCILER_LINGER_MS) break
       this.forget(task)
     }
     const due = [...first(this.rolling, ROLL_CHECKS_MAX), ...first(this.watching, CHECKS_MAX)]
@@ -385,7 +382,8 @@ export class RangeReconcileQueue {
       else this.wait(task.led, task.key, 'drain')
       return this.drainRolls.has(task)
     }
-    const mayBeWritten = isWritten || this.now - task.led.sinceMs < RATES_UNKNOWN_MS
+    // A new coordinator learns which ranges are written only from the next load reports.
+    const mayBeWritten = isWritten || this.now - task.led.sinceMs < LOAD_SAMPLE_MS
     if (this.restoring !== task) {
       this.wait(task.led, task.key, mayBeWritten ? 'restore-written' : 'restore')
       return false

@@ -14,14 +14,13 @@ import type { TopicId } from '../../model/ids.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LedShard } from './led-shard.ts'
+import { SEALED_RECONCILER_STALL_MS } from './timings.ts'
 import type { RangeAlert } from './types.ts'
 
 /** Limit on concurrent reconcilers, not counting blocked ones. */
 const RUNNING_MAX = 32
 /** The same while many ranges are rolling, because producers may be waiting for those. */
 const YIELDING_RUNNING_MAX = 2
-/** A reconciler without progress for this long is requeued if others are waiting. */
-const STALL_MS = 180_000
 
 interface QueuedTask {
   readonly led: LedShard
@@ -113,7 +112,7 @@ export class SealedReconcileQueue {
     for (const task of Array.from(this.running.values())) {
       this.step(task)
       const stillMs = this.now - Math.max(task.sinceMs, task.reconciler.progressMs)
-      if (this.waiting.size === 0 || stillMs < STALL_MS) continue
+      if (this.waiting.size === 0 || stillMs < SEALED_RECONCILER_STALL_MS) continue
       this.forget(task)
       this.enqueue(task.led, task.key)
     }

@@ -20,21 +20,19 @@ import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { DiskMeter } from './disk-meter.ts'
 import { EventLoopMeter } from './event-loop-meter.ts'
 import { LinkMeter } from './link-meter.ts'
+import {
+  ANNOUNCE_MS,
+  ANNOUNCEMENT_TTL_MS,
+  DELAY_REPORT_TTL_MS,
+  MEASURE_ACTIVE_MS,
+  MEASURE_IDLE_TICK_MS,
+  MEASURE_ROUND_MS,
+  MEASURE_TICK_MS,
+  SLOWNESS_CONFIRM_INTERVAL_MS,
+  SLOWNESS_CONFIRM_MS,
+} from './timings.ts'
 import { WorkMeter } from './work-meter.ts'
 
-const TICK_MS = 25
-const IDLE_TICK_MS = 1000
-/** Of reports, pings and probes. */
-const ROUND_MS = 250
-/** How long a write or a question keeps the measurements going. */
-const WATCH_MS = 3000
-/** After a slow operation, a broker with little work measures without a break for this long. */
-const CONFIRM_MS = 2000
-const CONFIRM_INTERVAL_MS = 30_000
-export const ANNOUNCE_MS = 1000
-const REPORT_TTL_MS = 2500
-/** Long enough for a degraded broker to miss announcements because of its stalls. */
-export const ANNOUNCEMENT_TTL_MS = 10_000
 /** How many peers a broker compares itself with. */
 const PANEL_MIN = 4
 const PANEL_MAX = 8
@@ -110,8 +108,8 @@ export class DegradationMonitor {
     }))
     this.ticker = new AdaptiveTicker({
       scope: options.scope,
-      busyMs: TICK_MS,
-      idleMs: IDLE_TICK_MS,
+      busyMs: MEASURE_TICK_MS,
+      idleMs: MEASURE_IDLE_TICK_MS,
       tick: (lateMs) => this.tick(Math.max(0, lateMs)),
     })
     metrics.gauge('eastguard_degraded', 'Whether writes go on without this broker', () =>
@@ -126,7 +124,7 @@ export class DegradationMonitor {
     this.reports.set(from, { report, atMs: now })
     this.options.degraded.setSlow(from, evidence)
     if (!isAsking || this.options.floorMs === 0) return
-    this.askedUntilMs = now + WATCH_MS
+    this.askedUntilMs = now + MEASURE_ACTIVE_MS
     this.ticker.wake()
     // Otherwise this round's question has already carried the report.
     if (!(this.isAsking && this.panel.some(({ node }) => node === from)))
@@ -143,14 +141,14 @@ export class DegradationMonitor {
 
   private onWrite(ms: number, nowMs: number): void {
     if (nowMs >= this.activeUntilMs) this.ticker.wake()
-    this.activeUntilMs = nowMs + WATCH_MS
+    this.activeUntilMs = nowMs + MEASURE_ACTIVE_MS
     if (ms >= this.options.floorMs) this.confirm(nowMs)
   }
 
   private confirm(nowMs: number): void {
-    if (nowMs - this.confirmingSinceMs < CONFIRM_INTERVAL_MS) return
+    if (nowMs - this.confirmingSinceMs < SLOWNESS_CONFIRM_INTERVAL_MS) return
     this.confirmingSinceMs = nowMs
-    this.activeUntilMs = nowMs + WATCH_MS
+    this.activeUntilMs = nowMs + MEASURE_ACTIVE_MS
   }
 
   private tick(lateMs: number): boolean {
@@ -162,12 +160,14 @@ export class DegradationMonitor {
     this.eventLoop.onTick(lateMs, now)
     this.work.sample(now)
     if (lateMs >= options.floorMs) this.confirm(now)
-    if (now - this.roundAtMs >= ROUND_MS - TICK_MS / 2) this.round(now)
+    if (now - this.roundAtMs >= MEASURE_ROUND_MS - MEASURE_TICK_MS / 2) this.round(now)
     if (this.isAsking) this.judge(now)
     if (this.panel.length > 0) this.measure(now)
     const isBusy = this.isDegraded || now < Math.max(this.activeUntilMs, this.askedUntilMs)
     // An aligned tick comes up to half an interval later than a whole one.
-    this.eventLoop.expectTickBy(now + TICK_MS / 2 + (isBusy ? TICK_MS : IDLE_TICK_MS))
+    this.eventLoop.expectTickBy(
+      now + MEASURE_TICK_MS / 2 + (isBusy ? MEASURE_TICK_MS : MEASURE_IDLE_TICK_MS),
+    )
     return isBusy
   }
 
@@ -227,9 +227,9 @@ export class DegradationMonitor {
   }
 
   private measure(nowMs: number): void {
-    for (const { node, zone } of this.panel) this.links.ping(node, zone, ROUND_MS, nowMs)
-    const isConfirming = nowMs - this.confirmingSinceMs < CONFIRM_MS
-    this.disk.probe(isConfirming ? 0 : ROUND_MS, nowMs)
+    for (const { node, zone } of this.panel) this.links.ping(node, zone, MEASURE_ROUND_MS, nowMs)
+    const isConfirming = nowMs - this.confirmingSinceMs < SLOWNESS_CONFIRM_MS
+    this.disk.probe(isConfirming ? 0 : MEASURE_ROUND_MS, nowMs)
   }
 
   private report(nowMs: number): DelayReport {
@@ -299,7 +299,7 @@ export class DegradationMonitor {
   private expireReports(nowMs: number): void {
     const { degraded } = this.options
     for (const [node, { atMs }] of this.reports) {
-      if (nowMs - atMs < (degraded.has(node) ? ANNOUNCEMENT_TTL_MS : REPORT_TTL_MS)) continue
+      if (nowMs - atMs < (degraded.has(node) ? ANNOUNCEMENT_TTL_MS : DELAY_REPORT_TTL_MS)) continue
       this.reports.delete(node)
       degraded.setSlow(node, undefined)
     }

@@ -18,12 +18,15 @@ import { AdaptiveTicker } from '../common/adaptive-ticker.ts'
 import type { DegradedBrokers } from '../common/degraded-brokers.ts'
 import type { BrokerPorts, PeerInfo } from '../common/options.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
-import { ANNOUNCE_MS, ANNOUNCEMENT_TTL_MS } from './degradation-monitor.ts'
-import { LinkProber, PROBE_TIMEOUT_MS } from './link-prober.ts'
+import { LinkProber } from './link-prober.ts'
+import {
+  ANNOUNCE_MS,
+  ANNOUNCEMENT_TTL_MS,
+  FAULT_TICK_MS,
+  LINK_PROBE_TIMEOUT_MS,
+  PROCESS_STALL_MS,
+} from './timings.ts'
 
-const TICK_MS = 100
-/** A tick that is this late shows a stall of this process, which says nothing of disks and links. */
-const STALL_MS = PROBE_TIMEOUT_MS / 3
 /** A check probes this many other servers, which is every link of up to five in both directions. */
 const CHECKED_PEERS = 4
 
@@ -56,7 +59,7 @@ export interface FaultMonitorOptions {
 export class FaultMonitor {
   private readonly options: FaultMonitorOptions
   private readonly own: OwnFaults
-  private readonly exclusion = new Exclusion(PROBE_TIMEOUT_MS + STALL_MS)
+  private readonly exclusion = new Exclusion(LINK_PROBE_TIMEOUT_MS + PROCESS_STALL_MS)
   private readonly prober: LinkProber
   private readonly ticker: AdaptiveTicker
   private readonly reports = new Map<NodeId, { report: FaultReport; atMs: number }>()
@@ -79,7 +82,7 @@ export class FaultMonitor {
     this.prober = new LinkProber(scope, options.calls, (to, message) => options.send(to, message))
     options.calls.register(CHECK_FAULTS, () => this.check())
     const tick = (lateMs: number): boolean => this.tick(lateMs)
-    this.ticker = new AdaptiveTicker({ scope, busyMs: TICK_MS, idleMs: ANNOUNCE_MS, tick })
+    this.ticker = new AdaptiveTicker({ scope, busyMs: FAULT_TICK_MS, idleMs: ANNOUNCE_MS, tick })
     metrics.gauge('eastguard_disk_hung', 'Whether a sync of this broker does not return', () =>
       Number(this.own.report().disk === 'hung'),
     )
@@ -139,8 +142,8 @@ export class FaultMonitor {
     const startMs = this.now
     for (
       let waitMs = 1;
-      this.syncAgeMs < PROBE_TIMEOUT_MS;
-      waitMs = Math.min(2 * waitMs, TICK_MS)
+      this.syncAgeMs < LINK_PROBE_TIMEOUT_MS;
+      waitMs = Math.min(2 * waitMs, FAULT_TICK_MS)
     ) {
       await sleep(ports.clock, waitMs)
       if (this.syncAgeMs < this.now - startMs - waitMs / 2) return true
@@ -159,7 +162,7 @@ export class FaultMonitor {
   private tick(lateMs: number): boolean {
     const { now, own } = this
     if (!this.options.isSupported()) return false
-    if (lateMs >= STALL_MS) this.resumedAtMs = now
+    if (lateMs >= PROCESS_STALL_MS) this.resumedAtMs = now
     this.refreshPeers(now)
     const { syncAgeMs } = this
     const wasHung = own.report().disk === 'hung'
@@ -171,7 +174,7 @@ export class FaultMonitor {
     this.announce(now)
     this.judge()
     const isExchanging = now < this.announceUntilMs || this.reports.size > 0
-    return isExchanging || doubtful.length > 0 || syncAgeMs >= TICK_MS
+    return isExchanging || doubtful.length > 0 || syncAgeMs >= FAULT_TICK_MS
   }
 
   /** Discards the observations of a peer when that peer restarts. */
@@ -203,7 +206,7 @@ export class FaultMonitor {
     const failed = await this.failedPorts(node)
     this.probeAtMs.set(node, startMs + ANNOUNCE_MS)
     const hasStalled =
-      this.resumedAtMs > startMs || this.now - startMs > PROBE_TIMEOUT_MS + STALL_MS
+      this.resumedAtMs > startMs || this.now - startMs > LINK_PROBE_TIMEOUT_MS + PROCESS_STALL_MS
     if (failed.length > 0 && hasStalled) return
     this.own.onProbed(node, failed, wasSuspect || isSuspect(), this.now)
   }

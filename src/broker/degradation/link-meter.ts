@@ -8,12 +8,12 @@ import type { LinkDelay } from '../../model/cluster/delays.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
+import { LINK_PING_TIMEOUT_MS } from './timings.ts'
 
 /** The response is how long a turn of the peer's event loop takes; nothing while it warms up. */
 const PING = { name: 'delay.ping', request: s.struct({}), response: s.optional(s.u53) }
 /** A round trip is slow only if it takes longer than this many turns of the slower event loop. */
 const TURNS = 8
-const PING_TIMEOUT_MS = 10_000
 
 interface Link {
   /** The peer's zone when the link was first timed. */
@@ -83,7 +83,7 @@ export class LinkMeter {
     link.isPinging = true
     link.wasSlow = false
     try {
-      const peerTurnMs = await this.calls.call(node, PING, {}, PING_TIMEOUT_MS)
+      const peerTurnMs = await this.calls.call(node, PING, {}, LINK_PING_TIMEOUT_MS)
       const nowMs = this.clock.monotonic()
       link.fastestMs = Math.min(link.fastestMs, nowMs - sentAtMs)
       const ms = nowMs - sentAtMs - link.fastestMs

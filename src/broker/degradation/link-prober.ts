@@ -10,11 +10,10 @@ import type { NodeId } from '../../model/ids.ts'
 import type { LinkProbe } from '../../wire/peer/segments.ts'
 import type { PeerMessage } from '../../wire/peer/shards.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
+import { LINK_PROBE_TIMEOUT_MS } from './timings.ts'
 
 const PADDING = new Uint8Array(9216)
 const ECHO = { name: 'link.probe', request: s.blob, response: s.blob }
-/** Leaves time to answer a survey of the margin, which waits for probes. */
-export const PROBE_TIMEOUT_MS = 1500
 
 /** The answers to the probes among `messages`. A broker gives them from the start, before it serves. */
 export function answersToProbes(messages: readonly PeerMessage[]): readonly LinkProbe[] {
@@ -64,7 +63,7 @@ export class LinkProber {
         this.waiting.delete(id)
         resolve(isAnswered)
       }
-      const timer = this.scope.after(PROBE_TIMEOUT_MS, () => settle(false))
+      const timer = this.scope.after(LINK_PROBE_TIMEOUT_MS, () => settle(false))
       this.waiting.set(id, settle)
       this.send(node, { kind: 'link-probe', id, isAnswer: false })
     })
@@ -72,7 +71,7 @@ export class LinkProber {
 
   private async dataPort(node: NodeId): Promise<boolean> {
     try {
-      await this.calls.call(node, ECHO, PADDING, PROBE_TIMEOUT_MS)
+      await this.calls.call(node, ECHO, PADDING, LINK_PROBE_TIMEOUT_MS)
       return true
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error

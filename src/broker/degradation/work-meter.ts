@@ -2,10 +2,7 @@
 
 import { DELAY_WINDOW_MS } from '../../core/degradation/timings.ts'
 import type { DelayReport } from '../../model/cluster/delays.ts'
-
-const SAMPLE_MS = 250
-/** The rate of this last part counts if it is higher, so that a sudden overload shows before its delays do. */
-const RECENT_MS = 500
+import { WORK_RECENT_MS, WORK_SAMPLE_MS } from './timings.ts'
 
 export interface WorkTotals {
   readonly writtenBytes: number
@@ -30,7 +27,7 @@ export class WorkMeter {
 
   sample(nowMs: number): void {
     const { samples } = this
-    if (nowMs - (samples.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) < SAMPLE_MS) return
+    if (nowMs - (samples.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) < WORK_SAMPLE_MS) return
     samples.push({ atMs: nowMs, ...this.totals() })
     while (nowMs - (samples[1]?.atMs ?? nowMs) >= DELAY_WINDOW_MS) samples.shift()
   }
@@ -40,9 +37,9 @@ export class WorkMeter {
     const now = this.samples.at(-1) ?? { atMs: 0, ...this.totals() }
     const nowMs = now.atMs
     const [oldest = now] = this.samples
-    const recent = this.samples.findLast(({ atMs }) => nowMs - atMs >= RECENT_MS) ?? oldest
+    const recent = this.samples.findLast(({ atMs }) => nowMs - atMs >= WORK_RECENT_MS) ?? oldest
     const since = (from: Sample, field: keyof WorkTotals): number =>
-      (1000 * (now[field] - from[field])) / Math.max(SAMPLE_MS, nowMs - from.atMs)
+      (1000 * (now[field] - from[field])) / Math.max(WORK_SAMPLE_MS, nowMs - from.atMs)
     const perSecond = (field: keyof WorkTotals): number =>
       Math.round(Math.max(since(oldest, field), since(recent, field)))
     return {

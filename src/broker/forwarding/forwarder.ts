@@ -23,6 +23,7 @@ import { openReplicas, type PartitionRef, partitionName } from './locations.ts'
 import { assignSequence, type PooledProducer, type ProducerPool } from './producer-pool.ts'
 import { PRODUCE } from './record-methods.ts'
 import type { Router } from './router.ts'
+import { SHARED_DEADLINE_SPREAD_MS } from './timings.ts'
 
 /** Limit on unacknowledged batches of all connections. One batch may exceed it. */
 const QUEUED_BYTES_MAX = 64 * MIB
@@ -30,7 +31,6 @@ const QUEUED_BYTES_MAX = 64 * MIB
 const OVERHEAD_BYTES = 512
 /** Batches share a call only if they are this small and their deadlines are this close. */
 const GROUPED_BYTES_MAX = MIB
-const DEADLINE_SPREAD_MS = 100
 /** The refusals of a batch for its ids, which use up no sequence. Release 0.3.0 gives the last. */
 const ID_REFUSALS: ReadonlySet<ErrorCode> = new Set([
   'DUPLICATE_IDS',
@@ -185,7 +185,7 @@ function canGroup(first: ProduceRequest, next: ProduceRequest | undefined): bool
   return (
     next !== undefined &&
     next.acks === first.acks &&
-    Math.abs(next.deadline - first.deadline) <= DEADLINE_SPREAD_MS &&
+    Math.abs(next.deadline - first.deadline) <= SHARED_DEADLINE_SPREAD_MS &&
     [first, next].every(
       (request) =>
         needsId(request) &&

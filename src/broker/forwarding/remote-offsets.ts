@@ -9,8 +9,7 @@ import type { FoundOffset } from '../read/time-search.ts'
 import { openReplicas, type PartitionRef, partitionName, readersOf } from './locations.ts'
 import { FIND_OFFSET } from './record-methods.ts'
 import type { Router } from './router.ts'
-
-const LOOKUP_MS = 10_000
+import { ROUTED_READ_TIMEOUT_MS } from './timings.ts'
 
 /** A search by time moves from replica to replica, each resuming at `fromSegment`. */
 export async function findRemoteOffset(
@@ -21,7 +20,7 @@ export async function findRemoteOffset(
   const { at, fromSegment } = query
   const outcome = await router.run<FoundOffset | number>({
     what: `the offset lookup in ${partitionName(ref)}`,
-    timeoutMs: LOOKUP_MS,
+    timeoutMs: ROUTED_READ_TIMEOUT_MS,
     isRead: true,
     candidates: () =>
       typeof at === 'number' ? replicasFrom(ref, fromSegment) : openReplicas(ref).slice(0, 1),

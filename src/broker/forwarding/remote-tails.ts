@@ -7,10 +7,7 @@ import { toEastGuardError } from '../common/errors.ts'
 import { openReplicas, type PartitionRef } from './locations.ts'
 import { WAIT } from './record-methods.ts'
 import type { Router } from './router.ts'
-
-const POLL_TIMEOUT_MS = 4000
-/** The shortest duration of a poll that brings no records. */
-const RETRY_MS = 50
+import { TAIL_POLL_MS_MIN, TAIL_POLL_TIMEOUT_MS } from './timings.ts'
 
 type Tail = PartitionRef & { readonly isolation: Isolation }
 type TailListener = (end: number) => void
@@ -63,7 +60,7 @@ export class RemoteTails {
   /** Errors are left for the next read to report. */
   private async poll(ref: Tail, offset: number): Promise<number> {
     const { router } = this
-    const earliest = router.clock.monotonic() + RETRY_MS
+    const earliest = router.clock.monotonic() + TAIL_POLL_MS_MIN
     const { partition, isolation } = ref
     const position = { topicId: ref.runtime.topic.topicId, partition, offset, isolation }
     const node =
@@ -72,7 +69,7 @@ export class RemoteTails {
         : openReplicas(ref).find((other) => !router.isSkipped(other))
     if (node !== undefined) {
       try {
-        const end = await router.calls.call(node, WAIT, position, POLL_TIMEOUT_MS)
+        const end = await router.calls.call(node, WAIT, position, TAIL_POLL_TIMEOUT_MS)
         if (end > offset) return end
       } catch (error) {
         router.onFailure(node, toEastGuardError(error))

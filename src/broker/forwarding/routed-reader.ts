@@ -16,12 +16,9 @@ import { openReplicas, partitionName, readersOf } from './locations.ts'
 import { READ } from './record-methods.ts'
 import type { RemoteTails } from './remote-tails.ts'
 import type { Router } from './router.ts'
+import { LEADER_END_TIMEOUT_MS, READ_FAIL_FAST_MS, ROUTED_READ_TIMEOUT_MS } from './timings.ts'
 
 const READ_BYTES_MAX = 4 * MIB
-const READ_MS = 10_000
-const LEADER_END_MS = 1500
-/** A fetch reads its partitions in turn. After one has timed out, the others must not wait as long. */
-const FAIL_FAST_MS = 1000
 
 export interface RemoteReads {
   readonly router: Router
@@ -161,7 +158,7 @@ export class RoutedReader implements PartitionReader {
   /** If the leader is unavailable, reading continues with what the other replicas have. */
   private async loadEnd(leader: NodeId): Promise<void> {
     try {
-      await this.readFrom(leader, 0, LEADER_END_MS)
+      await this.readFrom(leader, 0, LEADER_END_TIMEOUT_MS)
       this.endIsFresh = true
     } catch (thrown) {
       const error = toEastGuardError(thrown)
@@ -183,12 +180,12 @@ export class RoutedReader implements PartitionReader {
     const lastTimeoutMs = timedOutAt.get(this.account) ?? -Infinity
     if (
       lastTimeoutMs > this.readingSinceMs &&
-      router.clock.monotonic() - lastTimeoutMs < FAIL_FAST_MS
+      router.clock.monotonic() - lastTimeoutMs < READ_FAIL_FAST_MS
     )
       throw new EastGuardError('TIMEOUT', `${what} was skipped because another read timed out`)
     const read = router.run({
       what,
-      timeoutMs: READ_MS,
+      timeoutMs: ROUTED_READ_TIMEOUT_MS,
       isRead: true,
       candidates: () =>
         readersOf(cursor, segmentAt(cursor.runtime.topic, cursor.partition, offset)?.segment),

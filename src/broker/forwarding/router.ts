@@ -8,13 +8,12 @@ import type { Clock } from '../../ports/clock.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { PeerContact } from '../common/options.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
-
-/** Timeout of the first attempt. It doubles after each timeout, for slow links and disks. */
-const ATTEMPT_MS = 2000
-const BACKOFF_MS_MIN = 5
-const BACKOFF_MS_MAX = 200
-/** How long an unreachable broker is skipped. */
-const SKIP_MS = 1000
+import {
+  FORWARD_BACKOFF_MS_MAX,
+  FORWARD_BACKOFF_MS_MIN,
+  ROUTED_ATTEMPT_MS,
+  UNREACHABLE_SKIP_MS,
+} from './timings.ts'
 
 export interface RoutedCall<T> {
   /** Names the operation in the timeout error. */
@@ -47,7 +46,7 @@ export class Router {
   async run<T>(call: RoutedCall<T>): Promise<T> {
     const deadline = deadlineIn(this.clock, call.timeoutMs)
     const leftMs = (): number => remainingMs(this.clock, deadline)
-    let attemptMs = ATTEMPT_MS
+    let attemptMs = ROUTED_ATTEMPT_MS
     let reason = 'no broker that can serve it responded'
     for (let round = 1; leftMs() > 0; round++) {
       this.calls.throwIfStopped()
@@ -74,7 +73,7 @@ export class Router {
             hint: 'try another broker; if they are all down, start them',
           },
         )
-      const delayMs = backoffMs(round, BACKOFF_MS_MIN, BACKOFF_MS_MAX)
+      const delayMs = backoffMs(round, FORWARD_BACKOFF_MS_MIN, FORWARD_BACKOFF_MS_MAX)
       await sleep(this.clock, Math.min(delayMs, Math.ceil(leftMs())))
     }
     throw new EastGuardError('TIMEOUT', `${call.what} timed out: ${reason}`)
@@ -85,7 +84,8 @@ export class Router {
   }
 
   onFailure(node: NodeId, { code }: EastGuardError): void {
-    if (code === 'CONNECTION_FAILED') this.skipUntil.set(node, this.clock.monotonic() + SKIP_MS)
+    if (code === 'CONNECTION_FAILED')
+      this.skipUntil.set(node, this.clock.monotonic() + UNREACHABLE_SKIP_MS)
   }
 }
 

@@ -17,8 +17,8 @@ import { isStale } from '../read/staleness.ts'
 import { openReplicas, type PartitionRef, partitionName, readersOf } from './locations.ts'
 import { ABORT_INDEX, READ, STABLE_OFFSETS } from './record-methods.ts'
 import type { Router } from './router.ts'
+import { OUTCOME_LOOKUP_TIMEOUT_MS } from './timings.ts'
 
-const LOOKUP_MS = 5000
 /** About 16 MiB of full pages. */
 const CACHED_PAGES_MAX = 1000
 
@@ -75,7 +75,7 @@ export class TransactionOutcomes implements OutcomeSource {
   ): Promise<T> {
     const what = `looking up the transactions of ${partitionName(ref)}`
     const candidates = (): readonly NodeId[] => openReplicas(ref)
-    return this.router.run({ what, timeoutMs: LOOKUP_MS, candidates, attempt })
+    return this.router.run({ what, timeoutMs: OUTCOME_LOOKUP_TIMEOUT_MS, candidates, attempt })
   }
 
   private async currentState(topicId: TopicId, partition: number): Promise<RangeState> {
@@ -114,7 +114,7 @@ export class TransactionOutcomes implements OutcomeSource {
     try {
       const { batch } = await this.router.run({
         what: `reading the aborted transactions at ${where}`,
-        timeoutMs: LOOKUP_MS,
+        timeoutMs: OUTCOME_LOOKUP_TIMEOUT_MS,
         candidates: () => readersOf(ref, segmentAt(runtime.topic, partition, offset)?.segment),
         attempt: async (node, timeoutMs) => {
           const [entry] = (await this.router.calls.call(node, READ, request, timeoutMs)).entries

@@ -28,13 +28,7 @@ import type { GroupsApi } from '../api/groups.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import { timeoutCounter } from '../common/timeouts.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
-
-/** Idle watches end at multiples of this, so that one wake-up answers many. */
-const EXPIRY_STEP_MS = 100
-/** A heartbeat that takes this long counts as an outage of the log. */
-const SLOW_HEARTBEAT_MS = 1000
-/** The longest outage before a roll or fail-over after which members still count as live. */
-const OUTAGE_MS_MAX = 60_000
+import { GROUP_OUTAGE_MS_MAX, SLOW_HEARTBEAT_MS, WATCH_EXPIRY_STEP_MS } from './timings.ts'
 
 type View<T> = (table: GroupTable, nextOffset: number) => T
 
@@ -81,7 +75,7 @@ export class GroupService {
       const openedAtMs = this.topics.openedAtMs(ASSIGNMENTS_TOPIC, groupPartition(group))
       const isLive = (heartbeatMs: number, timeoutMs: number): boolean => {
         const excused = heartbeatMs < openedAtMs && nowMs - openedAtMs < MEMBER_RECONNECT_MS
-        return nowMs - heartbeatMs < timeoutMs + (excused ? OUTAGE_MS_MAX : 0)
+        return nowMs - heartbeatMs < timeoutMs + (excused ? GROUP_OUTAGE_MS_MAX : 0)
       }
       const [ages, monotonicMs] = [this.agesOf(group), this.ports.clock.monotonic()]
       return [...state.members.values()]
@@ -227,7 +221,7 @@ export class GroupService {
         end: () => finish({ changes: [] }),
       }
       const waitMs =
-        GROUP_WATCH_MS - ((this.ports.clock.monotonic() + GROUP_WATCH_MS) % EXPIRY_STEP_MS)
+        GROUP_WATCH_MS - ((this.ports.clock.monotonic() + GROUP_WATCH_MS) % WATCH_EXPIRY_STEP_MS)
       const timer = this.ports.clock.after(waitMs, watcher.end)
       this.watchers.set(group, watchers.add(watcher))
     })

@@ -10,11 +10,10 @@ import type { TopicId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { OffsetQuery } from '../api/records.ts'
 import type { FoundOffset } from '../read/time-search.ts'
+import { PIPELINE_LOOKUP_MS } from './timings.ts'
 
 /** A pipeline has one output at a time. Any client can commit pins, and each topic costs a lookup. */
 const OUTPUTS_MAX = 8
-/** Shorter than a forwarded call, whose time-out would blame the coordinator. */
-const LOOKUP_MS = 3000
 
 export interface PinDependencies {
   readonly ports: { readonly clock: Clock }
@@ -63,8 +62,12 @@ async function areAtEnd(resets: readonly OffsetCommit[], deps: PinDependencies):
   const lookup = deps.findOffsets(
     resets.map(({ topicId, partition }) => ({ topicId, partition, ...query })),
   )
-  const ends = await within(clock, deadlineIn(clock, LOOKUP_MS), 'the lookup', lookup, () =>
-    unknownEnd('a leader does not answer'),
+  const ends = await within(
+    clock,
+    deadlineIn(clock, PIPELINE_LOOKUP_MS),
+    'the lookup',
+    lookup,
+    () => unknownEnd('a leader does not answer'),
   )
   return ends.every((end, i) => {
     if (end instanceof EastGuardError) throw unknownEnd(end.message)

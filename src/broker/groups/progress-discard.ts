@@ -14,6 +14,7 @@ import { clusterLevel } from '../metadata/feature-level.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { type LeaderCallDeps, leaderCall } from '../system/leader-call.ts'
 import type { OffsetCoordinator } from './offset-coordinator.ts'
+import { PROGRESS_DISCARD_MS } from './timings.ts'
 
 /** Needs feature level 4. */
 const DISCARD_PROGRESS = {
@@ -21,8 +22,6 @@ const DISCARD_PROGRESS = {
   request: s.struct({ offsetsPartition: s.u32, topicId: TOPIC_ID, from: s.u32, to: s.u32 }),
   response: s.empty,
 }
-/** Below the time after which a client tries another broker. */
-const DISCARD_MS = 2000
 
 /** It only warns of a failure, because the offsets topic may be part of the same outage. */
 export type DiscardProgress = (topic: Topic, range: Range) => Promise<void>
@@ -63,7 +62,7 @@ export function progressDiscarder(
     try {
       await within(
         clock,
-        deadlineIn(clock, DISCARD_MS),
+        deadlineIn(clock, PROGRESS_DISCARD_MS),
         'discarding progress',
         discard(topic, range),
       )

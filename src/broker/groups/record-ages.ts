@@ -18,11 +18,10 @@ import type { ReadPosition, RecordsApi } from '../api/records.ts'
 import { type RequestContext, requestContext } from '../api/request-context.ts'
 import { endOf } from '../read/committed.ts'
 import type { PartitionReader } from '../read/partition-reader.ts'
+import { RECORD_AGE_READS_MS } from './timings.ts'
 
 const CACHED_TIMES_MAX = 50_000
 const CONCURRENT_READS = 8
-/** Well below the time after which a client tries another broker. */
-const READS_MS = 1500
 /** Transaction markers, aborted batches and compacted ones have no records. */
 const EMPTY_READS_MAX = 64
 
@@ -47,7 +46,7 @@ export class RecordAges {
     positions: readonly UnfinishedPosition[],
     topics: ReadonlyMap<TopicId, Topic>,
   ): Promise<(number | undefined)[]> {
-    const deadline = deadlineIn(this.clock, READS_MS)
+    const deadline = deadlineIn(this.clock, RECORD_AGE_READS_MS)
     const ages = positions.map((): number | undefined => undefined)
     await forEachConcurrently(positions, CONCURRENT_READS, async (position, i) => {
       const topic = topics.get(position.topicId)

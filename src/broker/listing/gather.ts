@@ -6,11 +6,10 @@ import { sleep } from '../../base/timing.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Page, PageRequest, WantedShard } from './pages.ts'
 import { bySource, type ListingDeps } from './sources.ts'
+import { LIST_PAGE_TIMEOUT_MS, LIST_ROUND_PAUSE_MS } from './timings.ts'
 
-const PAGE_TIMEOUT_MS = 2000
 /** A member that refuses a shard is usually about to catch up, so each is asked again. */
 const ROUNDS_MAX = 4
-const ROUND_PAUSE_MS = 100
 
 export interface Gathered<T> {
   /** Each is sorted by name. */
@@ -70,7 +69,7 @@ class Gathering<T> {
       const message = `cannot list the topics: no broker with a current copy of metadata shard ${shard} responds`
       throw new EastGuardError('METADATA_UNAVAILABLE', message)
     }
-    await sleep(this.deps.clock, ROUND_PAUSE_MS)
+    await sleep(this.deps.clock, LIST_ROUND_PAUSE_MS)
     await this.run({ ...task, refusedBy: [], round: task.round + 1 })
   }
 
@@ -95,7 +94,7 @@ class Gathering<T> {
 
   private async tryAsk(node: NodeId, request: PageRequest): Promise<Page<T> | undefined> {
     try {
-      return await this.ask(node, request, PAGE_TIMEOUT_MS)
+      return await this.ask(node, request, LIST_PAGE_TIMEOUT_MS)
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error
       this.silent.add(node)

@@ -12,10 +12,8 @@ import { LocalIndex } from './local-index.ts'
 import { HELD, SUMMARIES, servePage, trimmed, type WantedShard } from './pages.ts'
 import { indexAfter, mergeByName, Pacer, select } from './sorted.ts'
 import { type ListingDeps, shardCount } from './sources.ts'
+import { LIST_FRESH_MS, LIST_IDLE_MS } from './timings.ts'
 
-/** How long a gathered shard is used without asking whether it has changed. */
-const SHARE_MS = 1000
-const IDLE_MS = 10_000
 /** Finding a broker's ranges visits every segment of a topic. */
 const STEPS_PER_HELD_TOPIC = 16
 
@@ -169,7 +167,7 @@ export class TopicList {
     }
     this.last = { topics, shards }
     this.idleTimer?.cancel()
-    this.idleTimer = this.scope.after(IDLE_MS, () => {
+    this.idleTimer = this.scope.after(LIST_IDLE_MS, () => {
       this.last = undefined
     })
     return this.last
@@ -177,5 +175,5 @@ export class TopicList {
 }
 
 function isCurrent({ index, atMs }: ShardCopy, applied: number, nowMs: number): boolean {
-  return index >= applied && (atMs === undefined || nowMs - atMs < SHARE_MS)
+  return index >= applied && (atMs === undefined || nowMs - atMs < LIST_FRESH_MS)
 }

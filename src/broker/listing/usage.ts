@@ -10,10 +10,9 @@ import { type TopicUsage, UNKNOWN_USAGE } from '../../model/topic/usage.ts'
 import { json } from '../rpc/json.ts'
 import { Pacer, select } from './sorted.ts'
 import { bySource, type ListingDeps } from './sources.ts'
+import { USAGE_TIMEOUT_MS } from './timings.ts'
 
 const TOPICS_PER_CALL = 500
-/** Longer than the measuring broker waits for the segments' leaders. */
-const TIMEOUT_MS = 3000
 
 const FIGURE = z.number().nullable()
 /** Needs feature level 2. */
@@ -54,7 +53,7 @@ export function clusterUsage(deps: ListingDeps, measure: Measure): ClusterUsage 
       for (let at = 0; at < group.length; at += TOPICS_PER_CALL) {
         const topicIds = group.slice(at, at + TOPICS_PER_CALL)
         try {
-          const usages = await calls.call(node, USAGE, { topicIds, total }, TIMEOUT_MS)
+          const usages = await calls.call(node, USAGE, { topicIds, total }, USAGE_TIMEOUT_MS)
           for (const [i, topicId] of topicIds.entries()) remote.set(topicId, usages[i])
         } catch (error) {
           if (!(error instanceof EastGuardError)) throw error

@@ -6,6 +6,7 @@ import { nextTurn } from '../../base/timing.ts'
 import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import { systemPolicyRepair } from '../../model/topic/system-policy.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
+import { CLOCK_RECORD_MS } from '../common/timings.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
 import { expireOffsets, expiryCheckMs } from '../groups/offset-expiry.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
@@ -16,7 +17,6 @@ import { AutoReplication } from './auto-replication.ts'
 import { isAlone } from './maintenance-scheduler.ts'
 
 const POLICY_CHECK_MS = 5000
-const CLOCK_RECORD_MS = 600_000
 
 interface Dependencies extends Uses<'scope' | 'options' | 'ports' | 'wallClocks' | 'metadata'> {
   readonly systemTopics: SystemTopics

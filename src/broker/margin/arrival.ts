@@ -19,13 +19,11 @@ import type { VoterPlacement } from '../metadata/types.ts'
 import type { ClusterState } from '../monitoring/cluster-state.ts'
 import { livenessOf } from '../monitoring/describe-cluster.ts'
 import type { SegmentRepairer } from '../repair/segment-repairer.ts'
+import { REPAIRS_STALLED_MS } from '../repair/timings.ts'
 import type { Uses } from '../rpc/service-parts.ts'
-import { STALLED_MS } from './local-reports.ts'
 import type { Surveyor } from './surveyor.ts'
+import { ARRIVAL_ANSWER_MS, ARRIVAL_CHECK_MS } from './timings.ts'
 
-const CHECK_MS = 1000
-/** Allows for a survey that waits for another. */
-const ANSWER_MS = 12_000
 /** Below feature level 3: consecutive good checks, because the totals of other shards lag. */
 const CONFIRMATIONS = 4
 
@@ -61,7 +59,7 @@ export class Arrival {
       const judged = ignoresSilence ? { ...survey, silentShards: 0 } : survey
       return { obstacle: catchUpObstacle(judged, from, isNew), live }
     })
-    const schedule = { intervalMs: CHECK_MS, aligned: true }
+    const schedule = { intervalMs: ARRIVAL_CHECK_MS, aligned: true }
     new PeriodicTask(deps.scope, schedule, () => this.check()).runWithin(0)
   }
 
@@ -75,7 +73,7 @@ export class Arrival {
 
   /** A shard may have lost its quorum for good, which must not keep restarted brokers out of service. */
   private get hasWaitedForShards(): boolean {
-    return this.deps.ports.clock.monotonic() - this.startedMs >= STALLED_MS
+    return this.deps.ports.clock.monotonic() - this.startedMs >= REPAIRS_STALLED_MS
   }
 
   private async check(): Promise<void> {
@@ -139,7 +137,7 @@ export class Arrival {
       leader,
       PROGRESS,
       { isNew, ignoresSilence },
-      ANSWER_MS,
+      ARRIVAL_ANSWER_MS,
     )
     for (const node of live) this.contemporaries.add(node)
     return obstacle === undefined ? undefined : [obstacle, ...this.degradations()].join('; ')
@@ -165,7 +163,7 @@ export class Arrival {
     const { shards, shardsLed, underReplicated, brokers } = this.deps.cluster()
     if (shardsLed < shards && !(options.boot > 1 && this.hasWaitedForShards))
       return `metadata shards without a leader: ${shards - shardsLed}`
-    if (repairs.pendingCount > 0 && repairs.stalledMs < STALLED_MS)
+    if (repairs.pendingCount > 0 && repairs.stalledMs < REPAIRS_STALLED_MS)
       return `segments that this broker is copying: ${repairs.pendingCount}`
     const weak = options.shards().filter(({ members }) => members.some((node) => !alive.has(node)))
     const hasVotes = options.shards().some(({ members }) => members.includes(options.nodeId))

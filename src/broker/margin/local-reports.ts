@@ -8,11 +8,9 @@ import type { MetadataLog, VoterPlacement } from '../metadata/types.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import type { SegmentRepairer } from '../repair/segment-repairer.ts'
+import { REPAIRS_STALLED_MS } from '../repair/timings.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { ReplicaSets } from './replica-sets.ts'
-
-/** Twice the longest back-off of a repair. */
-export const STALLED_MS = 60_000
 
 const NODES = s.list(NODE_ID)
 const SHARD_AT = { shard: s.u32, index: s.u53 }
@@ -68,7 +66,7 @@ export function serveSurveys(deps: Dependencies): void {
     const all = [...repairs.incomplete(), ...damaged].map(({ replicas }) => replicas.toSorted())
     return {
       lacking: [...new Map(all.map((replicas) => [replicas.join(), replicas])).values()],
-      isStalled: repairs.pendingCount === 0 || repairs.stalledMs >= STALLED_MS,
+      isStalled: repairs.pendingCount === 0 || repairs.stalledMs >= REPAIRS_STALLED_MS,
       isFull: context.store.isFull,
     }
   })

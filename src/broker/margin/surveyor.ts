@@ -9,6 +9,7 @@ import { isCounted } from '../../core/metadata/voters.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import { FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
 import { CHECK_FAULTS } from '../degradation/fault-monitor.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
 import type { VoterPlacement } from '../metadata/types.ts'
@@ -17,8 +18,6 @@ import { SAMPLE } from '../monitoring/reports.ts'
 import type { PeerMethod } from '../rpc/method.ts'
 import type { Uses } from '../rpc/service-parts.ts'
 import { COPIES, LED_SHARDS } from './local-reports.ts'
-
-const ANSWER_MS = 2000
 
 interface Dependencies extends Uses<'options' | 'metadata' | 'calls'> {
   readonly placement: VoterPlacement
@@ -89,7 +88,9 @@ export class Surveyor {
   ): Promise<ReadonlyMap<NodeId, R>> {
     const answers = new Map<NodeId, R>()
     const calls = Array.from(nodes, async (node) => {
-      const answer = await ifAnswered(this.deps.calls.call(node, method, request, ANSWER_MS))
+      const answer = await ifAnswered(
+        this.deps.calls.call(node, method, request, PEER_REPORT_TIMEOUT_MS),
+      )
       if (answer !== undefined) answers.set(node, answer)
     })
     await Promise.all(calls)

@@ -15,9 +15,9 @@ import {
   type Transfer,
 } from './client-memory.ts'
 import { Charge, MemoryAccount, MemoryPool } from './pool.ts'
+import { CLIENT_TRANSFER_MS_MAX, STALLED_CLIENT_CHECK_MS } from './timings.ts'
 import { TurnScheduler } from './turn-scheduler.ts'
 
-const CHECK_MS = 500
 /** A client is judged by its progress over this many checks, not by time: the broker may stall. */
 const STALL_CHECKS = 3
 /**
@@ -26,8 +26,6 @@ const STALL_CHECKS = 3
  */
 const READER_STALL_CHECKS = 13
 const KERNEL_BUFFER_BYTES = 8 * 1024 * 1024
-/** A client has stalled if it would need longer than this for what is pending. */
-const TRANSFER_MS_MAX = 30_000
 const ENCODES_MAX = 2
 
 export class MemoryBudget {
@@ -47,7 +45,7 @@ export class MemoryBudget {
     this.decompression = new DecompressionBudget(limits.decompressedBytes)
     const pools = POOL_NAMES.map((name) => [
       name,
-      new MemoryPool(limits.pools[name], () => this.checker.runWithin(CHECK_MS)),
+      new MemoryPool(limits.pools[name], () => this.checker.runWithin(STALLED_CLIENT_CHECK_MS)),
     ])
     this.pools = Object.fromEntries(pools) as Record<PoolName, MemoryPool>
     this.shared = {
@@ -83,7 +81,7 @@ export class MemoryBudget {
       else if (samples.push(client.transfers()) > READER_STALL_CHECKS) samples.shift()
     }
     for (const name of exhausted) this.reclaim(name)
-    if (exhausted.length > 0) this.checker.runWithin(CHECK_MS)
+    if (exhausted.length > 0) this.checker.runWithin(STALLED_CLIENT_CHECK_MS)
   }
 
   /** Takes memory from the clients that hold the most, until the waiters can be served. */
@@ -115,6 +113,8 @@ function hasStalled(samples: readonly (readonly Transfer[])[]): boolean {
       return false
     const first = recent[0] as Transfer
     const moved = last.doneBytes - first.doneBytes
-    return moved * TRANSFER_MS_MAX < first.pendingBytes * (checks - 1) * CHECK_MS
+    return (
+      moved * CLIENT_TRANSFER_MS_MAX < first.pendingBytes * (checks - 1) * STALLED_CLIENT_CHECK_MS
+    )
   })
 }

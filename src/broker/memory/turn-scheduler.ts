@@ -6,10 +6,8 @@
 
 import { Deque } from '../../base/collections/deque.ts'
 import type { Clock } from '../../ports/clock.ts'
+import { SLOW_TURN_MS, TURN_BUDGET_MS, TURN_PAUSE_MS_MAX } from './timings.ts'
 
-const TURN_BUDGET_MS = 10
-const SLOW_TURN_MS = 40
-const PAUSE_MS_MAX = 1000
 /** Light work goes first, but at most this many times in a row. */
 const LIGHT_RUN_MAX = 16
 
@@ -56,7 +54,7 @@ export class TurnScheduler {
   private endTurn(elapsedMs: number): void {
     if (this.turnHasHeavy && elapsedMs >= SLOW_TURN_MS) {
       this.isHeavyPaused = true
-      this.clock.after(Math.min(elapsedMs, PAUSE_MS_MAX), () => {
+      this.clock.after(Math.min(elapsedMs, TURN_PAUSE_MS_MAX), () => {
         this.isHeavyPaused = false
         this.dispatch()
       })

@@ -35,10 +35,10 @@ import {
   marginConditions,
   objectStorageConditions,
 } from './rules.ts'
+import { ALERT_EVALUATION_MS } from './timings.ts'
 import type { TopicTotals } from './topic-totals.ts'
 import { Trend } from './trend.ts'
 
-const TICK_MS = 15_000
 /** Alerts per broker. Only group alerts can reach it, and they come last. */
 const ALERTS_MAX = 1000
 const QUEUE_GAUGES = [
@@ -104,7 +104,7 @@ export class Monitor {
   }
 
   start(): void {
-    repeat(this.deps.scope, { intervalMs: TICK_MS, aligned: true }, () => this.tick())
+    repeat(this.deps.scope, { intervalMs: ALERT_EVALUATION_MS, aligned: true }, () => this.tick())
     void this.measureDisk()
   }
 

@@ -3,6 +3,7 @@
 import * as z from 'zod'
 import { EastGuardError } from '../../base/errors.ts'
 import type { QuorumProgress, RaftStatus } from '../../model/cluster/raft-status.ts'
+import { PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
 import { JSON_NODE_ID, json } from '../rpc/json.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 
@@ -26,7 +27,6 @@ const PROGRESS = {
     }),
   ),
 }
-const TIMEOUT_MS = 2000
 
 /** While the leader cannot be asked, the result is this broker's view, without the others' positions. */
 export function quorumProgress(
@@ -38,7 +38,7 @@ export function quorumProgress(
   return async () => {
     const local = progressOf(status())
     if (local.leader === calls.nodeId || !canAskLeader()) return local
-    return await calls.call(local.leader, PROGRESS, null, TIMEOUT_MS)
+    return await calls.call(local.leader, PROGRESS, null, PEER_REPORT_TIMEOUT_MS)
   }
 }
 

@@ -12,6 +12,7 @@ import {
 import type { NodeId } from '../../model/ids.ts'
 import type { BrokerEndpoint, ClusterApi } from '../api/cluster.ts'
 import { toEastGuardError } from '../common/errors.ts'
+import { PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
 import { JSON_NODE_ID, json } from '../rpc/json.ts'
 import type { PeerMethod } from '../rpc/method.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
@@ -69,7 +70,6 @@ const EVENT_LOOP = {
   ),
 }
 const UNREPORTED = { boot: 0, uptimeMs: 0, busyMs: undefined }
-const TIMEOUT_MS = 2000
 
 export function clusterReports(
   calls: PeerCalls,
@@ -88,7 +88,9 @@ export function clusterReports(
         .map(async ({ nodeId, nodeNumber }) => ({
           nodeId,
           subject: String(nodeNumber),
-          reply: await calls.call(nodeId, method, null, TIMEOUT_MS).catch(toEastGuardError),
+          reply: await calls
+            .call(nodeId, method, null, PEER_REPORT_TIMEOUT_MS)
+            .catch(toEastGuardError),
         })),
     )
   return {

@@ -13,6 +13,12 @@ import { ID_FILL_ALERT_RATIO } from '../range/id-meter.ts'
 import type { ClusterState } from './cluster-state.ts'
 import type { GroupLag } from './group-lag.ts'
 import type { ObjectStorageState } from './object-storage-state.ts'
+import {
+  MARGIN_REDUCED_MS,
+  STORE_FAILING_MS,
+  UNFINISHED_ALERT_MS,
+  UPLOAD_LAG_ALERT_MS,
+} from './timings.ts'
 
 const DISK_FREE_SHARE_MIN = 0.15
 /** Below these values a rise is noise. */
@@ -22,11 +28,6 @@ export const LAG_MIN = 1000
 const QUEUE_RISES = 3
 const LAG_RISES = 5
 export const REPAIR_STALLED_SECONDS = 300
-/** Longer than a restart or a move of shards usually takes. */
-export const MARGIN_REDUCED_MS = 120_000
-const STORE_FAILING_MS = 300_000
-const UNFINISHED_MS = 3_600_000
-const UPLOAD_LAG_MS = 3_600_000
 
 export type AlertName =
   | 'RangesUnavailable'
@@ -411,7 +412,7 @@ export function* objectStorageConditions(
     const message = `uploaded segments and backups that broker ${subject} knows to have an unreadable object: ${state.damagedSegments}`
     yield { name: 'ObjectDamaged', subject, message }
   }
-  if (state.uploadLagMs >= UPLOAD_LAG_MS) {
+  if (state.uploadLagMs >= UPLOAD_LAG_ALERT_MS) {
     const message = `a segment of broker ${subject} has waited ${seconds(state.uploadLagMs)} s for its upload`
     yield { name: 'UploadLagging', subject, message }
   }
@@ -423,7 +424,7 @@ export function* objectStorageConditions(
 
 export function* groupConditions(groups: ReadonlyMap<string, GroupLag>): Generator<Condition> {
   for (const [subject, { records, trend, oldestAgeMs = 0 }] of groups) {
-    if (oldestAgeMs >= UNFINISHED_MS) {
+    if (oldestAgeMs >= UNFINISHED_ALERT_MS) {
       const minutes = Math.floor(oldestAgeMs / 60_000)
       const why = `group ${subject} has not finished a record that is ${minutes} minutes old`
       yield { name: 'RecordUnfinished', subject, message: why }

@@ -8,6 +8,7 @@ import type { Segment } from '../../core/metadata/types.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
+import { PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
 import { recordedLevel } from '../metadata/feature-level.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
@@ -15,7 +16,6 @@ import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 import type { Uses } from '../rpc/service-parts.ts'
 
 const SEGMENTS_PER_CALL = 500
-const TIMEOUT_MS = 2000
 
 const REPORT = z.object({
   bytes: z.number(),
@@ -79,7 +79,12 @@ export class SegmentReports {
         if (at > 0) await nextTurn(this.deps.context.clock)
         const part = all.slice(at, at + SEGMENTS_PER_CALL)
         const keys = part.map(({ key }) => key)
-        const replies = await this.deps.calls.call(node, SEGMENTS, { keys, ends }, TIMEOUT_MS)
+        const replies = await this.deps.calls.call(
+          node,
+          SEGMENTS,
+          { keys, ends },
+          PEER_REPORT_TIMEOUT_MS,
+        )
         for (const [i, { segment }] of part.entries()) {
           const report = replies[i]
           // The brokers disagree about the state while one of them lags behind a roll.

@@ -1,6 +1,6 @@
 // Detects a value whose mean rises in consecutive one-minute windows.
 
-const WINDOW_MS = 60_000
+import { TREND_WINDOW_MS } from './timings.ts'
 
 export class Trend {
   /** The number of consecutive completed windows with a higher mean than the one before. */
@@ -11,7 +11,7 @@ export class Trend {
   private count = 0
 
   add(value: number, nowMs: number): void {
-    const window = Math.floor(nowMs / WINDOW_MS)
+    const window = Math.floor(nowMs / TREND_WINDOW_MS)
     if (window !== this.window && this.count > 0) {
       const mean = this.sum / this.count
       this.rises = mean > this.previousMean ? this.rises + 1 : 0

@@ -7,16 +7,13 @@ import { PeriodicTask } from '../../base/periodic-task.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { FollowerFailureDetector } from '../../core/segment/follower-failure-detector.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
-import { type SegmentKey } from '../../model/segment/key.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
+import { LEADER_TICK_MS_MAX, LEADER_TICK_MS_MIN, LEVEL_1_ROUND_MS } from './timings.ts'
 
-const TICK_MS = 25
-/** The interval grows by TICK_MS for this many waiting leaders, up to the limit below. */
+/** The interval grows by LEADER_TICK_MS_MIN for this many waiting leaders, up to LEADER_TICK_MS_MAX. */
 const LEADERS_PER_TICK = 250
-const TICK_MS_MAX = 100
 /** Frozen leaders take turns, because a fail-over may leave thousands waiting for their rolls. */
 const FROZEN_PER_TICK = 16
-/** A coordinator of release 0.1.0 needs a report about every 500 ms, whatever else the leader sends. */
-const LEVEL_1_ROUND_MS = 500
 
 export interface Tickable {
   /** `stalledMs` is how long the process stalled before this tick. Return false to unregister. */
@@ -32,7 +29,7 @@ export class LeaderTicker {
   private readonly replicating = new Set<Tickable>()
   private readonly frozen = new RoundRobin<Tickable>()
   private readonly task: PeriodicTask
-  private intervalMs = TICK_MS
+  private intervalMs = LEADER_TICK_MS_MIN
 
   constructor(
     scope: Scope,
@@ -77,13 +74,13 @@ export class LeaderTicker {
 
   private nextIntervalMs(): number {
     const ticks = Math.max(1, Math.ceil(this.replicating.size / LEADERS_PER_TICK))
-    this.intervalMs = Math.min(TICK_MS_MAX, TICK_MS * ticks)
+    this.intervalMs = Math.min(LEADER_TICK_MS_MAX, LEADER_TICK_MS_MIN * ticks)
     return this.intervalMs
   }
 
   private tick(lateMs: number): void {
     const now = this.scope.clock.monotonic()
-    const stalledMs = lateMs >= TICK_MS ? lateMs : 0
+    const stalledMs = lateMs >= LEADER_TICK_MS_MIN ? lateMs : 0
     this.detector.onLocalSample(now, stalledMs, this.syncAgeMs(), this.replicating.size)
     const share =
       this.featureLevel() < FEATURE_LEVEL_2 ? (this.intervalMs + lateMs) / LEVEL_1_ROUND_MS : 0

@@ -27,13 +27,7 @@ import type { SegmentKey } from '../../model/segment/key.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { LogStore, SegmentLog } from '../../storage/types.ts'
-import {
-  ACKS_ALL,
-  KEY_HASH_MAX,
-  ORDERED_LEASE_WAIT_MS,
-  type ProduceRequest,
-  type ProduceSink,
-} from '../common/sinks.ts'
+import { ACKS_ALL, KEY_HASH_MAX, type ProduceRequest, type ProduceSink } from '../common/sinks.ts'
 import { checkIds, fullRangeMessage, TIME_MARKER_INTERVAL_MS, timeMarker } from './deduplication.ts'
 import { DuplicateBatchWaiters } from './duplicate-batch-waiters.ts'
 import type { IdMeter } from './id-meter.ts'
@@ -55,6 +49,12 @@ import {
   SMALL_SEGMENT_BYTES,
   segmentLimits,
 } from './segment-limits.ts'
+import {
+  CANCELLED_ROLL_BACKOFF_MS_MIN,
+  LEASE_WAIT_TIMEOUT_MS,
+  ORDERED_LEASE_WAIT_MS,
+  ROLL_REFUSED_FOR_MS,
+} from './timings.ts'
 import { VerifiedTransactions } from './verified-transactions.ts'
 
 export interface LeaderDeps extends RollDeps {
@@ -76,15 +76,6 @@ export interface LeaderDeps extends RollDeps {
   leased(key: SegmentKey): boolean
   isDegraded(node: NodeId): boolean
 }
-
-/** How long a rejected roll makes requests fail fast. The coordinator repeats the rejection. */
-const REFUSED_FOR_MS = 1000
-/** After this long without a lease, assume that another broker may be the leader. */
-const LEASE_WAIT_TIMEOUT_MS = 2000
-/**
- * Initial back-off before retrying a cancelled roll. The segment may exceed its limits meanwhile.
- */
-const ROLL_BACKOFF_MIN_MS = 1000
 
 export class RangeLeader implements RangeRole {
   readonly replica: RangeReplica
@@ -385,7 +376,7 @@ export class RangeLeader implements RangeRole {
     const proposed = this.segment?.proposedEnd
     this.segment?.onMetadataChanged({ state: 'open', attempt: this.replica.open.attempt })
     if (proposed !== undefined && this.segment?.mayAppend === true) {
-      const pause = backoffDelayMs(++this.cancelledRolls, ROLL_BACKOFF_MIN_MS)
+      const pause = backoffDelayMs(++this.cancelledRolls, CANCELLED_ROLL_BACKOFF_MS_MIN)
       this.rollAfterMs = this.context.clock.monotonic() + pause
     }
     this.updateLimits()
@@ -396,7 +387,7 @@ export class RangeLeader implements RangeRole {
   /** The coordinator cannot roll the segment. Fails waiting requests, and briefly new ones too. */
   onRollRejected(fault: Fault): void {
     if (this.segment?.mayAppend === true) return
-    this.refusal = { fault, untilMs: this.context.clock.monotonic() + REFUSED_FOR_MS }
+    this.refusal = { fault, untilMs: this.context.clock.monotonic() + ROLL_REFUSED_FOR_MS }
     this.failWaiting(fault)
   }
 

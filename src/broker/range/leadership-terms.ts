@@ -5,9 +5,7 @@ import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import type { Range, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { mayHaveMoved } from '../../model/topic/metadata.ts'
-
-/** Longer than the interval at which common clients refresh their metadata, 5 to 10 minutes. */
-export const STALE_METADATA_MS = 900_000
+import { STALE_METADATA_MS } from './timings.ts'
 
 export interface LeadershipTerm {
   /** The number of the term's first segment. */

@@ -8,8 +8,8 @@ import { isCold } from '../../core/placement/range-scaling.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import { scalesByLoad, scalingPolicy } from '../../model/topic/policy.ts'
 import type { PartitionBytes } from '../../model/topic/resize.ts'
+import { PARTITION_REPORT_INTERVAL_MS } from './timings.ts'
 
-export const REPORT_INTERVAL_MS = 500
 /** A report with more partitions than this sums up neighbours. */
 const REPORT_PARTITIONS_MAX = 1024
 
@@ -36,7 +36,7 @@ export class PartitionMeter {
     if (counts === undefined) {
       counts = new Map()
       this.ranges.set(range, counts)
-      this.reporter.runWithin(REPORT_INTERVAL_MS)
+      this.reporter.runWithin(PARTITION_REPORT_INTERVAL_MS)
     }
     counts.set(partition, (counts.get(partition) ?? 0) + bytes)
   }
@@ -46,7 +46,10 @@ export class PartitionMeter {
       let total = 0
       for (const bytes of counts.values()) total += bytes
       // A topic with one cold range can neither split nor merge.
-      const cold = isCold((total * 1000) / REPORT_INTERVAL_MS, scalingPolicy(topic.policy))
+      const cold = isCold(
+        (total * 1000) / PARTITION_REPORT_INTERVAL_MS,
+        scalingPolicy(topic.policy),
+      )
       if (!cold || topic.active.length > 1) this.report(key, summarise(counts))
     }
     this.ranges.clear()

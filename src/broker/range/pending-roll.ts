@@ -6,18 +6,15 @@ import { EastGuardError } from '../../base/errors.ts'
 import { backoffMs } from '../../base/timing.ts'
 import type { SegmentLeader } from '../../core/segment/leader.ts'
 import type { LeadersEnd, SegmentTiming } from '../../core/segment/types.ts'
-import { type SegmentKey } from '../../model/segment/key.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { RangeLog } from '../common/range-log.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { LeaderTicker, Tickable } from './leader-ticker.ts'
 import type { RangeReplica } from './range-replica.ts'
+import { ROLL_CANCEL_RETRY_MS, ROLL_RESEND_MS_MAX } from './timings.ts'
 import type { ReplicaHooks } from './types.ts'
-
-const CANCEL_RETRY_MS = 1000
-/** The interval doubles up to this. With many frozen leaders, the ticker makes it longer. */
-const RESEND_MS_MAX = 500
 
 export interface RollDeps {
   readonly clock: Clock
@@ -110,14 +107,14 @@ export class PendingRoll implements Tickable {
 
   private get resendMs(): number {
     const { retryMs } = this.context.timing
-    return Math.max(retryMs, backoffMs(this.timesSent, retryMs, RESEND_MS_MAX))
+    return Math.max(retryMs, backoffMs(this.timesSent, retryMs, ROLL_RESEND_MS_MAX))
   }
 
   private cancel(attempt: number, nowMs: number): void {
     const { replica } = this.leader
     if (this.cancelling || nowMs < this.cancelRetryAtMs) return
     this.cancelling = true
-    this.cancelRetryAtMs = nowMs + CANCEL_RETRY_MS
+    this.cancelRetryAtMs = nowMs + ROLL_CANCEL_RETRY_MS
     this.context.counters.endsTakenBack.add(1)
     this.context.rangeLog.write(
       'warn',

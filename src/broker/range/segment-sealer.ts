@@ -5,9 +5,7 @@ import type { Scope } from '../../base/scope.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Log } from '../../ports/log.ts'
 import type { SegmentLog } from '../../storage/types.ts'
-
-const RETRY_MS_MIN = 500
-const RETRY_MS_MAX = 30_000
+import { SEAL_RETRY_MS_MAX, SEAL_RETRY_MS_MIN } from './timings.ts'
 
 /**
  * True if an operator forced the end below the local high watermark. Such a copy must not be
@@ -42,7 +40,7 @@ export class SegmentSealer {
     key: SegmentKey,
     segment: SegmentLog | undefined,
     end: number,
-    retryMs: number = RETRY_MS_MIN,
+    retryMs: number = SEAL_RETRY_MS_MIN,
   ): void {
     if (segment === undefined || segment.sealed || segment.damage !== undefined) {
       this.onSealed(key)
@@ -68,7 +66,7 @@ export class SegmentSealer {
         // A fatal disk error stops the broker, so any error may be retried here.
         this.log.error('a segment could not be sealed', { ...key, err: error })
         this.scheduleRetry(text, retryMs, () =>
-          this.seal(key, segment, end, Math.min(RETRY_MS_MAX, 2 * retryMs)),
+          this.seal(key, segment, end, Math.min(SEAL_RETRY_MS_MAX, 2 * retryMs)),
         )
       },
     )

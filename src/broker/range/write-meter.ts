@@ -6,9 +6,7 @@
 import type { SegmentKey } from '../../model/segment/key.ts'
 import type { RangeRate } from '../../wire/peer/segments.ts'
 import { rangeId } from '../metadata/segment-load.ts'
-
-/** Time constant of the exponential moving average. */
-const SMOOTHING_MS = 15_000
+import { WRITE_RATE_SMOOTHING_MS } from './timings.ts'
 
 export class WriteMeter {
   /** Bytes since the last sample, by key identity because `record` runs for every batch. */
@@ -31,7 +29,7 @@ export class WriteMeter {
 
   /** Ends a sampling period of `elapsedMs` and returns the rates, highest first. */
   sample(elapsedMs: number): readonly RangeRate[] {
-    const decay = Math.exp(-elapsedMs / SMOOTHING_MS)
+    const decay = Math.exp(-elapsedMs / WRITE_RATE_SMOOTHING_MS)
     for (const meter of this.rates.values()) meter.rate *= decay
     for (const [key, bytes] of this.written) {
       const before = this.rates.get(rangeId(key))?.rate ?? 0

@@ -12,8 +12,8 @@ import { readOrphans } from '../../wire/native/recovery.ts'
 import { MEMBERS } from '../../wire/peer/entry.ts'
 import { decodeBody, encodeBody, type PeerMethod } from '../rpc/method.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
+import { SURVIVOR_CALL_MS } from './timings.ts'
 
-export const CALL_MS = 20_000
 const PART_BYTES = 1024 * 1024
 const COPY = { shard: s.u32, kind: s.choice(COPY_KINDS) }
 
@@ -172,7 +172,12 @@ export async function callInParts<Q, R>(
 ): Promise<R> {
   const parts: Uint8Array[] = []
   for (let offset = 0; ; offset += PART_BYTES) {
-    const { bytes, total } = await calls.call(to, inParts(method), { query, offset }, CALL_MS)
+    const { bytes, total } = await calls.call(
+      to,
+      inParts(method),
+      { query, offset },
+      SURVIVOR_CALL_MS,
+    )
     parts.push(bytes)
     if (offset + PART_BYTES >= total) return decodeBody(method.response, concatBytes(parts))
   }

@@ -43,7 +43,6 @@ import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topic
 import type { Census } from './census.ts'
 import type { Dependencies } from './dependencies.ts'
 import {
-  CALL_MS,
   callInParts,
   END_COPY,
   EXTENT,
@@ -52,11 +51,10 @@ import {
   MEASURE_COPY,
   READ_COPY,
 } from './methods.ts'
+import { SURVIVOR_CALL_MS, SURVIVOR_READ_SEGMENT_MS } from './timings.ts'
 
 const REPORTED_LOSSES_MAX = 10_000
 const CONCURRENT_TOPICS = 8
-/** For a call that reads a whole segment. */
-const READ_SEGMENT_MS = 120_000
 
 export interface LoadedShard extends ShardPlan {
   readonly state: MetadataState
@@ -172,7 +170,7 @@ async function loadContacts({ calls }: Dependencies, census: Census): Promise<re
   const contacts: Contact[] = []
   for (const node of census.survivors) {
     try {
-      const contact = await calls.call(node, LAST_CONTACT, {}, CALL_MS)
+      const contact = await calls.call(node, LAST_CONTACT, {}, SURVIVOR_CALL_MS)
       if (contact !== undefined) contacts.push(contact)
     } catch (cause) {
       if (!hasCode(cause, 'UNKNOWN_OPERATION')) throw cause
@@ -242,7 +240,7 @@ async function recover(
     if (!isUnlisted(topic, copy)) continue
     // Only its entries tell which partitions an unknown range has.
     const request = { key: copy.key, isWhole: copy.key.range >= topic.nextRange }
-    copy.extent = await deps.calls.call(copy.node, EXTENT, request, CALL_MS)
+    copy.extent = await deps.calls.call(copy.node, EXTENT, request, SURVIVOR_CALL_MS)
   }
   const plan = planTopic(facts)
   const isAssignments = topic.name === ASSIGNMENTS_TOPIC
@@ -292,8 +290,8 @@ function endOfCopy(
   const key = { topicId: topic.topicId, range: range.range, segment }
   const copy = { key, topic, firstPartition: range.firstPartition, firstOffsets, token }
   return purpose === 'preview'
-    ? calls.call(holder, MEASURE_COPY, copy, READ_SEGMENT_MS)
-    : calls.call(holder, END_COPY, { copy, gap }, READ_SEGMENT_MS)
+    ? calls.call(holder, MEASURE_COPY, copy, SURVIVOR_READ_SEGMENT_MS)
+    : calls.call(holder, END_COPY, { copy, gap }, SURVIVOR_READ_SEGMENT_MS)
 }
 
 function longestCopies(copies: readonly HeldSegment[]): readonly HeldSegment[] {

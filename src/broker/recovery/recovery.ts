@@ -21,18 +21,11 @@ import { type Census, takeCensus } from './census.ts'
 import type { Dependencies } from './dependencies.ts'
 import { serveHeldSegments } from './held-segments.ts'
 import { LastContact } from './last-contact.ts'
-import {
-  ADD_ORPHANS,
-  CALL_MS,
-  callInParts,
-  PREPARE,
-  READ_ORPHANS,
-  RELEASE,
-  SURVEY,
-} from './methods.ts'
+import { ADD_ORPHANS, callInParts, PREPARE, READ_ORPHANS, RELEASE, SURVEY } from './methods.ts'
 import { serveOpenCopies } from './open-copies.ts'
 import { type LoadedShard, planRecovery, type RecoveryPlan } from './plan.ts'
 import { interrupted, Survivor } from './survivor.ts'
+import { SURVIVOR_CALL_MS } from './timings.ts'
 
 const KEYS_PER_CALL = 10_000
 const CONCURRENT_PROPOSALS = 32
@@ -66,7 +59,7 @@ export class Recovery {
     for (const [node, broker] of await this.brokers()) {
       if (broker < from.broker) continue
       const at = broker === from.broker ? from : { broker, segment: 0, entry: 0 }
-      const { page } = await this.deps.calls.call(node, READ_ORPHANS, at, CALL_MS)
+      const { page } = await this.deps.calls.call(node, READ_ORPHANS, at, SURVIVOR_CALL_MS)
       if (page !== undefined) return page
     }
     return undefined
@@ -80,7 +73,7 @@ export class Recovery {
       await this.propose({ kind: 'ResumeCollection' })
       const brokers = await this.brokers()
       const results = await Promise.allSettled(
-        brokers.map(([node]) => calls.call(node, RELEASE, {}, CALL_MS)),
+        brokers.map(([node]) => calls.call(node, RELEASE, {}, SURVIVOR_CALL_MS)),
       )
       const silent = brokers
         .filter((_, i) => results[i]?.status === 'rejected')
@@ -122,7 +115,8 @@ export class Recovery {
     const { calls, ports, options, metadata } = this.deps
     const run = toHex(ports.random.bytes(8))
     const { lost } = preview
-    for (const node of preview.survivors) await calls.call(node, PREPARE, { run, lost }, CALL_MS)
+    for (const node of preview.survivors)
+      await calls.call(node, PREPARE, { run, lost }, SURVIVOR_CALL_MS)
     await sleep(ports.clock, options.segmentTiming.leaseGraceMs)
     const census = await takeCensus(
       this.deps,
@@ -170,7 +164,12 @@ export class Recovery {
     for (const node of survivors) {
       const keys = orphans.filter((copy) => copy.node === node).map(({ key }) => key)
       while (keys.length > 0)
-        await this.deps.calls.call(node, ADD_ORPHANS, keys.splice(0, KEYS_PER_CALL), CALL_MS)
+        await this.deps.calls.call(
+          node,
+          ADD_ORPHANS,
+          keys.splice(0, KEYS_PER_CALL),
+          SURVIVOR_CALL_MS,
+        )
     }
   }
 

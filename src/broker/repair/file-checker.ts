@@ -8,11 +8,10 @@ import type { TopicId } from '../../model/ids.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { DamageTracker } from './damage-tracker.ts'
+import { FILE_CHECK_WAIT_MS_MAX } from './timings.ts'
 
 type FileCheckerDeps = Pick<RangeContext, 'clock' | 'log' | 'store'>
 
-/** A slow disk delays a description no longer than this; the check continues afterwards. */
-const WAIT_MS_MAX = 250
 /** A topic is not checked again for this multiple of the time that its last check took. */
 const COOLDOWN_FACTOR = 10
 
@@ -38,7 +37,7 @@ export class FileChecker {
       this.running.get(topicId) ??
       this.lanes.run(() => this.checkTopic(topic)).finally(() => this.running.delete(topicId))
     this.running.set(topicId, this.scope.track(work))
-    await waitAtMost(clock, WAIT_MS_MAX, work)
+    await waitAtMost(clock, FILE_CHECK_WAIT_MS_MAX, work)
   }
 
   private async checkTopic(topic: Topic): Promise<void> {

@@ -11,9 +11,11 @@ import type { Timer } from '../../ports/clock.ts'
 import { dataFrame } from '../../wire/data/codec.ts'
 import { encodeEntries, entriesBytes, entryBytes, NO_ENTRIES } from '../../wire/data/entries.ts'
 import type { Fetch, Fetched } from '../../wire/data/messages.ts'
+import { PEER_CONNECT_MS } from '../common/timings.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { Flow, Lane } from '../transport/data/types.ts'
+import { REPAIR_BUDGET_WAIT_MS_MAX, REPAIR_FETCH_TIMEOUT_MS } from './timings.ts'
 
 type ClientDeps = Pick<RangeContext, 'clock'>
 
@@ -22,12 +24,6 @@ type ServerDeps = Pick<RangeContext, 'budget' | 'metadata' | 'store'>
 const PART_BYTES = 256 * 1024
 /** Maximum number of concurrent requests per peer. */
 const FETCHES_MAX = 16
-/** Idle time-out, long enough for one part to cross a slow link. */
-const FETCH_TIMEOUT_MS = 10_000
-/** A source delays its response for the budget by at most this, well within that time-out. */
-const BUDGET_WAIT_MS_MAX = 2000
-/** How long the first request to a broker waits for the connection. */
-const CONNECT_MS = 1000
 /** Shared, because a returning broker may ask for thousands of segments before it is connected. */
 const UNREACHABLE = notReady('the source broker cannot be reached')
 const NO_FRAMES: readonly Uint8Array[] = []
@@ -92,7 +88,7 @@ export class RepairServer {
     await budget.spend(
       'repair_source',
       entriesBytes(found),
-      bytes > PART_BYTES ? BUDGET_WAIT_MS_MAX : 0,
+      bytes > PART_BYTES ? REPAIR_BUDGET_WAIT_MS_MAX : 0,
     )
     return found
   }
@@ -202,7 +198,7 @@ export class RepairClient {
       }
       const request: Fetch = { kind: 'fetch', id, key, token, from, below, bytesMax }
       const sent = this.links.send(node, request)
-      const timer = this.startTimeout(id, sent ? FETCH_TIMEOUT_MS : CONNECT_MS)
+      const timer = this.startTimeout(id, sent ? REPAIR_FETCH_TIMEOUT_MS : PEER_CONNECT_MS)
       const unsent = sent ? undefined : request
       this.pending.set(id, { node, ref: segmentRefOf(key), entries: [], timer, unsent, settle })
       if (!sent && this.dialled.has(node)) settle(UNREACHABLE)
@@ -210,7 +206,7 @@ export class RepairClient {
     })
   }
 
-  private startTimeout(id: number, ms: number = FETCH_TIMEOUT_MS): Timer {
+  private startTimeout(id: number, ms: number = REPAIR_FETCH_TIMEOUT_MS): Timer {
     return this.context.clock.after(ms, () => {
       this.pending.get(id)?.settle(notReady('the repair request timed out'))
     })

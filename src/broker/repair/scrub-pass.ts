@@ -11,17 +11,13 @@ import type { Counter } from '../../ports/metrics.ts'
 import type { Throttle } from '../../storage/types.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { DamageTracker } from './damage-tracker.ts'
+import { SCRUB_REPAIR_POLL_MS, SCRUB_REPAIR_STALL_MS, SCRUB_SEGMENT_PAUSE_MS } from './timings.ts'
 
 type ScrubDeps = Pick<RangeContext, 'budget' | 'clock' | 'log' | 'metadata' | 'nodeId' | 'store'>
 
 const FINDINGS_MAX = 100
 const PROBLEM_LENGTH_MAX = 1000
-/** Without this pause, a pass over tiny segments would take a whole core at any byte rate. */
-const SEGMENT_PAUSE_MS = 4
 const TOPICS_PER_TURN = 100
-const REPAIR_POLL_MS = 100
-/** The pass stops waiting when no repair advances for this long. The repairs keep retrying. */
-const REPAIR_STALL_MS = 20_000
 /** After this many unchecked uploads in a row, the others are not tried. Each may take a time-out. */
 const STORE_FAILURES_MAX = 3
 
@@ -110,7 +106,7 @@ export class ScrubPass {
     for (const target of inScrubOrder(await this.plan(topics), order)) {
       await (target.upload ? this.verifyUpload(target, target.upload) : this.verify(target))
       this.counts.segmentsDone++
-      await this.sleep(SEGMENT_PAUSE_MS)
+      await this.sleep(SCRUB_SEGMENT_PAUSE_MS)
     }
     this.phase = 'repairing'
     await this.awaitRepairs()
@@ -192,12 +188,12 @@ export class ScrubPass {
 
   private async awaitRepairs(): Promise<void> {
     const { tracker } = this.env
-    for (let stalledMs = 0; stalledMs < REPAIR_STALL_MS; ) {
+    for (let stalledMs = 0; stalledMs < SCRUB_REPAIR_STALL_MS; ) {
       this.updateOutcomes()
       if (!this.unrepairedFiles().some(({ key }) => tracker.hasOtherReplicas(key))) return
       const before = this.env.repairProgress()
-      await this.sleep(REPAIR_POLL_MS)
-      stalledMs = this.env.repairProgress() === before ? stalledMs + REPAIR_POLL_MS : 0
+      await this.sleep(SCRUB_REPAIR_POLL_MS)
+      stalledMs = this.env.repairProgress() === before ? stalledMs + SCRUB_REPAIR_POLL_MS : 0
     }
   }
 

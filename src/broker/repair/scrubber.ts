@@ -15,16 +15,13 @@ import type { RangeContext } from '../range/context.ts'
 import { DamageTracker } from './damage-tracker.ts'
 import { FileChecker } from './file-checker.ts'
 import { type ScrubEnv, type ScrubOrder, ScrubPass, type UploadsOf } from './scrub-pass.ts'
+import { FIRST_SCRUB_MS_MAX, SCRUB_POLL_TIMEOUT_MS } from './timings.ts'
 
 type ScrubberDeps = Pick<
   RangeContext,
   'budget' | 'clock' | 'damaged' | 'log' | 'metadata' | 'nodeId' | 'store'
 >
 
-/** Keeps a broker that restarts more often than the interval from never scrubbing. */
-const FIRST_PASS_MS_MAX = 3_600_000
-/** A requested pass is cancelled when its client has not polled for this long. */
-const POLL_TIMEOUT_MS = 30_000
 const REQUESTED_MAX = 16
 
 export class Scrubber {
@@ -75,7 +72,7 @@ export class Scrubber {
       lastPassMs = nowMs
       return scope.track(this.run(new ScrubPass(this.env), undefined, order))
     })
-    task.runWithin((Math.min(intervalMs, FIRST_PASS_MS_MAX) * (1 + fraction())) / 2)
+    task.runWithin((Math.min(intervalMs, FIRST_SCRUB_MS_MAX) * (1 + fraction())) / 2)
   }
 
   /** The status of a requested pass; undefined if the id is unknown or has expired. */
@@ -104,7 +101,7 @@ export class Scrubber {
   }
 
   private renew(pass: ScrubPass): ScrubPass {
-    pass.expiresAtMs = this.env.context.clock.monotonic() + POLL_TIMEOUT_MS
+    pass.expiresAtMs = this.env.context.clock.monotonic() + SCRUB_POLL_TIMEOUT_MS
     return pass
   }
 

@@ -23,6 +23,7 @@ import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import { isPastForcedEnd } from '../range/segment-sealer.ts'
 import type { RepairClient } from './repair-transfer.ts'
+import { REPAIR_RETRY_MS_MAX, REPAIR_RETRY_MS_MIN } from './timings.ts'
 
 type RepairerDeps = Pick<
   RangeContext,
@@ -37,8 +38,6 @@ const CHUNK_BYTES = 4 * 1024 * 1024
 const TINY_CHUNK_BYTES = 4 * TINY_SEGMENT_BYTES_MAX
 /** The entries of one WAL sync while the budget yields. Clients' entries share that sync. */
 const YIELDING_INSTALL_BYTES = 512 * 1024
-const RETRY_MS_MIN = 500
-const RETRY_MS_MAX = 30_000
 
 /** Jobs that wait for one of a limited number of slots. */
 interface CopyQueue {
@@ -152,7 +151,7 @@ export class SegmentRepairer {
       reason: repairReason(log, endEntry),
       copied: 0,
       sources: new Set(),
-      retryMs: RETRY_MS_MIN,
+      retryMs: REPAIR_RETRY_MS_MIN,
     }
     if (this.jobs.size === 0) this.progressMs = this.context.clock.monotonic()
     this.jobs.set(text, job)
@@ -196,7 +195,7 @@ export class SegmentRepairer {
     if (done || this.scope.stopped) this.jobs.delete(keyText(key))
     else {
       this.scope.after(job.retryMs, () => this.enqueue(job))
-      job.retryMs = Math.min(RETRY_MS_MAX, 2 * job.retryMs)
+      job.retryMs = Math.min(REPAIR_RETRY_MS_MAX, 2 * job.retryMs)
     }
     this.pump(job.queue)
   }
@@ -397,7 +396,7 @@ export class SegmentRepairer {
     for (const { batch } of entries) bytes += batch.length
     for (;;) {
       if (this.scope.stopped || this.context.store.capacity(bytes) === 'ok') return
-      await this.scope.sleep(RETRY_MS_MIN)
+      await this.scope.sleep(REPAIR_RETRY_MS_MIN)
     }
   }
 

@@ -9,13 +9,10 @@ import type { Timer } from '../../ports/clock.ts'
 import { dataFrame } from '../../wire/data/codec.ts'
 import type { Call, Reply } from '../../wire/data/messages.ts'
 import { brokerStopping, throwIfStopped, toEastGuardError } from '../common/errors.ts'
+import { PEER_CALL_TIMEOUT_MS_MAX, PEER_CONNECT_MS } from '../common/timings.ts'
 import type { Flow, Lane } from '../transport/data/types.ts'
 import { CALL_BYTES_MAX, CALLS_MAX, CallServer, checkBodySize } from './call-server.ts'
 import { decodeBody, ERROR_CODEC, encodeBody, type PeerHandler, type PeerMethod } from './method.ts'
-
-/** How long calls wait for a connection. */
-const CONNECT_MS = 1000
-const TIMEOUT_MS_MAX = 3_600_000
 
 type Outcome = Pick<Reply, 'failed' | 'body'> | EastGuardError
 
@@ -92,7 +89,7 @@ export class PeerCalls {
     }
     const body = encodeBody(method.request, request)
     checkBodySize(method.name, body)
-    const waitMs = Math.min(Math.max(0, Math.ceil(timeoutMs)), TIMEOUT_MS_MAX)
+    const waitMs = Math.min(Math.max(0, Math.ceil(timeoutMs)), PEER_CALL_TIMEOUT_MS_MAX)
     const outcome = await this.send(to, method.name, body, waitMs)
     if (outcome instanceof EastGuardError) throw outcome
     if (outcome.failed) throw decodeBody(ERROR_CODEC, outcome.body)
@@ -140,7 +137,7 @@ export class PeerCalls {
     const fill = (budgetBytes: number): Uint8Array[] => this.takeUnsent(target, budgetBytes)
     target.flow = this.links.flow(node, { direction: 'out', bulk: false, fill })
     if (this.connected.has(node)) return target
-    target.connectTimer = this.scope.after(CONNECT_MS, () => {
+    target.connectTimer = this.scope.after(PEER_CONNECT_MS, () => {
       if (!this.connected.has(node)) this.onDisconnected(node)
     })
     return target

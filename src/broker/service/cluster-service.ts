@@ -22,6 +22,7 @@ import type { ClusterApi } from '../api/cluster.ts'
 import type { NamedListener } from '../api/request-context.ts'
 import type { PeerInfo } from '../common/options.ts'
 import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
+import { RESIZE_TIMEOUT_MS } from '../coordinator/timings.ts'
 import { Router } from '../forwarding/router.ts'
 import type { DiscardProgress } from '../groups/progress-discard.ts'
 import { recordedLevel, requireFeatureLevel } from '../metadata/feature-level.ts'
@@ -45,7 +46,6 @@ import { upgradeApi } from './upgrade-service.ts'
 const SPACE_AGE_MS_MAX = 1000
 const STATUS_AGE_MS_MAX = 100
 
-const RESIZE_TIMEOUT_MS = 30_000
 const RESIZE_LEVEL = {
   feature: 'splitting or merging this topic over HTTP',
   level: FEATURE_LEVEL_2,

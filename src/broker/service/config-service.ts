@@ -12,6 +12,7 @@ import {
 } from '../../model/cluster/config.ts'
 import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import type { ClusterApi } from '../api/cluster.ts'
+import { PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
 import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import { refused } from '../metadata/refused.ts'
 import { IN_CLUSTER_SHARD } from '../metadata/topic-lookup.ts'
@@ -31,7 +32,6 @@ const VALUES = {
     ),
   ),
 }
-const TIMEOUT_MS = 2000
 /** Without a quorum, a broker reports what it knows. */
 const CATCH_UP_MS = 500
 
@@ -54,7 +54,9 @@ export function configApi(
           .map(async ({ nodeId, nodeNumber, isAlive }) => ({
             nodeNumber,
             values: isAlive
-              ? await calls.call(nodeId, VALUES, null, TIMEOUT_MS).catch(() => undefined)
+              ? await calls
+                  .call(nodeId, VALUES, null, PEER_REPORT_TIMEOUT_MS)
+                  .catch(() => undefined)
               : undefined,
           })),
       )

@@ -6,6 +6,7 @@ import { KEY_FILE_STATES, type ProcessReport } from '../../model/cluster/process
 import type { NodeId } from '../../model/ids.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import { toEastGuardError } from '../common/errors.ts'
+import { PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
 import { livenessOf } from '../monitoring/describe-cluster.ts'
 import { RESOURCES, SAMPLE } from '../monitoring/reports.ts'
 import { json } from '../rpc/json.ts'
@@ -29,7 +30,6 @@ const PROCESS = {
     }),
   ),
 }
-const TIMEOUT_MS = 2000
 
 export function processApi(deps: ServiceDeps): Pick<ClusterApi, 'processes'> {
   const { calls, metadata, options, monitor } = deps
@@ -45,12 +45,14 @@ export function processApi(deps: ServiceDeps): Pick<ClusterApi, 'processes'> {
     },
   }))
   const ask = async (node: NodeId): Promise<ProcessReport | undefined> => {
-    const reply = await calls.call(node, PROCESS, null, TIMEOUT_MS).catch(toEastGuardError)
+    const reply = await calls
+      .call(node, PROCESS, null, PEER_REPORT_TIMEOUT_MS)
+      .catch(toEastGuardError)
     if (!(reply instanceof EastGuardError)) return reply
     if (reply.code !== 'UNKNOWN_OPERATION') return undefined
     return await Promise.all([
-      calls.call(node, SAMPLE, null, TIMEOUT_MS),
-      calls.call(node, RESOURCES, null, TIMEOUT_MS),
+      calls.call(node, SAMPLE, null, PEER_REPORT_TIMEOUT_MS),
+      calls.call(node, RESOURCES, null, PEER_REPORT_TIMEOUT_MS),
     ]).then(
       ([{ boot }, { version, uptimeMs }]) => ({ boot, version, uptimeMs, status: undefined }),
       () => undefined,

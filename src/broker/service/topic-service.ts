@@ -31,8 +31,9 @@ import type { RequestContext } from '../api/request-context.ts'
 import type { TopicsApi } from '../api/topics.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import { needsOperator } from '../compaction/compactor.ts'
-import { REQUEST, STATUS_MS } from '../compaction/methods.ts'
+import { REQUEST } from '../compaction/methods.ts'
 import { openReplicasOf, totalBytes } from '../compaction/plan.ts'
+import { COMPACTION_STATUS_MS } from '../compaction/timings.ts'
 import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import { refused } from '../metadata/refused.ts'
 import { ifPresent, missingTopic, type TopicRef } from '../metadata/topic-lookup.ts'
@@ -272,7 +273,7 @@ async function compact(
   const replies = await Promise.all(
     [...leaders].map((node) =>
       calls
-        .call(node, REQUEST, { topicId, endOffsets, first }, STATUS_MS)
+        .call(node, REQUEST, { topicId, endOffsets, first }, COMPACTION_STATUS_MS)
         .catch((error: unknown) => {
           if (needsOperator(toEastGuardError(error))) throw error
           return { phase: 'waiting', bytesRead: 0, bytesTotal: 0 }

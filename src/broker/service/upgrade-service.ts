@@ -8,6 +8,7 @@ import type { UpgradeStatus } from '../../model/cluster/upgrade.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { BrokerEndpoint, ClusterApi } from '../api/cluster.ts'
 import { toEastGuardError } from '../common/errors.ts'
+import { PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
 import { clusterLevel, recordedLevel } from '../metadata/feature-level.ts'
 import { refused } from '../metadata/refused.ts'
 import { IN_CLUSTER_SHARD } from '../metadata/topic-lookup.ts'
@@ -20,7 +21,6 @@ const RELEASE = {
   response: json(z.object({ version: z.string(), supportedLevel: z.number() })),
 }
 const REGISTER = { name: 'upgrade.register', request: json(z.number()), response: json(z.null()) }
-const RELEASE_MS = 2000
 const REGISTER_MS = 5000
 
 type Member = UpgradeStatus['brokers'][number] & {
@@ -48,7 +48,9 @@ export function upgradeApi(
   const ask = async ({ nodeId, nodeNumber, isAlive }: BrokerEndpoint): Promise<Member> => {
     const unknown = { nodeId, nodeNumber, version: '', supportedLevel: 0 }
     if (!isAlive) return { ...unknown, fault: 'is down' }
-    const reply = await calls.call(nodeId, RELEASE, null, RELEASE_MS).catch(toEastGuardError)
+    const reply = await calls
+      .call(nodeId, RELEASE, null, PEER_REPORT_TIMEOUT_MS)
+      .catch(toEastGuardError)
     if (!(reply instanceof EastGuardError)) return { nodeId, nodeNumber, ...reply }
     const isOld = reply.code === 'UNKNOWN_OPERATION'
     return { ...unknown, fault: isOld ? 'runs an earlier release' : 'did not respond' }

@@ -8,8 +8,13 @@ import type { RequestContext } from '../api/request-context.ts'
 import type { PeerHandler, PeerMethod } from '../rpc/method.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import type { SystemTopics } from './system-topics.ts'
+import {
+  GROUP_RETRY_MS,
+  LEADER_CALL_BACKOFF_MS_MAX,
+  LEADER_CALL_BACKOFF_MS_MIN,
+  LEADER_CALL_TIMEOUT_MS,
+} from './timings.ts'
 
-export const CALL_TIMEOUT_MS = 5000
 const LEADER_UNREACHABLE = new Set<ErrorCode>([
   'CONNECTION_FAILED',
   'CONNECTION_LOST',
@@ -22,10 +27,6 @@ const TRANSIENT = new Set<ErrorCode>([
   'TIMEOUT',
   'CONCURRENT_TRANSACTIONS',
 ])
-/** Half of the shortest session, so that a member of an isolated broker can still look for another. */
-const GROUP_RETRY_MS = 3000
-const BACKOFF_MS_MIN = 10
-const BACKOFF_MS_MAX = 200
 
 export interface LeaderCallDeps {
   readonly systemTopics: SystemTopics
@@ -48,7 +49,7 @@ export function leaderCall<Q, R>(
   topic: string,
   method: PeerMethod<Q, R>,
   handler: PeerHandler<Q, R>,
-  timeoutMs: number = CALL_TIMEOUT_MS,
+  timeoutMs: number = LEADER_CALL_TIMEOUT_MS,
 ): (partition: number, request: Q) => Promise<R> {
   calls.register(method, handler)
   return async (partition, request) => {
@@ -80,7 +81,10 @@ export async function withHiddenRetries<R>(
       untilMs ??= clock.monotonic() + retryForMs
       const isTransient = error instanceof EastGuardError && TRANSIENT.has(error.code)
       if (context.hidesMoves !== true || !isTransient || clock.monotonic() >= untilMs) throw error
-      await sleep(clock, backoffMs(failures, BACKOFF_MS_MIN, BACKOFF_MS_MAX))
+      await sleep(
+        clock,
+        backoffMs(failures, LEADER_CALL_BACKOFF_MS_MIN, LEADER_CALL_BACKOFF_MS_MAX),
+      )
       // The call must not follow what the client sends on its next connection.
       if (context.reads.closed) throw error
     }

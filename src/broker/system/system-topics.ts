@@ -28,10 +28,8 @@ import type { RangeContext } from '../range/context.ts'
 import type { RangeLeader } from '../range/leader.ts'
 import { sectionTypesOf } from '../range/section-types.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
+import { SYSTEM_RANGE_POLL_MS, SYSTEM_RANGE_WAIT_MS } from './timings.ts'
 
-/** How long a call waits for a range that is loading, rolling or without a lease. */
-const WAIT_MS = 3000
-const POLL_MS = 10
 const USER_KEY = utf8(USER_HEADER)
 
 type Context = Pick<RangeContext, 'clock' | 'hooks' | 'leased' | 'metadata' | 'reachable' | 'store'>
@@ -187,7 +185,7 @@ export class SystemTopics {
         leastKeyHash: hash,
         greatestKeyHash: hash,
         acks: ACKS_ALL,
-        timeoutMs: WAIT_MS,
+        timeoutMs: SYSTEM_RANGE_WAIT_MS,
         deadline: 0,
         sink,
         slot: 0,
@@ -208,7 +206,7 @@ export class SystemTopics {
     view: (section: S, nextOffset: number) => T,
   ): Promise<T> {
     const { clock, hooks } = this.context
-    const deadline = clock.monotonic() + WAIT_MS
+    const deadline = clock.monotonic() + SYSTEM_RANGE_WAIT_MS
     for (;;) {
       const leader = this.localLeader(await this.ensure(name), partition)
       const { replica } = leader
@@ -224,7 +222,7 @@ export class SystemTopics {
       if (clock.monotonic() >= deadline) {
         throw new EastGuardError('NOT_LEADER', `${replica.name} is rolling or has no leader lease`)
       }
-      await sleep(clock, POLL_MS)
+      await sleep(clock, SYSTEM_RANGE_POLL_MS)
     }
   }
 

@@ -2,16 +2,13 @@
 //
 //   hold ──> the commits that have begun store their markers ──> settled ──> release
 //
-// New commits wait until the release, or for HOLD_MS. The release says whether a commit's markers may
+// New commits wait until the release, or for COMMIT_HOLD_MS. The release says whether a commit's markers may
 // have been written since the hold settled, which includes every change of the coordinator.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { Timer } from '../../ports/clock.ts'
-
-export const HOLD_MS = 2000
-/** An expired hold is still good if no commit follows it. */
-const REMEMBERED_MS = 60_000
+import { COMMIT_HOLD_MS, EXPIRED_HOLD_MEMORY_MS } from './timings.ts'
 
 interface Hold {
   readonly partition: number
@@ -116,9 +113,9 @@ export class CommitHolds {
         hold.blocking = undefined
         resolve()
       },
-      timer: this.scope.clock.after(HOLD_MS, () => {
+      timer: this.scope.clock.after(COMMIT_HOLD_MS, () => {
         hold.unblock()
-        hold.timer = this.scope.clock.after(REMEMBERED_MS, () => this.remove(key))
+        hold.timer = this.scope.clock.after(EXPIRED_HOLD_MEMORY_MS, () => this.remove(key))
       }),
     }
     this.holds.set(key, hold)

@@ -41,9 +41,7 @@ import type { WallClocks } from '../common/wall-clocks.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
 import { CommitHolds } from './commit-holds.ts'
 import { type MarkerSenderDeps, sendMarkers } from './marker-sender.ts'
-
-/** How long a request waits for the markers of the id's previous transaction. */
-const MARKERS_WAIT_MS = 1500
+import { MARKERS_WAIT_MS } from './timings.ts'
 
 const ABORT_HINT = 'list-transactions shows the open transactions'
 

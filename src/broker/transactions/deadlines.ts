@@ -13,20 +13,14 @@ import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
+import {
+  ABORT_GRACE_MS_MAX,
+  FAIL_OVER_GRACE_MS,
+  ID_EXPIRY_CHECK_MS_MAX,
+  TRANSACTION_CHECK_MS,
+} from './timings.ts'
 
-const CHECK_MS = 1000
-/**
- * How long a time-out is postponed when a broker goes down, because the producer may be waiting for
- * the fail-over. Kafka, which checks every 10 s, can be as late.
- */
-const FAIL_OVER_GRACE_MS = 10_000
-/**
- * At other times. librdkafka fails its unsent batches at the transaction's time-out and then aborts,
- * which is fatal for it if the coordinator has aborted first.
- */
-const GRACE_MS_MAX = 2000
 const GRACE_SHARE = 1 / 5
-const EXPIRY_CHECK_MS_MAX = 600_000
 const CONCURRENT_RECORDS = 64
 
 interface Dependencies {
@@ -58,7 +52,7 @@ export class TransactionDeadlines {
   }
 
   start(scope: Scope): void {
-    repeat(scope, { intervalMs: CHECK_MS, aligned: true }, () => this.tick())
+    repeat(scope, { intervalMs: TRANSACTION_CHECK_MS, aligned: true }, () => this.tick())
   }
 
   private tick(): void {
@@ -82,7 +76,7 @@ export class TransactionDeadlines {
     const { clock, log } = this.deps.ports
     const { idExpiryMs } = this.deps
     // After an outage, producers get this long to use their ids again.
-    const expiryCheckAtMs = clock.monotonic() + Math.min(EXPIRY_CHECK_MS_MAX, idExpiryMs)
+    const expiryCheckAtMs = clock.monotonic() + Math.min(ID_EXPIRY_CHECK_MS_MAX, idExpiryMs)
     const led = getOrAdd(this.led, partition, () => ({
       isBusy: false,
       expiryCheckAtMs,
@@ -93,7 +87,7 @@ export class TransactionDeadlines {
     try {
       await this.endOverdue(partition, led)
       if (clock.monotonic() >= led.expiryCheckAtMs) {
-        led.expiryCheckAtMs = clock.monotonic() + Math.min(EXPIRY_CHECK_MS_MAX, idExpiryMs / 10)
+        led.expiryCheckAtMs = clock.monotonic() + Math.min(ID_EXPIRY_CHECK_MS_MAX, idExpiryMs / 10)
         await this.expireIds(partition)
       }
     } catch (err) {
@@ -116,7 +110,7 @@ export class TransactionDeadlines {
       const { phase, startedAtMs, timeoutMs } = state.header
       const graceMs = isFailingOver
         ? FAIL_OVER_GRACE_MS
-        : Math.min(GRACE_MS_MAX, timeoutMs * GRACE_SHARE)
+        : Math.min(ABORT_GRACE_MS_MAX, timeoutMs * GRACE_SHARE)
       if (isEnding(phase)) coordinator.finish(state)
       else if (Math.max(earliestMs - startedAtMs, nowMs - seenAt(state)) >= timeoutMs + graceMs)
         overdue.push(state.header)

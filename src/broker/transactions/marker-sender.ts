@@ -11,10 +11,7 @@ import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { WRITE_MARKERS } from './methods.ts'
-
-const CALL_MS = 3000
-const BACKOFF_MS_MIN = 5
-const BACKOFF_MS_MAX = 500
+import { MARKER_BACKOFF_MS_MAX, MARKER_BACKOFF_MS_MIN, MARKER_CALL_MS } from './timings.ts'
 
 export interface MarkerSenderDeps {
   readonly clock: Clock
@@ -36,12 +33,17 @@ export async function sendMarkers(
       const stored =
         node === undefined
           ? await areDeleted(deps.metadata, led)
-          : await deps.calls.call(node, WRITE_MARKERS, { ...marker, partitions: led }, CALL_MS)
+          : await deps.calls.call(
+              node,
+              WRITE_MARKERS,
+              { ...marker, partitions: led },
+              MARKER_CALL_MS,
+            )
       for (const [at, partition] of led.entries()) if (stored[at] === true) left.delete(partition)
     })
     await Promise.allSettled(sends)
     if (left.size === 0) return true
-    await sleep(deps.clock, backoffMs(round, BACKOFF_MS_MIN, BACKOFF_MS_MAX))
+    await sleep(deps.clock, backoffMs(round, MARKER_BACKOFF_MS_MIN, MARKER_BACKOFF_MS_MAX))
   }
   return false
 }

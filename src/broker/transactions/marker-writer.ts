@@ -15,8 +15,8 @@ import type { RangeLeader } from '../range/leader.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { CoordinatorCalls } from './coordinator-calls.ts'
 import type { WRITE_MARKERS } from './methods.ts'
+import { MARKER_APPEND_MS } from './timings.ts'
 
-const APPEND_MS = 2000
 /** Below the serial of every transaction. */
 const NO_SERIAL = 0
 
@@ -121,7 +121,7 @@ export class MarkerWriter {
       leastKeyHash: 0,
       greatestKeyHash: KEY_HASH_MAX,
       acks: ACKS_ALL,
-      timeoutMs: APPEND_MS,
+      timeoutMs: MARKER_APPEND_MS,
       deadline: 0,
       sink,
       slot: 0,

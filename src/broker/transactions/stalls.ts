@@ -8,9 +8,8 @@ import { storageNumber } from '../../model/segment/key.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
 import type { RangeLeader } from '../range/leader.ts'
+import { STALLED_TRANSACTION_GRACE_MS } from './timings.ts'
 
-/** The time that a transaction gets for its markers, after the longest time-out. */
-const GRACE_MS = 60_000
 const WARNING_INTERVAL_MS = 600_000
 const WARNED_PARTITIONS_MAX = 16
 
@@ -32,7 +31,9 @@ export function reportStalls(
     () => {
       // After an outage, the coordinator gets the same time to end an overdue transaction.
       const stalled = oldestOpen(leaders, now()).filter(
-        ({ ageMs, knownMs }) => ageMs > timeoutMsMax + GRACE_MS && knownMs > GRACE_MS,
+        ({ ageMs, knownMs }) =>
+          ageMs > timeoutMsMax + STALLED_TRANSACTION_GRACE_MS &&
+          knownMs > STALLED_TRANSACTION_GRACE_MS,
       )
       for (const each of stalled) {
         if (warnings.next(`${each.topic}/${each.partition}`, clock.monotonic()) !== undefined)

@@ -36,8 +36,7 @@ import { TransactionDeadlines } from './deadlines.ts'
 import { MarkerWriter } from './marker-writer.ts'
 import { ABORT_HANGING, COMMIT_OFFSETS, WRITE_MARKERS } from './methods.ts'
 import { reportStalls } from './stalls.ts'
-
-const ABORT_HANGING_MS = 10_000
+import { ABORT_HANGING_MS, TRANSACTION_RETRY_MS } from './timings.ts'
 
 interface Dependencies
   extends Uses<'scope' | 'options' | 'ports' | 'wallClocks' | 'metadata' | 'runtimes'> {
@@ -51,9 +50,6 @@ interface Dependencies
   /** Starts a group commit. */
   commit(): void
 }
-
-/** Below the 30 s after which clients give a request up. */
-const HIDDEN_RETRY_MS = 15_000
 
 export class Transactions {
   readonly api: TransactionsApi
@@ -96,7 +92,12 @@ export class Transactions {
 
   private retrying<R>(context: RequestContext, call: () => Promise<R>): Promise<R> {
     const { router } = this.deps
-    return withHiddenRetries(router.clock, context, call, router.isCutOff() ? 0 : HIDDEN_RETRY_MS)
+    return withHiddenRetries(
+      router.clock,
+      context,
+      call,
+      router.isCutOff() ? 0 : TRANSACTION_RETRY_MS,
+    )
   }
 
   private producerCalls(): Pick<

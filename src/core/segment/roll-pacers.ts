@@ -16,7 +16,7 @@ const OVERLOAD_SLOWDOWN = 8
 const SERIAL_ROLLS_MAX = 32
 /** Fewer take at most this share of the shutdown time-out. */
 const SERIAL_SHARE = 0.6
-/** The pause after such a roll, as a multiple of its duration. Replicas and clients catch up in it. */
+/** The pause after a roll that runs alone, as a multiple of its duration. Replicas and clients catch up in it. */
 const REST_FACTOR = 4
 
 /** Gives a returning broker its replicas, and its write load gradually, while its code warms up. */

@@ -11,7 +11,7 @@ export const ELEMENTS_MAX = 1_000_000
 export const SCHEMA_BYTES_MAX: number = MIB
 export const REFERENCES_MAX = 100
 export const HEAP_MIB = 128
-/** A batch ends once it has reached one of these, so that other callers get their turn. */
+/** A batch ends at this size or after DECODER_BATCH_MS, so that other callers get their turn. */
 export const BATCH_BYTES: number = MIB
 
 export function tooLarge(what: string, bytesMax: number): string {

@@ -17,7 +17,7 @@ import { Turns } from './turns.ts'
 
 const ENTRIES_MAX = 1000
 const CACHE_BYTES_MAX = 8 * 1024 * 1024
-/** Failed lookups: this many at once, and then one in each interval. */
+/** This many lookups may fail at once, and then one per SCHEMA_MISS_INTERVAL_MS. */
 const MISSES_MAX = 20
 /** Most chance ids are larger. */
 const LIKELY_ID_MAX = 1_000_000

@@ -1,16 +1,12 @@
 // Decommissioning: detects that this broker was permanently removed from the cluster, and signals
 // when all its data has moved so that the process can exit.
 //
-//   member ── role set to removed ──> not ready ── empty for EMPTY_MS ──> onEmpty (once)
+//   member ── role set to removed ──> not ready ── empty for DECOMMISSION_LINGER_MS ──> onEmpty (once)
 
 import { PeriodicTask } from '../../base/periodic-task.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { Log } from '../../ports/log.ts'
-
-/** Polling interval for this broker's role. */
-const POLL_MS = 1000
-/** How long an empty broker keeps running, so that it can redirect peers to the new owners. */
-const EMPTY_MS = 5000
+import { DECOMMISSION_LINGER_MS, DECOMMISSION_POLL_MS } from '../timings.ts'
 
 export interface RemovalOptions {
   readonly scope: Scope
@@ -39,7 +35,7 @@ export class DecommissionWatcher {
 
   private poll(): void {
     if (this.options.removed() && this.isDrained()) return this.options.onEmpty()
-    this.poller.runWithin(POLL_MS)
+    this.poller.runWithin(DECOMMISSION_POLL_MS)
   }
 
   private isDrained(): boolean {
@@ -59,6 +55,6 @@ export class DecommissionWatcher {
     this.reason = `the broker was permanently removed from the cluster; it stops once its ${held} shards and segments have moved`
     const now = scope.clock.monotonic()
     this.emptySince = held > 0 ? undefined : (this.emptySince ?? now)
-    return this.emptySince !== undefined && now - this.emptySince >= EMPTY_MS
+    return this.emptySince !== undefined && now - this.emptySince >= DECOMMISSION_LINGER_MS
   }
 }

@@ -5,8 +5,8 @@ import { repeat } from '../../base/periodic-task.ts'
 import { Scope } from '../../base/scope.ts'
 import type { BrokerPorts } from '../../broker/common/options.ts'
 import { timeoutCounter } from '../../broker/common/timeouts.ts'
+import { STALLED_PHASE_MS } from '../timings.ts'
 
-const STALL_MS = 30_000
 const HINTS = {
   join: 'start the other brokers, and check join_seed_nodes and the network; if their disks are gone for good, see docs/operate/disaster.md#recover-from-a-lost-majority',
   recovery: 'check the disk; after damage, recovery also waits for a metadata quorum',
@@ -29,10 +29,13 @@ export async function reportStalls<T>(
   const countTimeout = timeoutCounter(metrics)
   let status = broker.notReady
   const scope = new Scope(clock)
-  repeat(scope, { intervalMs: STALL_MS }, () => {
+  repeat(scope, { intervalMs: STALLED_PHASE_MS }, () => {
     if (broker.notReady === status) {
       countTimeout(phase)
-      log.warn(`still waiting after ${STALL_MS / 1000} s: ${status}`, { phase, hint: HINTS[phase] })
+      log.warn(`still waiting after ${STALLED_PHASE_MS / 1000} s: ${status}`, {
+        phase,
+        hint: HINTS[phase],
+      })
     }
     status = broker.notReady
   })

@@ -21,6 +21,7 @@ import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import { openLogStore } from '../../storage/log-store.ts'
 import type { LogStore } from '../../storage/types.ts'
 import { LogSyncs } from '../../storage/wal/log-syncs.ts'
+import { LAST_FLUSH_MS_MIN } from '../timings.ts'
 import type { ListenerAddresses } from '../types.ts'
 import { advertisedAddress, advertisedClientAddress, advertisedKafkaAddress } from './advertised.ts'
 import { openControl } from './control.ts'
@@ -32,9 +33,6 @@ import {
   type OpenedMetadata,
 } from './metadata.ts'
 import type { Startup } from './state.ts'
-
-/** A shutdown has two phases of `drain_timeout_ms`. The last flush gets what they leave, or this. */
-const FLUSH_MS_MIN = 2000
 
 export interface StartedBroker {
   readonly broker: Broker
@@ -76,7 +74,9 @@ export async function startBroker(
   )
   let flushDeadline: Deadline | undefined
   shutdown.onStop(() =>
-    store.close(flushDeadline && Math.max(FLUSH_MS_MIN, remainingMs(ports.clock, flushDeadline))),
+    store.close(
+      flushDeadline && Math.max(LAST_FLUSH_MS_MIN, remainingMs(ports.clock, flushDeadline)),
+    ),
   )
   let faults: FaultMonitor | undefined
   const onConnectionFailed: ConnectionFailureListener = (node, silentMs) =>
@@ -125,7 +125,7 @@ export async function startBroker(
       if (discovery.data !== undefined) await links?.listen(discovery.data.address)
     },
     async drain() {
-      flushDeadline = deadlineIn(ports.clock, 2 * settings.drainTimeoutMs + FLUSH_MS_MIN)
+      flushDeadline = deadlineIn(ports.clock, 2 * settings.drainTimeoutMs + LAST_FLUSH_MS_MIN)
       await control?.drain(settings.drainTimeoutMs)
     },
   }

@@ -5,12 +5,10 @@ import { clusterLevel } from '../../broker/metadata/feature-level.ts'
 import type { MetadataLog } from '../../broker/metadata/types.ts'
 import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
 import type { Clock } from '../../ports/clock.ts'
+import { CORES_FOUNDING_WAIT_MS, FOUNDING_POLL_MS } from '../timings.ts'
 import { advertisedAddress } from './advertised.ts'
 import type { MetadataOptions } from './metadata.ts'
-import { FOUNDING_POLL_MS } from './registration.ts'
 import type { Startup } from './state.ts'
-
-const FOUNDING_MS = 10_000
 
 export async function offerCores(
   { hooks, ports, settings, fatal }: Startup,
@@ -30,7 +28,7 @@ export async function offerCores(
 
 async function refusalOfCores(clock: Clock, metadata: MetadataLog): Promise<string | undefined> {
   // A new cluster has the base level until all its first brokers have recorded theirs.
-  const deadline = clock.monotonic() + FOUNDING_MS
+  const deadline = clock.monotonic() + CORES_FOUNDING_WAIT_MS
   while (clusterLevel(metadata) === BASE_FEATURE_LEVEL && clock.monotonic() < deadline)
     await sleep(clock, FOUNDING_POLL_MS)
   const level = clusterLevel(metadata)

@@ -10,9 +10,7 @@ import { countServers } from '../../model/cluster/servers.ts'
 import type { ClusterIdentity } from '../../model/cluster/swim.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
-
-const REGISTRATION_TIMEOUT_MS = 5000
-const POLL_MS = 50
+import { FOUNDERS_WAIT_MS, FOUNDING_POLL_MS } from '../timings.ts'
 
 /**
  * Waits until `count` servers are registered, so that the first topic gets all its replicas.
@@ -23,11 +21,11 @@ export async function awaitBrokers(
   metadata: MetadataLog['state'],
   count: number,
 ): Promise<void> {
-  const deadline = clock.monotonic() + REGISTRATION_TIMEOUT_MS
+  const deadline = clock.monotonic() + FOUNDERS_WAIT_MS
   const registered = (): number =>
     countServers(metadata.nodes, ([node, { server }]) => server?.id ?? node)
   while (registered() < count && clock.monotonic() < deadline) {
-    await sleep(clock, POLL_MS)
+    await sleep(clock, FOUNDING_POLL_MS)
   }
 }
 

@@ -29,6 +29,7 @@ import type { NodeCluster } from '../../storage/datadir/node-file.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import type { LogSyncs } from '../../storage/wal/log-syncs.ts'
 import { isFull } from '../lifecycle/disk-failure.ts'
+import { SHARD_HANDOVER_MS } from '../timings.ts'
 import type { ServerPorts, ServerSettings } from '../types.ts'
 import type { Discovery } from './discovery.ts'
 import { register } from './registration.ts'
@@ -37,8 +38,6 @@ import { register } from './registration.ts'
 const ENTRIES_KEPT = 256
 /** The fraction of a journal file that a shard must write before its next snapshot. */
 const SNAPSHOT_SHARE = 1 / 16
-/** Timeout for transferring shard leadership at shutdown. */
-const TRANSFER_TIMEOUT_MS = 1500
 
 export interface MetadataOptions {
   readonly ports: ServerPorts
@@ -108,7 +107,7 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     address && linksOf(options, isBanned, receive, (node, ms) => onConnectionFailed(node, ms))
   const transferLeadership = async (): Promise<void> => {
     void rebalancing.stop()
-    await log?.shards.transferAllLeaderships(TRANSFER_TIMEOUT_MS)
+    await log?.shards.transferAllLeaderships(SHARD_HANDOVER_MS)
   }
   const close = async (): Promise<void> => {
     await transferLeadership()

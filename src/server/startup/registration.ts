@@ -16,9 +16,9 @@ import type { ServerCore } from '../../model/cluster/servers.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import type { NodeCluster } from '../../storage/datadir/node-file.ts'
+import { FOUNDING_POLL_MS } from '../timings.ts'
 import type { ServerPorts, ServerSettings } from '../types.ts'
 
-export const FOUNDING_POLL_MS = 50
 const FOUNDING_POLLS_QUIET = 100
 
 interface Member {

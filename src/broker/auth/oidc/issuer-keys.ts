@@ -13,16 +13,17 @@ import type { KeySet } from '../../../ports/oidc.ts'
 import { readChecked, writeChecked } from '../../../storage/checked-file.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import type { OidcOptions } from '../options.ts'
+import {
+  KEYS_DEMAND_INTERVAL_MS,
+  KEYS_FETCH_MS_MAX,
+  KEYS_LOAD_MS_MAX,
+  KEYS_RETRY_MS_MAX,
+  KEYS_RETRY_MS_MIN,
+} from '../timings.ts'
 
-const RETRY_MS_MIN = 1000
-const RETRY_MS_MAX = 30_000
-/** Two requests, and the files that they need. */
-const FETCH_MS_MAX = 15_000
-const LOAD_MS_MAX = 2000
 const HUNG = "a read of the issuer's JWKS, CA or token file does not return"
 /** Tokens can cause this many refreshes at once, and then one per interval. */
 const DEMAND_BURST = 5
-const DEMAND_INTERVAL_MS = 10_000
 
 type RefreshCounters = Readonly<Record<'refreshes' | 'failures', Counter>>
 
@@ -58,7 +59,7 @@ export class IssuerKeys {
   private readonly options: OidcOptions
   private readonly ports: BrokerPorts
   private readonly stopping = new AbortController()
-  private readonly demand = new TokenBucket(DEMAND_BURST, DEMAND_INTERVAL_MS)
+  private readonly demand = new TokenBucket(DEMAND_BURST, KEYS_DEMAND_INTERVAL_MS)
   private readonly backoff: Backoff
   private readonly counters: RefreshCounters
   private readonly copyFile: string
@@ -82,11 +83,11 @@ export class IssuerKeys {
     this.options = options
     this.ports = ports
     this.current = options.source.parse('{"keys":[]}')
-    this.backoff = new Backoff(ports.random, RETRY_MS_MIN, RETRY_MS_MAX)
+    this.backoff = new Backoff(ports.random, KEYS_RETRY_MS_MIN, KEYS_RETRY_MS_MAX)
     this.counters = counters
     this.copyFile = options.name === undefined ? 'oidc-keys' : `oidc-keys-${options.name}`
     this.diskWork = this.loadCopy()
-    this.loaded = waitAtMost(ports.clock, LOAD_MS_MAX, this.diskWork)
+    this.loaded = waitAtMost(ports.clock, KEYS_LOAD_MS_MAX, this.diskWork)
     this.latest = this.loaded
     this.enqueue()
     scope.onStop(() => {
@@ -147,7 +148,7 @@ export class IssuerKeys {
       this.isFetching = false
     })
     this.isFetching = true
-    const deadline = deadlineIn(clock, FETCH_MS_MAX, signal)
+    const deadline = deadlineIn(clock, KEYS_FETCH_MS_MAX, signal)
     return await within(clock, deadline, HUNG, text, (what) => new EastGuardError('TIMEOUT', what))
   }
 

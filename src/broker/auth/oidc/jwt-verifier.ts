@@ -10,17 +10,14 @@ import { CLAIM_FORM, isUserClaim, JWT_BYTES_MAX, prefixOf } from '../../../model
 import type { KeySet, RefusedJwt, VerifiedJwt } from '../../../ports/oidc.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import type { OidcOptions } from '../options.ts'
+import { KEYS_REFRESH_WAIT_MS, LATE_TOKEN_LIFETIME_MS } from '../timings.ts'
 import { IssuerKeys, keyMetrics } from './issuer-keys.ts'
 
-/** Shorter than clients wait for a response to a login. */
-const REFRESH_WAIT_MS = 3000
 /** Signatures are checked on the thread pool that disk IO uses. */
 const CHECKS_AT_ONCE = 2
 const CHECKS_PENDING_MAX = 1000
 /** A limit for each issuer, so that a slow issuer does not hold up the tokens of known keys. */
 const REFRESH_WAITERS_MAX = 1000
-/** For a token that is accepted only because of the clock tolerance. */
-const LATE_LIFETIME_MS = 2000
 
 /** The validity of a session's JWT. */
 export interface JwtLease {
@@ -124,7 +121,7 @@ export class JwtVerifier {
   private async refresh(issuer: Issuer): Promise<boolean> {
     if (issuer.refreshWaiters >= REFRESH_WAITERS_MAX) return false
     const { clock } = this.ports
-    const deadline = deadlineIn(clock, REFRESH_WAIT_MS)
+    const deadline = deadlineIn(clock, KEYS_REFRESH_WAIT_MS)
     issuer.refreshWaiters++
     const isCurrent = await within(clock, deadline, 'a refresh', issuer.keys.refreshNow()).catch(
       () => false,
@@ -156,7 +153,10 @@ export class JwtVerifier {
       lifetimeMs() {
         // Earlier than the end, because a renewal may wait behind the client's other requests.
         const nowMs = clock.wall()
-        const ms = Math.max(expiresAtMs - nowMs, Math.min(LATE_LIFETIME_MS, (endsAtMs - nowMs) / 2))
+        const ms = Math.max(
+          expiresAtMs - nowMs,
+          Math.min(LATE_TOKEN_LIFETIME_MS, (endsAtMs - nowMs) / 2),
+        )
         return Math.max(1, Math.min(Math.floor(ms), TIMER_MS_MAX))
       },
     }

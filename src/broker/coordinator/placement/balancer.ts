@@ -19,17 +19,16 @@ import { FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { BalanceResult, SegmentMessage } from '../../../wire/peer/segments.ts'
 import type { SegmentLoad } from '../../metadata/segment-load.ts'
+import {
+  BALANCER_BACKOFF_MS_MAX,
+  BALANCER_BACKOFF_MS_MIN,
+  BALANCER_ROUND_MS,
+  BALANCER_TURN_TIMEOUT_MS,
+  BROKERS_STABLE_MS,
+} from '../timings.ts'
 import type { ControlOptions } from '../types.ts'
 import type { ClusterLoad } from './cluster-load.ts'
-import { MOVE_TIMEOUT_MS, type MoveOutcome, RangeMover } from './range-mover.ts'
-
-const ROUND_MS = 1000
-/** How long the eligible brokers must stay the same before ranges move. */
-const STABLE_MS = 10_000
-const TURN_TIMEOUT_MS = MOVE_TIMEOUT_MS + 2000
-/** Back-off after a round with a failed move, which may have paused producers. */
-const BACKOFF_MIN_MS = 5000
-const BACKOFF_MAX_MS = 600_000
+import { type MoveOutcome, RangeMover } from './range-mover.ts'
 
 type Send = (to: NodeId, message: SegmentMessage) => void
 
@@ -85,11 +84,11 @@ export class Balancer {
       this.isSpreadingCoordinators = true
       this.turns.onBrokersChanged()
       this.levelOnePlanner.onBrokersChanged()
-      this.nextRoundMs = nowMs + STABLE_MS
+      this.nextRoundMs = nowMs + BROKERS_STABLE_MS
     }
     this.advance(nowMs)
     if (brokers.length === 0 || this.round.step !== 'idle' || nowMs < this.nextRoundMs) return
-    this.nextRoundMs = nowMs + ROUND_MS
+    this.nextRoundMs = nowMs + BALANCER_ROUND_MS
     if (!this.givesTurns) return this.move(this.levelOnePlanner.plan(brokers, nowMs), nowMs)
     const spread = this.isSpreadingCoordinators ? coordinatorMoves(this.load.table, brokers) : []
     this.isSpreadingCoordinators = spread.length > 0
@@ -146,7 +145,7 @@ export class Balancer {
         return
       }
       case 'turn':
-        if (nowMs - round.startedMs < TURN_TIMEOUT_MS) return
+        if (nowMs - round.startedMs < BALANCER_TURN_TIMEOUT_MS) return
         this.turns.onNothingMoved(round.node)
         return this.endMoves({ moves: [], failed: 1 }, nowMs)
       case 'moved':
@@ -172,7 +171,7 @@ export class Balancer {
     this.round = this.givesTurns ? { step: 'moved', nodes: [...new Set(changed)] } : IDLE
     this.failedRounds = failed === 0 ? 0 : this.failedRounds + 1
     if (failed === 0) return
-    const delayMs = backoffMs(this.failedRounds, BACKOFF_MIN_MS, BACKOFF_MAX_MS)
+    const delayMs = backoffMs(this.failedRounds, BALANCER_BACKOFF_MS_MIN, BALANCER_BACKOFF_MS_MAX)
     this.nextRoundMs = nowMs + delayMs
     this.options.ports.log.info('pausing the balancer: ranges did not move as planned', {
       failed,

@@ -22,12 +22,12 @@ import type {
 } from '../../../wire/peer/segments.ts'
 import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
 import type { WorkSample } from '../../range/types.ts'
+import { LOAD_SAMPLE_MS } from '../timings.ts'
 import type { ControlOptions } from '../types.ts'
 import { type ClusterLoad, RATES_MAX } from './cluster-load.ts'
 import { toPermille, type WorkReports } from './work-reports.ts'
 
-const SAMPLE_MS = 2000
-/** 25 reports a second. */
+/** The interval grows with each this many peers, which limits a broker to 25 reports a second. */
 const PEERS_PER_SAMPLE = 50
 const EXPIRY_INTERVALS = 2.5
 
@@ -35,10 +35,10 @@ type Send = (to: NodeId, message: SegmentMessage) => void
 
 /** The time between a broker's reports. */
 export function reportIntervalMs(state: ClusterView): number {
-  if (featureLevel(state) < FEATURE_LEVEL_2) return SAMPLE_MS
+  if (featureLevel(state) < FEATURE_LEVEL_2) return LOAD_SAMPLE_MS
   let peers = -1
   for (const { role } of state.nodes.values()) if (role !== 'removed') peers++
-  return SAMPLE_MS * Math.max(1, Math.ceil(peers / PEERS_PER_SAMPLE))
+  return LOAD_SAMPLE_MS * Math.max(1, Math.ceil(peers / PEERS_PER_SAMPLE))
 }
 
 export class LoadReports {
@@ -67,7 +67,7 @@ export class LoadReports {
     this.cluster = cluster
     this.send = send
     this.sampledMs = options.ports.clock.monotonic()
-    this.nextSampleMs = this.sampledMs + SAMPLE_MS
+    this.nextSampleMs = this.sampledMs + LOAD_SAMPLE_MS
     load.onMove((id, before, after) => this.onMove(id, before.replicas, after.replicas))
   }
 
@@ -90,14 +90,14 @@ export class LoadReports {
 
   private onRates(rates: readonly RangeRate[], nowMs: number, intervalMs: number): void {
     this.sampledMs = nowMs
-    this.nextSampleMs = nowMs + SAMPLE_MS
+    this.nextSampleMs = nowMs + LOAD_SAMPLE_MS
     if (!this.sendsTotals) return this.broadcastAllRates(rates)
     this.rates = new Map(rates.map((rate) => [rangeId(rate.key), rate]))
     const wallMs = this.options.ports.clock.wall()
-    const dueMs = Math.round(wallMs / SAMPLE_MS) * SAMPLE_MS
+    const dueMs = Math.round(wallMs / LOAD_SAMPLE_MS) * LOAD_SAMPLE_MS
     this.nextSampleMs += dueMs - wallMs
     const period = Math.floor(dueMs / intervalMs)
-    if (period === this.reportedPeriod && intervalMs > SAMPLE_MS) return
+    if (period === this.reportedPeriod && intervalMs > LOAD_SAMPLE_MS) return
     this.reportedPeriod = period
     this.silent = this.countSilent()
     this.report(this.liveBrokers())

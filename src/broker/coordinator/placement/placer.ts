@@ -15,6 +15,7 @@ import type { LogFields } from '../../../ports/log.ts'
 import type { BalanceTurn, MoveRange, SegmentMessage } from '../../../wire/peer/segments.ts'
 import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
 import type { BrokerStatusTracker } from '../broker-status-tracker.ts'
+import { FAILED_BROKER_AVOID_MS, RANGE_RECOUNT_MS } from '../timings.ts'
 import type { ControlOptions } from '../types.ts'
 import { Balancer } from './balancer.ts'
 import { ClusterLoad } from './cluster-load.ts'
@@ -23,11 +24,6 @@ import { LoadReports, reportIntervalMs } from './load-reports.ts'
 import { RangeMover } from './range-mover.ts'
 import { WorkBalancer } from './work-balancer.ts'
 import { WorkReports } from './work-reports.ts'
-
-/** How long planned rolls add no replicas to a broker after it failed in any range. */
-const AVOID_MS = 30_000
-/** Counting the ranges coordinated here visits every topic, so the result is kept this long. */
-const RECOUNT_MS = 1000
 
 type Send = (to: NodeId, message: SegmentMessage) => void
 
@@ -181,7 +177,7 @@ export class Placer {
   }
 
   private coordinatedRanges(): number {
-    if (this.now - this.coordinated.atMs >= RECOUNT_MS) {
+    if (this.now - this.coordinated.atMs >= RANGE_RECOUNT_MS) {
       let ranges = 0
       for (const { topicId, active } of this.options.metadata.localTopics().values())
         if (this.coordinates(topicId)) ranges += active.length
@@ -248,7 +244,7 @@ export class Placer {
     const { replicas: current, segment, attempt } = view.segment
     const count = view.policy.replicationFactor
     const id = rangeId(view)
-    for (const node of without) this.avoidedUntilMs.set(node, now + AVOID_MS)
+    for (const node of without) this.avoidedUntilMs.set(node, now + FAILED_BROKER_AVOID_MS)
     const usable = this.eligible(current).filter(({ node }) => !without.has(node))
     const reserved = load.reservation(id)
     // With too few brokers for the replication factor, the balancer can still move the leader.

@@ -5,9 +5,8 @@ import { shardOfTopic } from '../../../model/cluster/shards.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { BalanceResult, MoveRange } from '../../../wire/peer/segments.ts'
 import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
+import { MOVE_TIMEOUT_MS } from '../timings.ts'
 import type { ControlOptions } from '../types.ts'
-
-export const MOVE_TIMEOUT_MS = 10_000
 
 export type MoveOutcome = Pick<BalanceResult, 'moves' | 'failed'>
 type Send = (to: NodeId, move: MoveRange) => void

@@ -24,13 +24,10 @@ import { scalesByLoad, scalingPolicy } from '../../../model/topic/policy.ts'
 import type { SegmentMessage, WorkOffer } from '../../../wire/peer/segments.ts'
 import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
 import type { WorkSample } from '../../range/types.ts'
+import { WORK_HOLD_MS, WORK_SETTLE_MS } from '../timings.ts'
 import type { ControlOptions } from '../types.ts'
 import { toPermille, type WorkReports } from './work-reports.ts'
 
-/** The averages include a change after this long. */
-export const SETTLE_MS = 20_000
-/** Limits the pause after offers without effect. A range that comes back is not moved again for as long. */
-const HOLD_MS = 600_000
 /** By how much the receiver's load may exceed the one that an offer assumes. */
 const LOAD_TOLERANCE = 0.05
 
@@ -81,7 +78,7 @@ export class WorkBalancer {
       if (other !== undefined && other < SATURATED) targets.set(node, other)
     }
     if (targets.size === 0) return
-    this.nextPlanMs = nowMs + SETTLE_MS
+    this.nextPlanMs = nowMs + WORK_SETTLE_MS
     const ranges = this.ledRanges(sample, saturatedMs)
     const plan = planRelief({ load, scale: sample.scale, ranges, brokers, targets })
     if (plan.length > 0) this.offer(plan, load, targets)
@@ -103,14 +100,14 @@ export class WorkBalancer {
 
   /** A failed move may have paused producers, so the next plan waits longer. */
   private reviewOffers(nowMs: number): void {
-    for (const [id, atMs] of this.movedMs) if (nowMs - atMs >= HOLD_MS) this.movedMs.delete(id)
+    for (const [id, atMs] of this.movedMs) if (nowMs - atMs >= WORK_HOLD_MS) this.movedMs.delete(id)
     if (this.offered.length === 0) return
     const moved = this.offered.filter((id) => this.work.leaderOf(id) !== this.options.nodeId)
     this.offered = []
     for (const id of moved) this.movedMs.set(id, nowMs)
     this.failedOffers = moved.length > 0 ? 0 : this.failedOffers + 1
     if (this.failedOffers > 1)
-      this.nextPlanMs = nowMs + backoffMs(this.failedOffers - 1, SETTLE_MS, HOLD_MS)
+      this.nextPlanMs = nowMs + backoffMs(this.failedOffers - 1, WORK_SETTLE_MS, WORK_HOLD_MS)
   }
 
   private ledRanges({ ranges }: WorkSample, saturatedMs: number): readonly LedRange[] {
@@ -148,7 +145,7 @@ export class WorkBalancer {
 
   private reportNoRelief({ load, scale, ranges }: WorkSample, nowMs: number): void {
     if (nowMs < this.nextNoticeMs) return
-    this.nextNoticeMs = nowMs + HOLD_MS
+    this.nextNoticeMs = nowMs + WORK_HOLD_MS
     const [busiest] = ranges
       .map(({ key, topic, partitions }) => {
         const work = totalWork(partitions) * scale.perPrice * scale.explained

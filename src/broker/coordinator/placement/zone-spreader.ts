@@ -11,16 +11,13 @@ import { changedSegments } from '../../metadata/changed-segments.ts'
 import { clusterLevel } from '../../metadata/feature-level.ts'
 import { ifPresent } from '../../metadata/topic-lookup.ts'
 import type { BrokerStatusTracker } from '../broker-status-tracker.ts'
+import { BROKERS_STABLE_MS, ZONE_MOVE_BEGIN_MS } from '../timings.ts'
 import type { ControlOptions } from '../types.ts'
 import { eligibleBrokers } from './eligibility.ts'
 import type { Placer } from './placer.ts'
 
 /** Per coordinator. A copy takes as much disk and network as a repair. */
 const MOVES_MAX = 2
-/** How long the brokers must stay the same before segments move. */
-const STABLE_MS = 10_000
-/** A move that has not begun by then goes to the end of the queue. */
-const BEGIN_MS = 10_000
 const EXAMINED_MAX = 200
 
 export class ZoneSpreader {
@@ -65,11 +62,11 @@ export class ZoneSpreader {
       if (found && found.segment.replicas.length > found.topic.policy.replicationFactor) continue
       const isDue = found && this.moveOf(found.topic, found.segment)
       // A segment that has changed but needs a further move is already waiting again.
-      if (isDue && !this.waiting.has(text) && nowMs - sinceMs < BEGIN_MS) continue
+      if (isDue && !this.waiting.has(text) && nowMs - sinceMs < ZONE_MOVE_BEGIN_MS) continue
       this.moving.delete(text)
       if (isDue) this.waiting.set(text, key)
     }
-    if (nowMs - this.brokers.stableSinceMs < STABLE_MS) return
+    if (nowMs - this.brokers.stableSinceMs < BROKERS_STABLE_MS) return
     // An earlier release would drop the new replica instead of the crowded one.
     if (clusterLevel(this.options.metadata) < FEATURE_LEVEL_3) return
     let left = EXAMINED_MAX

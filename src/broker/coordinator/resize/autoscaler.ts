@@ -20,11 +20,11 @@ import type { PartitionBytes, ResizeRequest } from '../../../model/topic/resize.
 import type { LogFields } from '../../../ports/log.ts'
 import { rangeId } from '../../metadata/segment-load.ts'
 import { ifPresent } from '../../metadata/topic-lookup.ts'
-import { REPORT_INTERVAL_MS } from '../../range/partition-meter.ts'
-import { SETTLE_MS } from '../placement/work-balancer.ts'
+import { PARTITION_REPORT_INTERVAL_MS } from '../../range/timings.ts'
 import type { WorkReports } from '../placement/work-reports.ts'
+import { RESIZE_RETRY_MS_MIN, WORK_SETTLE_MS } from '../timings.ts'
 import type { ControlOptions } from '../types.ts'
-import { RETRY_MIN_MS, type Resizer } from './resizer.ts'
+import type { Resizer } from './resizer.ts'
 
 /** A range with this share of an event loop does not merge, so no merged range is near saturation. */
 const MERGE_WORK_MAX = 0.125
@@ -104,13 +104,13 @@ export class Autoscaler {
     if (!this.mayResize(topic, tracked) || !topic.active.some((one) => one.range === range)) return
     const fields = { topic: topic.name, range, at, to: moved.replicas[0], ...figures }
     this.options.ports.log.info('splitting a range to relieve a saturated leader', fields)
-    tracked.settledAtMs = this.now + SETTLE_MS
+    tracked.settledAtMs = this.now + WORK_SETTLE_MS
     this.resize(topic, tracked, { kind: 'split', range, at }, moved)
   }
 
   tick(): void {
     if (this.now < this.dueMs) return
-    this.dueMs = this.now + REPORT_INTERVAL_MS
+    this.dueMs = this.now + PARTITION_REPORT_INTERVAL_MS
     for (const [topicId, tracked] of this.topics) {
       const topic = ifPresent(this.options.metadata.topic(topicId))
       if (topic !== undefined && scalesByLoad(topic.policy) && this.coordinates(topicId)) {
@@ -225,7 +225,7 @@ export class Autoscaler {
           tracked.hasTooManyIds = true
           return log.info('stopped merging ranges', { topic: topic.name, why: error.message })
         }
-        const retryMs = backoffDelayMs(++tracked.failures, RETRY_MIN_MS)
+        const retryMs = backoffDelayMs(++tracked.failures, RESIZE_RETRY_MS_MIN)
         tracked.retryAtMs = this.now + retryMs
         log.info(`postponed a range ${kind}`, { topic: topic.name, why: error.message, retryMs })
       },

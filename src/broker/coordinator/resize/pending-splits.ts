@@ -9,8 +9,9 @@ import { backoffDelayMs } from '../../../core/segment/broker-backoff.ts'
 import { FEATURE_LEVEL_4 } from '../../../model/cluster/versions.ts'
 import type { TopicId } from '../../../model/ids.ts'
 import { ifPresent } from '../../metadata/topic-lookup.ts'
+import { RESIZE_RETRY_MS_MIN } from '../timings.ts'
 import type { ControlOptions } from '../types.ts'
-import { JOBS_MAX, RETRY_MIN_MS, type Resizer } from './resizer.ts'
+import { JOBS_MAX, type Resizer } from './resizer.ts'
 
 /** Leaves room for the autoscaler and for operators. */
 const TOPICS_AT_ONCE = JOBS_MAX / 2
@@ -74,7 +75,7 @@ export class PendingSplits {
       (error: unknown) => {
         this.running--
         if (!(error instanceof EastGuardError)) throw error
-        const retryMs = backoffDelayMs(++progress.failures, RETRY_MIN_MS)
+        const retryMs = backoffDelayMs(++progress.failures, RESIZE_RETRY_MS_MIN)
         progress.retryAtMs = this.now + retryMs
         const fields = { topic: topic.name, why: error.message, retryMs }
         this.options.ports.log.info('postponed a range split', fields)

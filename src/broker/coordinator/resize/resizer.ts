@@ -21,26 +21,20 @@ import type { ResizeRequest } from '../../../model/topic/resize.ts'
 import type { Counter } from '../../../ports/metrics.ts'
 import type { SegmentMessage } from '../../../wire/peer/segments.ts'
 import { ifPresent } from '../../metadata/topic-lookup.ts'
+import {
+  RESIZE_LEADERSHIP_MS_MIN,
+  RESIZE_LEADERSHIP_WAIT_MS_MAX,
+  RESIZE_QUEUED_MS_MAX,
+} from '../timings.ts'
 import type { ControlOptions } from '../types.ts'
 import { planResize, resizeCommand } from './resize-command.ts'
 import { tooManyIdsToMerge, validateResize } from './resize-request.ts'
 
 /** Limit on accepted resizes of different topics. */
 export const JOBS_MAX = 16
-/** The first back-off of an automatic resize that has failed. */
-export const RETRY_MIN_MS = 2000
-/** The others wait, because concurrent resizes prolong each other's pause of the producers. */
+/** Further resizes wait, because concurrent ones prolong each other's pause of the producers. */
 const RUNNING_MAX = 2
-/** Below the time-out of the request. */
-const QUEUED_MS_MAX = 15_000
 const TOKEN_BYTES = 16
-/**
- * A resize may return a partition to its previous leader. That broker can order the batches of a
- * Kafka producer without idempotence only if the producer has not left it just before.
- */
-const LEADERSHIP_MS_MIN = 750
-/** Ends the wait on a topic whose leadership rotates faster than that. */
-const LEADERSHIP_WAIT_MS_MAX = 2000
 
 /** The resizer's dependencies, supplied by the coordinator. */
 export interface ResizerHost {
@@ -178,9 +172,12 @@ export class Resizer {
         return
       throw retryLater(`range ${busy.range} of topic ${topic.name} is rolling or unavailable`)
     }
-    const sinceMs = wallClocks.latest() - LEADERSHIP_MS_MIN
+    const sinceMs = wallClocks.latest() - RESIZE_LEADERSHIP_MS_MIN
     const hasNewLeader = valid.parents.some((parent) => hasMovedSince(parent, sinceMs))
-    if (hasNewLeader && this.now < (job.leaderWaitEndMs ??= this.now + LEADERSHIP_WAIT_MS_MAX))
+    if (
+      hasNewLeader &&
+      this.now < (job.leaderWaitEndMs ??= this.now + RESIZE_LEADERSHIP_WAIT_MS_MAX)
+    )
       return
     const candidates = this.host.candidatesOf(`${topicId}/${topic.nextRange}`)
     const plan = planResize(topic, valid, candidates, job.moved)
@@ -205,7 +202,7 @@ export class Resizer {
   private hasTurn(job: Job): boolean {
     const running = [...this.jobs.values()].filter(({ resize }) => resize !== undefined)
     if (running.length < RUNNING_MAX) return true
-    if (this.now - job.sinceMs >= QUEUED_MS_MAX)
+    if (this.now - job.sinceMs >= RESIZE_QUEUED_MS_MAX)
       throw retryLater('other splits or merges are in progress')
     delete job.turnSinceMs
     delete job.leaderWaitEndMs

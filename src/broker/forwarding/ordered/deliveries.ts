@@ -3,15 +3,12 @@
 import type { ReadPosition } from '../../api/records.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
 import type { PossibleDelivery } from '../record-methods.ts'
-
-/** The consumer's next fetch may be on its way for this long after a response. */
-const NEXT_FETCH_MS = 250
-/** A consumer that fetches again is done with a response, but an older fetch may still be asked about. */
-const DONE_MS = 1000
-/** Assumed until a consumer has handled its first response. */
-const UNKNOWN_HANDLING_MS = 2500
-/** A slow response counts half as much after this long. */
-const HANDLING_HALF_LIFE_MS = 60_000
+import {
+  DELIVERY_DONE_MS,
+  HANDLING_HALF_LIFE_MS,
+  NEXT_FETCH_MS,
+  UNKNOWN_HANDLING_MS,
+} from '../timings.ts'
 
 /** On the monotonic clock; Infinity until it has happened. */
 interface FetchTimes {
@@ -98,7 +95,8 @@ export class Deliveries {
     if (delivery === undefined || offset < delivery.offset || offset > delivery.endOffset)
       return undefined
     const { answeredMs, nextFetchMs } = delivery.times
-    const doneMs = offset < delivery.endOffset ? nextFetchMs + DONE_MS : answeredMs + NEXT_FETCH_MS
+    const doneMs =
+      offset < delivery.endOffset ? nextFetchMs + DELIVERY_DONE_MS : answeredMs + NEXT_FETCH_MS
     if (nowMs >= doneMs) return undefined
     return {
       answeredAgoMs: answeredMs <= nowMs ? Math.round(nowMs - answeredMs) : undefined,

@@ -15,22 +15,17 @@ import type { NodeId } from '../../../model/ids.ts'
 import { toEastGuardError } from '../../common/errors.ts'
 import type { LeadershipTerm } from '../../range/leadership-terms.ts'
 import { DRAIN, DRAIN_AGAIN, DRAIN_AND_REPORT, type DrainedPartition } from '../record-methods.ts'
+import {
+  CONSECUTIVE_DRAIN_MS,
+  DRAIN_MS_MAX,
+  DRAIN_RETRY_MS,
+  NETWORK_DELAY_MS,
+  RESEND_FOR_MS,
+  SHARED_DRAIN_MS_MAX,
+} from '../timings.ts'
 import type { OrderedDeps, ProducerConnection } from './types.ts'
 
-/** How late a batch may reach a former leader. TCP sends a lost packet again after 200 to 300 ms. */
-export const NETWORK_DELAY_MS = 500
-/** Below the 30 s after which clients usually resend. A broker that hangs loses its link earlier. */
-const DRAIN_MS_MAX = 20_000
 const PARTITIONS_MAX = 1000
-const RETRY_MS = 50
-const SHARED_MS_MAX = 400
-/** A drain that starts this soon after another may be for a request that waited behind it. */
-const CONSECUTIVE_MS = 1000
-/**
- * How long after its first incomplete drain a client is made to resend. librdkafka gives up on its
- * requests to the former leader within three drains, and the delay may be another producer's.
- */
-const RESEND_FOR_MS = 1.5 * DRAIN_MS_MAX
 /** A broker that is down, or is of release 0.1.0, has nothing to forward. */
 const NOTHING_HELD: ReadonlySet<ErrorCode> = new Set(['CONNECTION_FAILED', 'UNKNOWN_OPERATION'])
 
@@ -76,7 +71,7 @@ export class DrainBarrier {
   async drain(connection: ProducerConnection, request: Drain): Promise<boolean> {
     const { clock } = this.deps
     const startMs = clock.monotonic()
-    if (startMs - (connection.heldUp?.untilMs ?? startMs) >= CONSECUTIVE_MS)
+    if (startMs - (connection.heldUp?.untilMs ?? startMs) >= CONSECUTIVE_DRAIN_MS)
       connection.heldUp = undefined
     const limitMs = Math.min(request.limitMs, DRAIN_MS_MAX) - (connection.heldUp?.totalMs ?? 0)
     if (limitMs <= 0) return false
@@ -115,7 +110,7 @@ export class DrainBarrier {
     const key = `${client} ${drain.earlier?.host ?? ''}`
     const shared = this.join(key, client, drain)
     let last = shared
-    await wait(shared, Math.min(leftMs(), SHARED_MS_MAX))
+    await wait(shared, Math.min(leftMs(), SHARED_DRAIN_MS_MAX))
     if (!shared.isDone && leftMs() > 0) {
       if (shared.hasSeveralMoves) last = this.join(`${key} ${movedAtMs}`, client, drain)
       await wait(last, leftMs())
@@ -185,7 +180,7 @@ export class DrainBarrier {
       } catch (error) {
         const { code } = toEastGuardError(error)
         if (code === 'UNKNOWN_OPERATION' && calls.length > 1) calls.shift()
-        else if (code === 'TOO_MANY_REQUESTS') await sleep(clock, RETRY_MS)
+        else if (code === 'TOO_MANY_REQUESTS') await sleep(clock, DRAIN_RETRY_MS)
         else return NOTHING_HELD.has(code)
       }
     }
@@ -223,7 +218,7 @@ function endOfNetworkWait(
 ): number {
   const { sinceMs, usedMs } = connection.networkWait
   const isShared =
-    startMs - usedMs < CONSECUTIVE_MS && (term.movedAtMs ?? 0) < sinceMs - NETWORK_DELAY_MS
+    startMs - usedMs < CONSECUTIVE_DRAIN_MS && (term.movedAtMs ?? 0) < sinceMs - NETWORK_DELAY_MS
   const fromMs = isShared ? sinceMs : Math.max(sinceMs, startMs)
   const endMs = fromMs + NETWORK_DELAY_MS
   connection.networkWait = { sinceMs: fromMs, usedMs: Math.max(usedMs, startMs, endMs) }

@@ -16,17 +16,13 @@ import {
   type DrainedPartition,
   type DrainRequest,
 } from '../record-methods.ts'
+import { DRAIN_CHECK_MS, DRAIN_CYCLE_MS, RECENT_WRITER_MS } from '../timings.ts'
 import type { OrderedDeps, ProducerConnection } from './types.ts'
 
-const POLL_MS = 25
-/** A connection that has written to the topic this recently may have more batches on their way. */
-const RECENT_MS = 60_000
-/** One that keeps sending has been read to its end often enough after this many polls. */
+/** A connection that keeps sending has been read to its end often enough after this many polls. */
 const CAUGHT_UP_POLLS = 8
 /** More than the socket buffers of both ends hold. It ends the wait for one that is always behind. */
 const BUFFERED_BYTES_MAX = 16 * MIB
-/** A drain that takes longer than this may be waiting for the caller's own connection. */
-const CYCLE_MS = 500
 
 interface LedPartition extends DrainedPartition {
   readonly runtime: TopicRuntime
@@ -114,7 +110,10 @@ function hasWrittenTo(
   partitions: readonly LedPartition[],
   nowMs: number,
 ): boolean {
-  return !writer.isClosed && partitions.some((each) => nowMs - writtenMs(writer, each) < RECENT_MS)
+  return (
+    !writer.isClosed &&
+    partitions.some((each) => nowMs - writtenMs(writer, each) < RECENT_WRITER_MS)
+  )
 }
 
 /** Whether a batch was refused that no drain had reported by `startMs`. The caller may hold later ones. */
@@ -145,7 +144,7 @@ async function waitForAll(clock: Clock, untilMs: number, checks: readonly Check[
   while (pending.length > 0) {
     if (clock.monotonic() >= untilMs)
       throw new EastGuardError('TIMEOUT', "the client's batches have not all been passed on")
-    await sleep(clock, POLL_MS)
+    await sleep(clock, DRAIN_CHECK_MS)
     await afterSocketReads(clock)
     pending = pending.filter((isDone) => !isDone())
   }
@@ -168,7 +167,9 @@ function mayStillWrite(
     let lastWriteMs = Number.NEGATIVE_INFINITY
     for (const runtime of runtimes)
       lastWriteMs = Math.max(lastWriteMs, topics.get(runtime)?.lastWriteMs ?? lastWriteMs)
-    return Number.isFinite(lastWriteMs) && (input.hasUnread() || nowMs - lastWriteMs < RECENT_MS)
+    return (
+      Number.isFinite(lastWriteMs) && (input.hasUnread() || nowMs - lastWriteMs < RECENT_WRITER_MS)
+    )
   })
 }
 
@@ -180,7 +181,8 @@ function isRead(clock: Clock, { input, awaited }: ProducerConnection, movedAtMs:
   // earlier move gives way: a client that knew of the later one had already stopped writing here.
   const givesWay = (): boolean =>
     Array.from(awaited).some(
-      (drain) => drain.movedAtMs >= movedAtMs && clock.monotonic() - drain.startedMs >= CYCLE_MS,
+      (drain) =>
+        drain.movedAtMs >= movedAtMs && clock.monotonic() - drain.startedMs >= DRAIN_CYCLE_MS,
     )
   return () => {
     const bytes = input.receivedBytes()

@@ -6,13 +6,8 @@ import type { ReadPosition } from '../../api/records.ts'
 import { isRecentMove } from '../../range/leadership-terms.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
 import type { PossibleDelivery } from '../record-methods.ts'
+import { HANDOVER_STALLED_MS, HANDOVER_STALLED_MS_MAX, HANDOVER_UNANSWERED_MS } from '../timings.ts'
 import type { ConsumerConnection, Handover } from './types.ts'
-
-/** A consumer that stays at one offset for this long and twice its usual time has probably discarded the response. */
-const STALLED_MS = 1000
-const STALLED_MS_MAX = 60_000
-/** A fetch that stays unanswered is probably that of another consumer with the same client id. */
-const UNANSWERED_MS = 6000
 
 /**
  * The handover if the other brokers must be asked. They are asked again if the offset changes before
@@ -61,10 +56,13 @@ export function mustWait(
   nowMs: number,
 ): boolean {
   const waitedMs = nowMs - sinceMs
-  if (answeredAgoMs === undefined) return waitedMs < UNANSWERED_MS
+  if (answeredAgoMs === undefined) return waitedMs < HANDOVER_UNANSWERED_MS
   const stalledMs = Math.min(waitedMs, answeredAgoMs)
   // A member finishes or discards its responses before it rejoins. A rebalance counts only once,
   // because it may have been that of another group with the same client id.
   if (rebalancedAgoMs < (retries === 0 ? answeredAgoMs : stalledMs)) return false
-  return stalledMs < Math.min(STALLED_MS_MAX, (STALLED_MS + 2 * handlingMs) * 2 ** retries)
+  return (
+    stalledMs <
+    Math.min(HANDOVER_STALLED_MS_MAX, (HANDOVER_STALLED_MS + 2 * handlingMs) * 2 ** retries)
+  )
 }

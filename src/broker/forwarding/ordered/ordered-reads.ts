@@ -9,17 +9,17 @@ import { waitAtMost } from '../../../base/timing.ts'
 import type { FetchLimits, ReadPosition, ReadSpan } from '../../api/records.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
 import { DELIVERING, type DeliveryReport, type PossibleDelivery } from '../record-methods.ts'
+import {
+  DELIVERY_QUERY_TIMEOUT_MS,
+  HELD_FETCH_WAIT_MS,
+  READ_CATCH_UP_MS_MAX,
+  RETRIED_FETCH_MS,
+} from '../timings.ts'
 import type { Connections } from './connections.ts'
 import { afterSocketReads } from './drain-handler.ts'
 import { mustWait, pendingHandover } from './handover.ts'
 import type { ConsumerConnection, Handover, OrderedDeps } from './types.ts'
 
-/** The longest wait of a fetch with a partition that another broker may still be delivering. */
-const HELD_WAIT_MS = 100
-const CALL_MS = 2000
-const CATCH_UP_MS_MAX = 500
-/** How long after a move a fetch that failed at the former leader may be retried here. */
-const RETRIED_MS = 10_000
 const NO_REPORT: DeliveryReport = { rebalancedAgoMs: undefined, deliveries: [] }
 
 interface Asked {
@@ -80,7 +80,10 @@ export class OrderedReads {
   async begin(id: object, positions: readonly ReadPosition[]): Promise<FetchLimits> {
     const { clock, runtimes } = this.deps
     const held = new Set<ReadPosition>()
-    const limits = (): FetchLimits => ({ held, waitMsMax: held.size > 0 ? HELD_WAIT_MS : Infinity })
+    const limits = (): FetchLimits => ({
+      held,
+      waitMsMax: held.size > 0 ? HELD_FETCH_WAIT_MS : Infinity,
+    })
     const connection = this.connections.get(id)
     if (connection === undefined) return limits()
     const { deliveries, input } = connection
@@ -99,7 +102,10 @@ export class OrderedReads {
       const term = runtime.terms.of(position.partition)
       // No fetch of this topic can have failed at a leader before its first one.
       const movedAtMs = (term?.epoch === 1 ? undefined : term?.movedAtMs) ?? -Infinity
-      if (clock.monotonic() - movedAtMs < RETRIED_MS && deliveries.holdsRepeat(runtime, position))
+      if (
+        clock.monotonic() - movedAtMs < RETRIED_FETCH_MS &&
+        deliveries.holdsRepeat(runtime, position)
+      )
         held.add(position)
       if (held.has(position) || needsAsking(runtime, position)) continue
       deliveries.add(runtime, position)
@@ -148,7 +154,7 @@ export class OrderedReads {
     const { clock, metadata } = this.deps
     const topicIds = new Set(positions.map(({ topicId }) => topicId))
     const barriers = Array.from(topicIds, (topicId) => metadata.readBarrier({ topicId }))
-    return waitAtMost(clock, CATCH_UP_MS_MAX, Promise.allSettled(barriers))
+    return waitAtMost(clock, READ_CATCH_UP_MS_MAX, Promise.allSettled(barriers))
   }
 
   /** A broker that does not answer counts as delivering nothing. */
@@ -158,7 +164,9 @@ export class OrderedReads {
       this.deps
         .kafkaPeers()
         .map((node) =>
-          calls.call(node, DELIVERING, { client, positions }, CALL_MS).catch(() => NO_REPORT),
+          calls
+            .call(node, DELIVERING, { client, positions }, DELIVERY_QUERY_TIMEOUT_MS)
+            .catch(() => NO_REPORT),
         ),
     )
   }

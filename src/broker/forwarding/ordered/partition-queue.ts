@@ -16,28 +16,25 @@ import { mayHaveMoved } from '../../../model/topic/metadata.ts'
 import { MIB } from '../../../model/topic/policy.ts'
 import { type Redirect, redirectIn, SEGMENT_UNKNOWN } from '../../../model/topic/redirect.ts'
 import { toEastGuardError } from '../../common/errors.ts'
-import {
-  ACKS_NONE,
-  ORDERED_LEASE_WAIT_MS,
-  type ProduceRequest,
-  type ProduceSink,
-} from '../../common/sinks.ts'
+import { ACKS_NONE, type ProduceRequest, type ProduceSink } from '../../common/sinks.ts'
 import { isRecentMove, type LeadershipTerm } from '../../range/leadership-terms.ts'
+import { ORDERED_LEASE_WAIT_MS } from '../../range/timings.ts'
 import { type PartitionRef, partitionName } from '../locations.ts'
 import { PRODUCE_EACH, PRODUCE_SEQUENCED, type ProduceOutcome } from '../record-methods.ts'
-import { type DrainBarrier, NETWORK_DELAY_MS } from './drain-barrier.ts'
+import {
+  FORWARD_ANSWER_MARGIN_MS,
+  FORWARD_BACKOFF_MS_MAX,
+  FORWARD_BACKOFF_MS_MIN,
+  FORWARD_RETRY_FOR_MS,
+  NETWORK_DELAY_MS,
+  WRITE_CATCH_UP_MS_MAX,
+} from '../timings.ts'
+import type { DrainBarrier } from './drain-barrier.ts'
 import type { OrderedDeps, ProducerConnection, TopicWrites, Unanswered } from './types.ts'
 
 /** The part of a request's time-out that is not spent on drains or on catching up. */
 const APPEND_TIMEOUT_SHARE = 1 / 3
-/** Forwarding ends this long before the time-out, so that the client learns to look for the leader. */
-const ANSWER_MS = 250
-const CATCH_UP_MS_MAX = 2000
-/** After this long without progress, a client that handles leader changes looks for one itself. */
-const RETRY_FOR_MS = 5000
 const RESEND_FIRST = 'earlier batches must be sent again first'
-const BACKOFF_MS_MIN = 5
-const BACKOFF_MS_MAX = 200
 /** The limits of one call. Its first batch may exceed them. */
 const CALL_BYTES_MAX = 4 * MIB
 const CALL_BATCHES_MAX = 1000
@@ -224,7 +221,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     const current = metadata.readBarrier({ topicId: this.ref.runtime.topic.topicId })
     await waitAtMost(
       clock,
-      Math.min(CATCH_UP_MS_MAX, this.spareMs(first)),
+      Math.min(WRITE_CATCH_UP_MS_MAX, this.spareMs(first)),
       Promise.allSettled([current]),
     )
     this.hasCurrentMetadata = true
@@ -360,7 +357,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     const { acks, transaction } = first.request
     const batches = sent.map(({ request }) => request)
     const call = { topicId: runtime.topic.topicId, partition, acks, batches }
-    const callMs = Math.max(1, this.leftMs(first) - ANSWER_MS)
+    const callMs = Math.max(1, this.leftMs(first) - FORWARD_ANSWER_MARGIN_MS)
     if (!isSequenced(first)) return calls.call(leader, PRODUCE_EACH, call, callMs)
     const request = { call, transaction, allowsAnyFirstSequence: allowsAnyFirstSequence(first) }
     return calls.call(leader, PRODUCE_SEQUENCED, request, callMs)
@@ -410,20 +407,28 @@ export class PartitionQueue implements ProduceSink, Unanswered {
       this.retries = { count: 0, sinceMs: clock.monotonic(), segment }
     const retriedMs = clock.monotonic() - this.retries.sinceMs
     // This broker may never learn of a move, or never reach the new leader.
-    const isHopeless = this.deps.hasBrokenLink() && retriedMs >= RETRY_FOR_MS
+    const isHopeless = this.deps.hasBrokenLink() && retriedMs >= FORWARD_RETRY_FOR_MS
     const isLate = this.isLate(oldest, retriedMs)
     // A client that has disconnected sends its unacknowledged batches again itself.
     const isAbandoned = oldest.writes.connection.isClosed && oldest.request.acks !== ACKS_NONE
     const hasRetried = this.retries.count > 0
     if ((isHopeless && hasRetried) || this.deps.scope.stopped) this.failAll(reason)
     else if ((isLate || isAbandoned) && hasRetried) this.failAll(reason, oldest.writes)
-    else await sleep(clock, backoffMs(++this.retries.count, BACKOFF_MS_MIN, BACKOFF_MS_MAX))
+    else
+      await sleep(
+        clock,
+        backoffMs(++this.retries.count, FORWARD_BACKOFF_MS_MIN, FORWARD_BACKOFF_MS_MAX),
+      )
   }
 
   /** Whether the client must now look for the leader itself. */
   private isLate(oldest: QueuedBatch, retriedMs: number): boolean {
-    if (oldest.writes.connection.input.hidesMoves()) return this.leftMs(oldest) <= ANSWER_MS
-    return retriedMs >= (this.leads || this.isLeaderWaiting ? ORDERED_LEASE_WAIT_MS : RETRY_FOR_MS)
+    if (oldest.writes.connection.input.hidesMoves())
+      return this.leftMs(oldest) <= FORWARD_ANSWER_MARGIN_MS
+    return (
+      retriedMs >=
+      (this.leads || this.isLeaderWaiting ? ORDERED_LEASE_WAIT_MS : FORWARD_RETRY_FOR_MS)
+    )
   }
 
   /** With `only`, spares the batches of the pool's other connections. */
@@ -462,7 +467,7 @@ function mayRetry(queued: QueuedBatch, code: ErrorCode): boolean {
 function mayShareCall(a: QueuedBatch, b: QueuedBatch): boolean {
   const [x, y] = [a.request.transaction, b.request.transaction]
   // A call has the time-out of its first batch, which must not fail those of a more patient process.
-  const isAsPatient = b.request.timeoutMs - a.request.timeoutMs <= ANSWER_MS
+  const isAsPatient = b.request.timeoutMs - a.request.timeoutMs <= FORWARD_ANSWER_MARGIN_MS
   return (
     (a.writes === b.writes || isAsPatient) &&
     a.term === b.term &&

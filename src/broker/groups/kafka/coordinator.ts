@@ -29,6 +29,7 @@ import { throwIfStopped } from '../../common/errors.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import type { SystemTopics, TransactionalAppend } from '../../system/system-topics.ts'
 import type { OffsetCoordinator } from '../offset-coordinator.ts'
+import { GROUP_LEADERSHIP_CHECK_MS, GROUP_RESCAN_MS } from '../timings.ts'
 import { type CommitDeps, commitOffsets } from './commits.ts'
 import { type LeaderChange, onLeaderChanges } from './leader-changes.ts'
 import { LoadedGroup, type Operation } from './loaded-group.ts'
@@ -37,9 +38,6 @@ import type { LeftGroup, SessionHandover } from './session-handover.ts'
 import { SubscriptionResolver } from './subscription-resolver.ts'
 import type { Listing, TopicSource } from './topic-changes.ts'
 
-const LEADERSHIP_CHECK_MS = 1000
-/** Covers leadership that moved away and back between two checks. */
-const RESCAN_MS = 60_000
 const LOADED_GROUPS_MAX = 20_000
 const WARNING_INTERVAL_MS = 10_000
 const WARNED_GROUPS_MAX = 16
@@ -117,7 +115,7 @@ export class KafkaGroupCoordinator {
     }
     scope.onStop(onLeaderChanges(metadata, (changes) => this.onLeaderChanges(changes)))
     if (handover !== undefined) handover.onReceived = (...sessions) => this.onHandover(...sessions)
-    repeat(scope, { intervalMs: LEADERSHIP_CHECK_MS, aligned: true }, () => {
+    repeat(scope, { intervalMs: GROUP_LEADERSHIP_CHECK_MS, aligned: true }, () => {
       for (let partition = 0; partition < SYSTEM_PARTITIONS; partition++)
         this.checkLeadership(partition)
       this.resolver.changes.sweep()
@@ -321,7 +319,7 @@ export class KafkaGroupCoordinator {
     const { clock, log } = this.ports
     if (this.topics.leads(OFFSETS_TOPIC, partition)) {
       if (clock.monotonic() < (this.scanAt.get(partition) ?? 0)) return
-      this.scanAt.set(partition, clock.monotonic() + RESCAN_MS)
+      this.scanAt.set(partition, clock.monotonic() + GROUP_RESCAN_MS)
       this.loadActiveGroups(partition).catch((error: unknown) => {
         this.scanAt.set(partition, 0)
         log.debug('could not load Kafka groups; retrying', { partition, err: error })

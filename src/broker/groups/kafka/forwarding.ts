@@ -10,12 +10,11 @@ import type { KafkaGroupsApi, ViewedHeartbeat } from '../../api/kafka-groups.ts'
 import { type RequestContext, requestContext } from '../../api/request-context.ts'
 import { encodeBody, type PeerMethod } from '../../rpc/method.ts'
 import { type LeaderCallDeps, leaderCall, withHiddenRetries } from '../../system/leader-call.ts'
+import { REBALANCE_CALL_MS } from '../timings.ts'
 import type { KafkaGroupCoordinator } from './coordinator.ts'
 import { CHECK_FETCH, COMMIT, CONSUMER_HEARTBEAT, HEARTBEAT, JOIN, LEAVE, SYNC } from './methods.ts'
 
-/** The coordinator ends a rebalance by its members' time-outs, and a lost link ends the call. */
-const REBALANCE_CALL_MS = 3_600_000
-/** Per method. Waiting members must leave room for the other calls between brokers. */
+/** The limit applies per method. Waiting members must leave room for the other calls between brokers. */
 const FORWARDED_BYTES_MAX = 8 * MIB
 const OVERHEAD_BYTES = 4096
 

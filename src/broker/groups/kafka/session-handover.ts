@@ -16,8 +16,8 @@ import type { Clock } from '../../../ports/clock.ts'
 import type { Log } from '../../../ports/log.ts'
 import type { MetadataLog } from '../../metadata/types.ts'
 import type { PeerCalls } from '../../rpc/peer-calls.ts'
-import { CALL_TIMEOUT_MS } from '../../system/leader-call.ts'
 import type { SystemTopics } from '../../system/system-topics.ts'
+import { LEADER_CALL_TIMEOUT_MS } from '../../system/timings.ts'
 import type { LeaderChange } from './leader-changes.ts'
 
 /** A message ends with the group that takes it past this size. Other work runs between messages. */
@@ -124,7 +124,7 @@ export class SessionHandover {
       groups.push({ group, members })
       for (const name of [group, ...silences.keys()]) bytes += name.length + ENTRY_BYTES
       if (bytes < MESSAGE_BYTES && index < all.length - 1) continue
-      await this.deps.calls.call(to, HAND_OVER, { ...target, groups }, CALL_TIMEOUT_MS)
+      await this.deps.calls.call(to, HAND_OVER, { ...target, groups }, LEADER_CALL_TIMEOUT_MS)
       groups = []
       bytes = 0
     }

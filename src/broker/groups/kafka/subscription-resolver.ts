@@ -14,16 +14,12 @@ import {
 } from '../../../model/group/consumer-group.ts'
 import type { StoredGroup } from '../../../model/group/offsets.ts'
 import type { Clock } from '../../../ports/clock.ts'
+import { PATTERN_IDLE_MS, SUBSCRIPTION_FOLLOW_MS, SUBSCRIPTION_WAIT_MS } from '../timings.ts'
 import { CODEC, type LoadedGroup } from './loaded-group.ts'
 import { fromStored } from './record.ts'
 import { type Listing, TopicChanges, type TopicSource } from './topic-changes.ts'
 import { TopicPattern, type Viewer } from './topic-pattern.ts'
 
-/** A heartbeat then goes on with what is known, and a later one gets the rest. */
-const WAIT_MS = 1000
-/** The shortest interval between renewals of a group's watches. */
-const FOLLOW_MS = 1000
-const PATTERN_IDLE_MS = 300_000
 /** See `TopicPattern.weight`. */
 const PATTERNS_WEIGHT_MAX = 500_000
 
@@ -79,7 +75,11 @@ export class SubscriptionResolver {
     ].filter((each) => each !== undefined)
     return work.length === 0
       ? undefined
-      : waitAtMost(this.clock, WAIT_MS, Promise.all(work.map((each) => each.catch(retryLater))))
+      : waitAtMost(
+          this.clock,
+          SUBSCRIPTION_WAIT_MS,
+          Promise.all(work.map((each) => each.catch(retryLater))),
+        )
   }
 
   /** Converting a classic group must not miss a partition that a member owns. Throws NOT_READY. */
@@ -146,7 +146,7 @@ export class SubscriptionResolver {
     const progress = this.progressOf(group)
     const nowMs = this.clock.monotonic()
     if (nowMs < (progress.followDueMs ?? 0)) return []
-    progress.followDueMs = nowMs + FOLLOW_MS
+    progress.followDueMs = nowMs + SUBSCRIPTION_FOLLOW_MS
     return group.subscriptions.all().flatMap(({ topics }) => topics)
   }
 

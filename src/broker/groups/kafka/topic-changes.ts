@@ -13,15 +13,9 @@ import { Pacer } from '../../listing/sorted.ts'
 import type { TopicList } from '../../listing/topic-list.ts'
 import { ifPresent } from '../../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../../metadata/types.ts'
+import { TOPIC_CHANGES_POLL_MS, TOPIC_LOOKUP_SWEEP_MS, TOPIC_LOOKUP_TTL_MS } from '../timings.ts'
 
 const ENTRIES_MAX = 4096
-const POLL_MS = 3000
-/**
- * How long the result of a lookup or listing is used: two heartbeats. An older one may be from before
- * another broker coordinated the group.
- */
-const VALID_MS = 12_000
-const SWEEP_MS = 60_000
 const STEPS_PER_LISTED_TOPIC = 8
 
 export type TopicSource = Pick<
@@ -139,7 +133,7 @@ export class TopicChanges {
   poll(): Promise<void> | undefined {
     const isDue = !this.isValid(this.listedAtMs) || this.scope.clock.monotonic() >= this.pollDueMs
     if (this.listing.isAllLocal() || !isDue) return undefined
-    this.pollDueMs = this.scope.clock.monotonic() + POLL_MS
+    this.pollDueMs = this.scope.clock.monotonic() + TOPIC_CHANGES_POLL_MS
     this.polling ??= this.observeAll().finally(() => {
       this.polling = undefined
     })
@@ -150,13 +144,13 @@ export class TopicChanges {
   sweep(): void {
     const nowMs = this.scope.clock.monotonic()
     if (nowMs < this.sweepDueMs || this.isValid(this.listedAtMs) || this.polling) return
-    this.sweepDueMs = nowMs + SWEEP_MS
+    this.sweepDueMs = nowMs + TOPIC_LOOKUP_SWEEP_MS
     for (const [name, { atMs }] of this.observed)
       if (!this.isValid(atMs)) this.observed.delete(name)
   }
 
   private isValid(atMs: number | undefined): boolean {
-    return atMs !== undefined && this.scope.clock.monotonic() < atMs + VALID_MS
+    return atMs !== undefined && this.scope.clock.monotonic() < atMs + TOPIC_LOOKUP_TTL_MS
   }
 
   private async observeAll(): Promise<void> {

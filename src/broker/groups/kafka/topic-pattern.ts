@@ -5,6 +5,7 @@ import { RE2JS, RE2JSException } from 're2js'
 import { nextTurn } from '../../../base/timing.ts'
 import { isSystemTopic } from '../../../model/topic/name.ts'
 import type { Clock } from '../../../ports/clock.ts'
+import { PATTERN_GRANTS_CHECK_MS } from '../timings.ts'
 import { compileCost } from './pattern-cost.ts'
 import type { TopicChanges } from './topic-changes.ts'
 
@@ -15,8 +16,6 @@ const INSTRUCTIONS_MAX = 4096
 const COMPILE_COST_MAX = 10_000
 const BASE_WEIGHT = 300
 const STEPS_PER_TURN = 100_000
-/** How long a change of a user's grants may go unnoticed. */
-const GRANTS_CHECK_MS = 5000
 
 export interface Viewer {
   readonly user: string
@@ -78,7 +77,7 @@ export class TopicPattern {
     if (this.position !== this.changes.position || !this.changes.hasAllNames) return undefined
     const nowMs = this.clock.monotonic()
     const last = this.byUser.get(viewer.user)
-    if (last !== undefined && nowMs < last.checkedAtMs + GRANTS_CHECK_MS) return last.names
+    if (last !== undefined && nowMs < last.checkedAtMs + PATTERN_GRANTS_CHECK_MS) return last.names
     const found = [...this.matches].filter((name) => viewer.mayDescribe(name)).sort()
     const isSame =
       last?.names.length === found.length && found.every((name, i) => name === last.names[i])

@@ -4,14 +4,13 @@
 
 import { encodeSnapshot } from '../../../core/metadata/snapshot.ts'
 import { isDiskFullError } from '../../../ports/disk.ts'
+import { CHECKPOINT_FULL_PAUSE_MS } from '../timings.ts'
 import { stateAtEnd } from './journaled-state.ts'
 import type { RaftReplica, ReplicaHost } from './raft-replica.ts'
 import type { ShardStateMachine } from './shard-state-machine.ts'
 
 /** Journal file count above which checkpoints are forced. */
 const FILES_MAX = 4
-/** Back-off after a full disk, because every attempt appends to the journal. */
-const FULL_PAUSE_MS = 5000
 
 export interface CheckpointsHost extends ReplicaHost {
   /** Minimum journal bytes per shard between snapshots. */
@@ -82,7 +81,7 @@ export class Checkpoints {
         const message = 'No disk space for a metadata snapshot; the journal grows meanwhile'
         this.host.log.warn(message, { shard, err: error })
       }
-      this.fullUntilMs = this.host.clock.monotonic() + FULL_PAUSE_MS
+      this.fullUntilMs = this.host.clock.monotonic() + CHECKPOINT_FULL_PAUSE_MS
     }
   }
 }

@@ -6,11 +6,9 @@
 import { RecentPeak } from '../../../base/recent-peak.ts'
 import { hasQuorum } from '../../../core/raft/members.ts'
 import type { Raft } from '../../../core/raft/raft.ts'
+import { LATE_TICK_MS_MIN, LATE_TICK_WINDOW_MS } from '../timings.ts'
 import type { ShardsOptions } from './types.ts'
 
-const WINDOW_MS = 2000
-/** Smaller delays are timer jitter. */
-const LATE_MS_MIN = 25
 const LATE_FACTOR = 8
 const ELECTION_TIMEOUTS_MAX = 2
 /** As shares of the election time-out. The other voters may have heard the leader a little later. */
@@ -18,7 +16,7 @@ const LEASE_SKEW = 0.03
 const TURN_SHARE = 0.2
 
 export class ElectionGrace {
-  private readonly lateMs = new RecentPeak(WINDOW_MS)
+  private readonly lateMs = new RecentPeak(LATE_TICK_WINDOW_MS)
 
   /** Returns the grace period. A tick may be overdue by half a heartbeat without causing one. */
   onTick(
@@ -27,7 +25,7 @@ export class ElectionGrace {
     { heartbeatMs, electionTimeoutMs }: ShardsOptions,
   ): number {
     const lateMs = overdueMs - heartbeatMs / 2
-    const peakMs = this.lateMs.record(lateMs < LATE_MS_MIN ? 0 : lateMs, nowMs)
+    const peakMs = this.lateMs.record(lateMs < LATE_TICK_MS_MIN ? 0 : lateMs, nowMs)
     return Math.min(LATE_FACTOR * peakMs, ELECTION_TIMEOUTS_MAX * electionTimeoutMs)
   }
 }

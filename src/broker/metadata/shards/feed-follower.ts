@@ -7,13 +7,9 @@ import { getOrAdd } from '../../../base/collections/maps.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Feed, FeedSnapshot, PeerMessage } from '../../../wire/peer/shards.ts'
+import { FEED_LOST_MS, SUBSCRIPTION_RENEW_MS, SUBSCRIPTION_RETRY_MS } from '../timings.ts'
 import { entriesFault, stateFault } from './message-validation.ts'
 import type { ShardStateMachine } from './shard-state-machine.ts'
-
-const RENEW_MS = 2000
-/** Switch to another source after this long without a message. */
-const LOST_MS = 2 * RENEW_MS
-const RETRY_MS = 200
 
 interface FeedState {
   source: NodeId | undefined
@@ -52,12 +48,13 @@ export class FeedFollower {
 
   private ask(stateMachine: ShardStateMachine, feed: FeedState, now: number): void {
     const { host } = this
-    const silent = now - feed.lastContactMs > LOST_MS
+    const silent = now - feed.lastContactMs > FEED_LOST_MS
     const leader = host.leaderOf(stateMachine.shard)?.node
     const source = silent || leader === undefined ? (feed.source ?? host.nextPeer()) : leader
     const before = feed.source
     feed.source = silent && source === before ? host.nextPeer() : source
-    feed.askDueMs = now + (feed.source === undefined || silent ? RETRY_MS : RENEW_MS)
+    feed.askDueMs =
+      now + (feed.source === undefined || silent ? SUBSCRIPTION_RETRY_MS : SUBSCRIPTION_RENEW_MS)
     // Another source's snapshot may differ byte for byte, so discard the partial one.
     if (feed.source !== before) feed.incoming = undefined
     this.request(stateMachine, feed)
@@ -123,7 +120,7 @@ export class FeedFollower {
     incoming.parts.push(bytes)
     incoming.bytes += bytes.length
     if (incoming.bytes < totalBytes) {
-      feed.askDueMs = this.host.clock.monotonic() + RENEW_MS
+      feed.askDueMs = this.host.clock.monotonic() + SUBSCRIPTION_RENEW_MS
       this.request(stateMachine, feed)
       return undefined
     }
@@ -139,7 +136,7 @@ export class FeedFollower {
     const feed = this.following.get(shard)
     if (feed?.source !== from) return
     feed.source = undefined
-    feed.askDueMs = this.host.clock.monotonic() + RETRY_MS
+    feed.askDueMs = this.host.clock.monotonic() + SUBSCRIPTION_RETRY_MS
   }
 
   private touch(from: NodeId, shard: number): FeedState | undefined {

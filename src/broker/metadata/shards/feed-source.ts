@@ -8,6 +8,7 @@
 import { getOrAdd } from '../../../base/collections/maps.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { FeedRequest } from '../../../wire/peer/shards.ts'
+import { SUBSCRIPTION_TTL_MS } from '../timings.ts'
 import type { RaftReplica } from './raft-replica.ts'
 import type { RaftScheduler } from './raft-scheduler.ts'
 import type { Affected } from './shard-state-machine.ts'
@@ -15,7 +16,6 @@ import type { Affected } from './shard-state-machine.ts'
 type Sender = Pick<RaftScheduler, 'send' | 'sendLater'>
 
 const MESSAGE_BYTES = 256 * 1024
-const FORGET_MS = 7000
 
 interface Follower {
   /** Index of the next entry to send. */
@@ -65,7 +65,7 @@ export class FeedSource {
     for (const [node, follower] of all) {
       const urgent =
         affected === 'all' || affected.includes(node) || follower.proposed >= follower.next
-      if (now - follower.lastRequestMs > FORGET_MS) all.delete(node)
+      if (now - follower.lastRequestMs > SUBSCRIPTION_TTL_MS) all.delete(node)
       else this.feed(node, follower, replica, applied, urgent)
     }
   }

@@ -1,9 +1,7 @@
 // Logs one line when local shards stay leaderless for longer than an election, and one on recovery.
 
 import type { Log } from '../../../ports/log.ts'
-
-const WARN_AFTER_MS = 5000
-const CHECK_INTERVAL_MS = 500
+import { LEADERLESS_CHECK_MS, LEADERLESS_WARNING_MS } from '../timings.ts'
 
 export class LeaderlessMonitor {
   private readonly log: Log
@@ -23,7 +21,7 @@ export class LeaderlessMonitor {
 
   tick(now: number): void {
     if (now < this.nextCheckMs) return
-    this.nextCheckMs = now + CHECK_INTERVAL_MS
+    this.nextCheckMs = now + LEADERLESS_CHECK_MS
     const shards = this.count()
     if (shards === 0) this.onHealthy()
     else this.missing(shards, now)
@@ -37,7 +35,7 @@ export class LeaderlessMonitor {
 
   private missing(shards: number, now: number): void {
     this.sinceMs ??= now
-    if (this.warned || now - this.sinceMs < WARN_AFTER_MS) return
+    if (this.warned || now - this.sinceMs < LEADERLESS_WARNING_MS) return
     this.warned = true
     this.onTimeout()
     this.log.warn('metadata shards have no leader: a quorum of their replicas is unreachable', {

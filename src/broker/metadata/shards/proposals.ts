@@ -18,12 +18,9 @@ import type { ProposalId } from '../../../model/cluster/raft.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { ProposeAnswer, ShardLeader } from '../../../wire/peer/shards.ts'
+import { LEADER_LOOKUP_MS, SHARD_RESEND_MS, SHARD_RETRY_MS } from '../timings.ts'
 import type { AppliedShard } from './shard-state-machine.ts'
 
-const RESEND_MS = 500
-const RETRY_MS = 50
-/** Interval between leader lookups while no leader is known. */
-const ASK_MS = 200
 const PROPOSALS_MAX = 10_000
 const UNREACHABLE = 'its last known leader cannot be reached'
 
@@ -146,7 +143,7 @@ export class Proposals {
     const over = offered === undefined && onlyTerm !== undefined && leader?.term !== onlyTerm
     if (over) return this.refuse(pending, 'the term of the proposing leader has ended')
     if (leader === undefined) {
-      this.retryAt(pending, now + ASK_MS)
+      this.retryAt(pending, now + LEADER_LOOKUP_MS)
       this.lookUpLeader(pending)
       return
     }
@@ -154,13 +151,13 @@ export class Proposals {
     if (offered === undefined && !host.isConnected(leader.node)) {
       const isFirst = pending.lastRefusal !== UNREACHABLE
       pending.lastRefusal = UNREACHABLE
-      this.retryAt(pending, now + (isFirst ? RETRY_MS : ASK_MS))
+      this.retryAt(pending, now + (isFirst ? SHARD_RETRY_MS : LEADER_LOOKUP_MS))
       // Opens the connection if the leader is up.
       host.offer(leader.node, this.offerOf(pending, 0, EMPTY))
       if (!isFirst) this.lookUpLeader(pending)
       return
     }
-    pending.dueMs = now + RESEND_MS
+    pending.dueMs = now + SHARD_RESEND_MS
     if (offered === undefined) pending.offered = { term: leader.term, times: 1, taken: false }
     else {
       // Still no outcome, so the presumed leader may be down.
@@ -201,7 +198,7 @@ export class Proposals {
     // After a resend a refusal is not final: another copy may be in flight or accepted.
     if (offered.times > 1 || offered.taken) return
     pending.offered = undefined
-    this.retryAt(pending, this.host.clock.monotonic() + RETRY_MS)
+    this.retryAt(pending, this.host.clock.monotonic() + SHARD_RETRY_MS)
     if (refusal !== 'storage-full') return
     this.forget(id)
     pending.reject(new EastGuardError('STORAGE_FULL', 'there is no space for more metadata'))

@@ -13,6 +13,7 @@ import type { Entry, Members, Message, Refusal, Snapshot } from '../../../model/
 import type { RaftStatus } from '../../../model/cluster/raft-status.ts'
 import { type NodeId, nodeId } from '../../../model/ids.ts'
 import type { FeedRequest, Propose } from '../../../wire/peer/shards.ts'
+import { SHARD_REMOVED_MS } from '../timings.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { CoalescedHeartbeats } from './coalesced-heartbeats.ts'
 import { ElectionGrace, graceOf, headStartOf } from './election-grace.ts'
@@ -37,8 +38,6 @@ const HEARTBEAT_EARLY = 0.25
 const APPEND_BYTES = 256 * 1024
 const APPENDS_IN_FLIGHT = 64
 const UNCOMMITTED_BYTES_MAX = 16 * 1024 * 1024
-/** A non-member that has had no entries for this long is not about to join. */
-const REMOVED_MS = 10_000
 const NODE_ID_DIGITS = 32
 /** Estimated journal overhead per message. */
 const MESSAGE_OVERHEAD_BYTES = 1024
@@ -256,7 +255,7 @@ export class RaftGroups {
     if (busy || raft.leader !== undefined || raft.log.firstIndex > raft.appliedIndex) return false
     const { current, replicatedMs } = this.host.copyOf(shard)
     if (current.members === undefined || isMember(current.members, raft.id)) return false
-    return now - replicatedMs >= REMOVED_MS
+    return now - replicatedMs >= SHARD_REMOVED_MS
   }
 
   raftMessage(shard: number, message: Message): void {

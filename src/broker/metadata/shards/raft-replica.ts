@@ -18,6 +18,7 @@ import type { Clock } from '../../../ports/clock.ts'
 import { isDiskFullError } from '../../../ports/disk.ts'
 import type { Log } from '../../../ports/log.ts'
 import type { Journal } from '../../../storage/journal/journal.ts'
+import { JOURNAL_SPACE_POLL_MS } from '../timings.ts'
 import { AwaitedCommits } from './awaited-commits.ts'
 import {
   encodeShardSnapshot,
@@ -28,7 +29,6 @@ import {
 } from './records.ts'
 
 const NOT_RECOVERED = { snapshot: undefined, records: [] }
-const SPACE_POLL_MS = 1000
 
 export interface ReplicaHost {
   readonly journal: Journal
@@ -103,7 +103,7 @@ export class RaftReplica {
   private install({ entries }: Effects): Promise<void> {
     const { journal } = this
     return this.runExclusive(async () => {
-      while (!(await this.trySave())) await sleep(this.host.clock, SPACE_POLL_MS)
+      while (!(await this.trySave())) await sleep(this.host.clock, JOURNAL_SPACE_POLL_MS)
       this.append(entries)
       await journal.sync()
     })

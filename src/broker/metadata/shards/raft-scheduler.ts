@@ -13,10 +13,8 @@ import type { NodeId } from '../../../model/ids.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import type { Journal } from '../../../storage/journal/journal.ts'
 import type { PeerMessage } from '../../../wire/peer/shards.ts'
+import { RAFT_LINGER_MS } from '../timings.ts'
 import type { RaftReplica } from './raft-replica.ts'
-
-/** The longest that `sendLater` holds a message. Well below any lease period. */
-const LINGER_MS = 20
 
 export interface RaftSchedulerHost {
   readonly scope: Scope
@@ -62,12 +60,12 @@ export class RaftScheduler {
     this.schedule()
   }
 
-  /** Holds a message until the peer's next batch, or for LINGER_MS. Messages stay in order. */
+  /** Holds a message until the peer's next batch, or for RAFT_LINGER_MS. Messages stay in order. */
   sendLater(to: NodeId, message: PeerMessage): void {
     this.sendWithNext(to, message)
     if (!this.lingering.has(to)) return
     this.dueLater.add(to)
-    this.lingerTimer ??= this.host.scope.after(LINGER_MS, () => {
+    this.lingerTimer ??= this.host.scope.after(RAFT_LINGER_MS, () => {
       this.lingerTimer = undefined
       if (this.dueLater.size > 0) this.schedule()
       for (const peer of this.dueLater) this.batchFor(peer)

@@ -5,10 +5,8 @@ import type { EastGuardError } from '../../../base/errors.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { ShardLeader } from '../../../wire/peer/shards.ts'
+import { SHARD_RESEND_MS, SHARD_RETRY_MS } from '../timings.ts'
 import { unavailable } from './proposals.ts'
-
-const RESEND_MS = 500
-const RETRY_MS = 50
 
 export interface ReadBarriersHost {
   readonly clock: Clock
@@ -100,7 +98,7 @@ export class ReadBarriers {
     // A leader that did not respond may be down, so try another broker.
     const to = leader === undefined || read.sent ? host.nextPeer() : leader.node
     read.sent = to === leader?.node
-    read.dueMs = host.clock.monotonic() + (read.sent ? RESEND_MS : RETRY_MS)
+    read.dueMs = host.clock.monotonic() + (read.sent ? SHARD_RESEND_MS : SHARD_RETRY_MS)
     if (!read.sent) host.tickSoon()
     if (to !== undefined) host.ask(to, read.shard, id)
   }
@@ -133,7 +131,7 @@ export class ReadBarriers {
     if (read === undefined || read.index !== undefined) return
     if (index === undefined) {
       read.sent = false
-      read.dueMs = Math.min(read.dueMs, this.host.clock.monotonic() + RETRY_MS)
+      read.dueMs = Math.min(read.dueMs, this.host.clock.monotonic() + SHARD_RETRY_MS)
       this.host.tickSoon()
       return
     }

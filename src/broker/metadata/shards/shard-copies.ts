@@ -15,6 +15,7 @@ import { FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { LeaseAnswer } from '../../../wire/peer/segments.ts'
 import type { PeerMessage, ShardLeader } from '../../../wire/peer/shards.ts'
+import { FEATURE_LEVEL_WAIT_MS, SHARD_JOINING_MS, SHARD_TOTALS_TTL_MS } from '../timings.ts'
 import { FeedFollower } from './feed-follower.ts'
 import type { RaftGroups } from './raft-groups.ts'
 import { ShardCopy } from './shard-copy.ts'
@@ -23,13 +24,6 @@ import type { ShardsOptions } from './types.ts'
 import { ViewFollower } from './views/view-follower.ts'
 import { ViewSources } from './views/view-sources.ts'
 import { WATCH_LIMITS, Watches } from './views/watches.ts'
-
-/** How long a starting broker waits for the feature level before it follows full feeds. */
-const LEVEL_WAIT_MS = 3000
-/** A broker that Raft has sent entries this recently may be joining the shard. */
-const JOINING_MS = 2000
-/** Totals from a shard's source are ignored after this long without an update. */
-const TOTALS_AGE_MS = 5000
 
 export interface ShardCopiesHost extends ShardListener {
   readonly scope: Scope
@@ -59,7 +53,7 @@ export class ShardCopies {
     const { nodeId, shards, timeoutMs, views } = options
     const { clock } = options.ports
     const { groups, initialId } = host
-    this.levelWaitEndMs = views === undefined ? 0 : clock.monotonic() + LEVEL_WAIT_MS
+    this.levelWaitEndMs = views === undefined ? 0 : clock.monotonic() + FEATURE_LEVEL_WAIT_MS
     const common = {
       clock,
       nodeId,
@@ -122,7 +116,7 @@ export class ShardCopies {
 
   /** The totals from the source of a partial view. Undefined if they are missing or stale. */
   reportedTotals(shard: number): Uint8Array | undefined {
-    return this.viewFollower.totalsOf(shard, TOTALS_AGE_MS)
+    return this.viewFollower.totalsOf(shard, SHARD_TOTALS_TTL_MS)
   }
 
   /** Shard 0 has caught up, so the cluster's feature level is known. */
@@ -173,7 +167,7 @@ export class ShardCopies {
   private mayBeMember({ current, replicatedMs }: ShardCopy, now: number): boolean {
     const { shard, members } = current
     const { groups } = this.host
-    if (now - replicatedMs < JOINING_MS) return true
+    if (now - replicatedMs < SHARD_JOINING_MS) return true
     return groups.isMember(shard) && members !== undefined && isMember(members, this.options.nodeId)
   }
 

@@ -13,12 +13,15 @@ import type { NodeId } from '../../../model/ids.ts'
 import type { Clock, Timer } from '../../../ports/clock.ts'
 import type { Log } from '../../../ports/log.ts'
 import type { DegradedBrokers } from '../../common/degraded-brokers.ts'
+import {
+  SHARD_REBALANCE_FOLLOW_UP_MS,
+  SHARD_REBALANCE_TICK_MS,
+  TRANSFER_PAUSE_MS_MAX,
+  TRANSFER_PAUSE_MS_MIN,
+} from '../timings.ts'
 import { type Plan, ShardPlanner, type ShardPlannerOptions } from './shard-planner.ts'
 import type { Shards } from './shards.ts'
 
-const TICK_MS = 500
-/** While shards are moving, their next steps are tried at this interval between ticks. */
-const FOLLOW_UP_MS = 50
 /** Steps per tick; each may cause a snapshot or an election. Promotions are not counted. */
 const STEPS_MAX = 32
 /** A shard without topics has little to copy and no leases to interrupt. */
@@ -27,12 +30,6 @@ const EMPTY_STEP_COST = 1 / 32
 const TRANSFERS_MAX = 2
 /** The share of `stableMs` that applies to a new cluster. */
 const NEW_CLUSTER_STABLE_SHARE = 1 / 8
-/**
- * Exponential back-off between leadership transfers of a shard. Brokers with different views would
- * otherwise pass it back and forth, blocking proposals each time.
- */
-const TRANSFER_PAUSE_MS = 2000
-const TRANSFER_PAUSE_MAX_MS = 10_000
 
 /** The live brokers according to SWIM. */
 export interface LiveBrokers {
@@ -89,7 +86,10 @@ export class ShardRebalancer {
     this.startedAt = options.clock.monotonic()
     options.degraded.onChange(() => this.handOverIfDegraded())
     // A stability window shorter than a tick (test clusters) shortens the tick too.
-    const intervalMs = Math.min(TICK_MS, options.stableMs || TICK_MS)
+    const intervalMs = Math.min(
+      SHARD_REBALANCE_TICK_MS,
+      options.stableMs || SHARD_REBALANCE_TICK_MS,
+    )
     repeat(options.scope, { intervalMs, aligned: true }, () => {
       this.budget = STEPS_MAX
       this.handOverIfDegraded()
@@ -138,8 +138,8 @@ export class ShardRebalancer {
       if (step.kind !== 'promote')
         this.budget -= this.options.hasTopics(shard) ? 1 : EMPTY_STEP_COST
     }
-    if (this.budget > 0 && now - this.steppedAt < TICK_MS) {
-      this.followUp = this.options.scope.after(FOLLOW_UP_MS, () => this.rebalance())
+    if (this.budget > 0 && now - this.steppedAt < SHARD_REBALANCE_TICK_MS) {
+      this.followUp = this.options.scope.after(SHARD_REBALANCE_FOLLOW_UP_MS, () => this.rebalance())
     }
   }
 
@@ -262,8 +262,10 @@ export class ShardRebalancer {
   private recordTransfer(shard: number): void {
     const at = this.options.clock.monotonic()
     const last = this.transfers.get(shard)
-    const isRepeat = last !== undefined && at - last.at < 2 * TRANSFER_PAUSE_MAX_MS
-    const pauseMs = isRepeat ? Math.min(2 * last.pauseMs, TRANSFER_PAUSE_MAX_MS) : TRANSFER_PAUSE_MS
+    const isRepeat = last !== undefined && at - last.at < 2 * TRANSFER_PAUSE_MS_MAX
+    const pauseMs = isRepeat
+      ? Math.min(2 * last.pauseMs, TRANSFER_PAUSE_MS_MAX)
+      : TRANSFER_PAUSE_MS_MIN
     this.transfers.set(shard, { at, pauseMs })
   }
 }

@@ -29,6 +29,7 @@ import {
 } from '../../../wire/peer/shards.ts'
 import { AdaptiveTicker } from '../../common/adaptive-ticker.ts'
 import { timeoutCounter } from '../../common/timeouts.ts'
+import { PROPOSALS_CLOSE_MS, TRANSFER_POLL_MS } from '../timings.ts'
 import { LeaderlessMonitor } from './leaderless-monitor.ts'
 import { InvalidMessageReporter, TERMS_AHEAD_MAX } from './message-validation.ts'
 import { type Offer, Proposals, proposalId } from './proposals.ts'
@@ -41,9 +42,6 @@ import { StallGuard } from './stall-guard.ts'
 import type { ShardsOptions, ShardView } from './types.ts'
 
 const TICKS_PER_HEARTBEAT = 2
-/** Time allowed for pending proposals at shutdown. */
-const CLOSE_MS = 2000
-const TRANSFER_POLL_MS = 50
 /** Upper bound of the random first request id. */
 const FIRST_ID_MAX = 2 ** 40
 
@@ -350,7 +348,7 @@ export class Shards {
    */
   async close(): Promise<void> {
     this.closing = true
-    await this.proposals.settled(CLOSE_MS)
+    await this.proposals.settled(PROPOSALS_CLOSE_MS)
     this.end(stopped())
     // A snapshot write may be waiting for a journal sync.
     this.options.journal.stopWaitingForSpace()

@@ -18,7 +18,7 @@ import type { OffsetsApi } from '../../api/offsets.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import type { TopicList } from '../../listing/topic-list.ts'
 import type { MetadataLog } from '../../metadata/types.ts'
-import { HOLD_MS } from '../../transactions/commit-holds.ts'
+import { COMMIT_HOLD_MS } from '../../transactions/timings.ts'
 import { sealedEnd } from '../format/topic-cut.ts'
 import type { Coordinators } from '../jobs/coordinators.ts'
 import type { Job } from '../jobs/job.ts'
@@ -158,7 +158,7 @@ export class CutChooser {
   }
 
   private async endsInHold(topics: readonly TopicSummary[]): Promise<Ends> {
-    const { ends, failure } = await this.read(topics, HOLD_MS)
+    const { ends, failure } = await this.read(topics, COMMIT_HOLD_MS)
     if (failure !== undefined) throw failure
     return ends
   }

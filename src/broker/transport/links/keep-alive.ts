@@ -6,6 +6,7 @@
 
 import type { Clock } from '../../../ports/clock.ts'
 import { pingFrame } from '../../../wire/peer/frame.ts'
+import { WALL_CLOCK_REPORT_MS, WALL_CLOCK_STEP_MS } from '../../common/timings.ts'
 import type { LinkSettings } from './settings.ts'
 import type { FrameWriter } from './types.ts'
 
@@ -17,11 +18,6 @@ import type { FrameWriter } from './types.ts'
 export type PingRule = 'always' | 'silent' | 'awaited'
 
 export type KeepAliveAction = 'none' | 'ping' | 'close' | 'time-out'
-
-/** The longest interval between reports of the wall clock. */
-const WALL_CLOCK_MS = 60_000
-/** A larger step of the wall clock is reported at the next tick. */
-const WALL_CLOCK_STEP_MS = 1000
 
 export class KeepAlive {
   private readonly rule: PingRule
@@ -115,7 +111,7 @@ export class KeepAlive {
   private get isWallClockDue(): boolean {
     const sinceMs = this.clock.monotonic() - this.pingedAtMs
     const stepMs = this.clock.wall() - this.pingedWallMs - sinceMs
-    return sinceMs >= WALL_CLOCK_MS || Math.abs(stepMs) > WALL_CLOCK_STEP_MS
+    return sinceMs >= WALL_CLOCK_REPORT_MS || Math.abs(stepMs) > WALL_CLOCK_STEP_MS
   }
 
   /** How long an expected answer has been missing, to the nearest tick. */

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Scope } from '../../../../src/base/scope.ts'
 import { sleep } from '../../../../src/base/timing.ts'
-import { CommitHolds, HOLD_MS } from '../../../../src/broker/transactions/commit-holds.ts'
+import { CommitHolds } from '../../../../src/broker/transactions/commit-holds.ts'
+import { COMMIT_HOLD_MS } from '../../../../src/broker/transactions/timings.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
 import { driven } from '../../../support/virtual-time.ts'
 
@@ -50,7 +51,7 @@ test('a hold waits for running commits and for the markers of decided ones', () 
 
 test('a hold fails if those markers take too long', () =>
   withHolds(async (holds, clock, log) => {
-    log.markers.push(sleep(clock, HOLD_MS + 1))
+    log.markers.push(sleep(clock, COMMIT_HOLD_MS + 1))
     await assert.rejects(holds.hold('backup', 0), { code: 'NOT_READY' })
     assert.equal(await holds.release('backup', 0), false)
   }))
@@ -60,7 +61,7 @@ test('a hold that is never released expires, and is good until a commit passes',
     const startMs = clock.monotonic()
     for (const partition of [0, 1]) await holds.hold('backup', partition)
     await holds.commit(0, async () => holds.onMarkers(0))
-    assert.equal(clock.monotonic() - startMs, HOLD_MS)
+    assert.equal(clock.monotonic() - startMs, COMMIT_HOLD_MS)
     assert.deepEqual(
       [await holds.release('backup', 0), await holds.release('backup', 1)],
       [false, true],

@@ -6,17 +6,16 @@ import { concatBytes } from '../../../../base/bytes.ts'
 import { ByteReader, Truncated } from '../../../../base/cursor.ts'
 import type { NodeId } from '../../../../model/ids.ts'
 import { VIEW_CHANGE, type ViewUpdate } from '../../../../wire/peer/shards.ts'
+import {
+  SUBSCRIPTION_RENEW_MS,
+  SUBSCRIPTION_RETRY_MS,
+  VIEW_LOST_MS,
+  VIEW_RESEND_MS,
+  VIEW_SOURCE_AVOID_MS,
+} from '../../timings.ts'
 import type { FeedHost } from '../feed-follower.ts'
 import type { DecodedChange, PartialView } from './partial-view.ts'
 
-const RENEW_MS = 2000
-const RESEND_MS = 500
-/** Switch to another source after a request has had no answer for this long. */
-const LOST_MS = 1500
-/** The pause after a refusal, and between requests for an index that is needed. */
-const RETRY_MS = 200
-/** How long a leader that failed as a source is passed over. */
-const AVOID_MS = 4000
 /** Subscription ids start at random below this, so that they differ between boots. */
 const FIRST_ID_MAX = 2 ** 28
 
@@ -138,7 +137,8 @@ export class ViewFollower {
 
   tick(now: number): void {
     for (const feed of this.feeds.values()) {
-      const lags = feed.view.appliedIndex < feed.needed && now - feed.askedMs >= RETRY_MS
+      const lags =
+        feed.view.appliedIndex < feed.needed && now - feed.askedMs >= SUBSCRIPTION_RETRY_MS
       if (lags || now >= feed.dueMs) this.renew(feed, now)
     }
   }
@@ -169,7 +169,7 @@ export class ViewFollower {
   }
 
   private renew(feed: Feed, now: number): void {
-    if (now - (feed.subscription?.waitingSinceMs ?? now) >= LOST_MS) this.dropSource(feed)
+    if (now - (feed.subscription?.waitingSinceMs ?? now) >= VIEW_LOST_MS) this.dropSource(feed)
     const { subscription, avoided, view } = feed
     const leader = this.leaderOf(view.shard)
     const isAvoided = avoided !== undefined && avoided.node === leader && now < avoided.untilMs
@@ -178,7 +178,7 @@ export class ViewFollower {
       subscription !== undefined && (subscription.hasLeader || subscription.parts.length > 0)
     const source =
       (isAvoided ? undefined : leader) ?? (isUsable ? subscription.source : this.nextSource(feed))
-    if (source === undefined) feed.dueMs = now + RETRY_MS
+    if (source === undefined) feed.dueMs = now + SUBSCRIPTION_RETRY_MS
     else if (source === subscription?.source) this.request(feed, [...view.wanted])
     else this.subscribe(feed, source)
   }
@@ -196,7 +196,7 @@ export class ViewFollower {
     const node = feed.subscription?.source
     feed.subscription = undefined
     if (node === undefined || node !== this.leaderOf(feed.view.shard)) return
-    feed.avoided = { node, untilMs: this.now + AVOID_MS }
+    feed.avoided = { node, untilMs: this.now + VIEW_SOURCE_AVOID_MS }
   }
 
   private subscribe(feed: Feed, source: NodeId): void {
@@ -222,7 +222,8 @@ export class ViewFollower {
     subscription.waitingSinceMs ??= now
     feed.askedMs = now
     // Later requests must not postpone the check for an answer.
-    feed.dueMs = feed.dueMs > now ? Math.min(feed.dueMs, now + RESEND_MS) : now + RESEND_MS
+    feed.dueMs =
+      feed.dueMs > now ? Math.min(feed.dueMs, now + VIEW_RESEND_MS) : now + VIEW_RESEND_MS
     const isNew = subscription.requests++ === 0
     this.host.send(subscription.source, {
       kind: 'view-request',
@@ -246,7 +247,7 @@ export class ViewFollower {
     if (subscription.sequence++ === 0) feed.totals = undefined
     subscription.hasLeader = update.hasLeader
     subscription.parts.push(update.bytes)
-    if (subscription.waitingSinceMs !== undefined) feed.dueMs = this.now + RENEW_MS
+    if (subscription.waitingSinceMs !== undefined) feed.dueMs = this.now + SUBSCRIPTION_RENEW_MS
     subscription.waitingSinceMs = undefined
     if (update.more) {
       this.request(feed, feed.unsent)
@@ -259,7 +260,7 @@ export class ViewFollower {
     else if (update.hasLeader) feed.confirmedMs = this.now
     // The request that named a hash may have been lost. A source that is starting has no totals.
     const isIncomplete = feed.view.wanted.size > 0 || feed.totals === undefined
-    if (isIncomplete) feed.dueMs = Math.min(feed.dueMs, feed.askedMs + RESEND_MS)
+    if (isIncomplete) feed.dueMs = Math.min(feed.dueMs, feed.askedMs + VIEW_RESEND_MS)
     return fault
   }
 
@@ -286,6 +287,6 @@ export class ViewFollower {
     // The source has forgotten the subscription, or never got the request that started it.
     if (subscription.requests > 1 || subscription.sequence > 0) return this.subscribe(feed, from)
     this.dropSource(feed)
-    feed.dueMs = this.now + RETRY_MS
+    feed.dueMs = this.now + SUBSCRIPTION_RETRY_MS
   }
 }

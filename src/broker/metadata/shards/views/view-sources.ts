@@ -10,12 +10,11 @@ import type { Entry } from '../../../../model/cluster/raft.ts'
 import type { NodeId, TopicId } from '../../../../model/ids.ts'
 import type { Clock } from '../../../../ports/clock.ts'
 import type { PeerMessage, ShardLeader, ViewRequest } from '../../../../wire/peer/shards.ts'
+import { SUBSCRIPTION_SWEEP_MS, SUBSCRIPTION_TTL_MS } from '../../timings.ts'
 import type { ShardStateMachine } from '../shard-state-machine.ts'
 import { type Subscriber, ViewSource } from './view-source.ts'
 
 const CHUNK_BYTES = 256 * 1024
-const FORGET_MS = 7000
-const EXPIRY_INTERVAL_MS = 1000
 /** A view that lags by more entries gets the values of its topics instead. */
 const REPLAYED_MAX = 4096
 /** Commands kept for a subscriber while it fetches a large change. */
@@ -108,10 +107,10 @@ export class ViewSources {
 
   tick(now: number): void {
     if (now < this.expiryDueMs) return
-    this.expiryDueMs = now + EXPIRY_INTERVAL_MS
+    this.expiryDueMs = now + SUBSCRIPTION_SWEEP_MS
     for (const [shard, source] of this.sources) {
       for (const { node, lastRequestMs } of source.subscribers.values()) {
-        if (now - lastRequestMs > FORGET_MS) source.unsubscribe(node)
+        if (now - lastRequestMs > SUBSCRIPTION_TTL_MS) source.unsubscribe(node)
       }
       if (source.subscribers.size === 0 || this.host.hostedCopy(shard) === undefined) {
         this.endAll(shard)
