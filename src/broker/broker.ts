@@ -98,7 +98,7 @@ export class Broker {
   private readonly systemMaintenance: SystemMaintenance
   private readonly lifecycle: TopicLifecycle
   private readonly monitor: Monitor
-  private readonly recovery: Recovery | undefined
+  private readonly recovery: Recovery
   /** The scope of requests and background work. */
   private readonly scope: Scope
 
@@ -187,8 +187,7 @@ export class Broker {
       objectStorage: () => objectStorage.state(),
     })
     const { collector, replicas } = this
-    this.recovery =
-      parts.recovery && new Recovery({ ...shared, ...parts.recovery, calls, collector, replicas })
+    this.recovery = new Recovery({ ...shared, ...parts.recovery, calls, collector, replicas })
     const services = this.makeServices(shared, creator, systemTopics)
     const audit = new AuditLog(parts.auth?.auditLog ?? parts.ports.log, scope)
     const jwts = parts.auth?.oidc && new JwtVerifier(scope, parts.auth.oidc, parts.ports)
@@ -347,7 +346,7 @@ export class Broker {
         nodeId: options.nodeId,
         clusterId: options.clusterId,
         version: options.version,
-        lostBrokers: () => parts.recovery?.file.banned ?? [],
+        lostBrokers: () => parts.recovery.file.banned,
       },
       memory: parts.memory,
       records,

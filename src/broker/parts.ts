@@ -16,7 +16,7 @@ import type { DataLinks } from './transport/data/types.ts'
 export interface BrokerParts extends Uses<'ports' | 'wallClocks' | 'metadata' | 'store'> {
   /** Absent: clients are neither authenticated nor authorised. */
   readonly auth?: AuthOptions | undefined
-  /** The data port transport, which must deliver to `Broker.received`. Defaults to `NO_PEERS`. */
+  /** The data port transport, which must deliver to `Broker.onDataMessage`. A stand-alone broker has none. */
   readonly data?: DataLinks
   /** Creates the control plane for this broker's replicas. */
   readonly control: (
@@ -24,14 +24,13 @@ export interface BrokerParts extends Uses<'ports' | 'wallClocks' | 'metadata' | 
     replicas: Replicas,
     autoBalance: () => boolean,
   ) => CoordinatorClient
-  readonly process?: ProcessParts | undefined
+  readonly process: ProcessParts
   readonly memory: MemoryBudget
-  /** The one that `store` was opened with. */
+  /** The budget that `store` was opened with. */
   readonly budget: BackgroundBudget
-  /** Absent if the caller manages the members of the shards. */
+  /** Absent on a stand-alone broker, and if the caller manages the members of the shards. */
   readonly placement?: VoterPlacement | undefined
-  /** Absent if the metadata is not replicated. */
-  readonly recovery?: RecoveryParts
+  readonly recovery: RecoveryParts
   /** The store at `options.objectStore.url`. */
   readonly objectStore?: ObjectStore | undefined
   /** Total and free space of the data disk. */

@@ -131,14 +131,12 @@ export interface BrokerOptions extends ReplicationOptions, ReloadableOptions {
   others(): readonly PeerInfo[]
   /** The members and leader of each metadata shard. */
   shards(): readonly ShardMembers[]
-  /** Absent if the metadata is not replicated by Raft. */
-  quorum?(): QuorumStatus
-  /** Absent if the metadata is not replicated by Raft. */
-  readonly contact?: PeerContact
+  quorum(): QuorumStatus
+  readonly contact: PeerContact
   /** Whether the shard's latest read barrier has timed out. */
-  isShardStale?(shard: number): boolean
+  isShardStale(shard: number): boolean
   /** The broken links between brokers. */
-  readonly links?: Pick<DegradedBrokers, 'isExcludedForLink' | 'unreachableFrom'>
+  readonly links: Pick<DegradedBrokers, 'isExcludedForLink' | 'unreachableFrom'>
   /** The default topic policy for a replication factor. */
   readonly defaultPolicy: (replicationFactor: number) => TopicPolicy
   readonly defaultReplicationFactor: number

@@ -36,7 +36,6 @@ import {
 import { quorumProgress } from '../monitoring/quorum-progress.ts'
 import { clusterReports } from '../monitoring/reports.ts'
 import type { CoordinatorClient, CoordinatorRedirect } from '../range/types.ts'
-import type { Recovery } from '../recovery/recovery.ts'
 import { configApi } from './config-service.ts'
 import type { ServiceDeps } from './dependencies.ts'
 import { processApi } from './process-service.ts'
@@ -94,14 +93,11 @@ export function clusterApi(deps: ServiceDeps, discardProgress: DiscardProgress):
   }
   const describe = sharedDescription(deps)
   const forwardResize = forwardedResize(deps, resize)
-  const quorum = (): QuorumStatus => {
-    if (options.quorum !== undefined) return options.quorum()
-    throw new EastGuardError('METADATA_UNAVAILABLE', 'this broker has no metadata quorum')
-  }
+  const quorum = (): QuorumStatus => options.quorum()
   return {
     brokers,
-    isCutOff: () => options.contact?.isCutOff === true,
-    isStale: (topicId) => options.isShardStale?.(metadata.shardOf(topicId)) === true,
+    isCutOff: () => options.contact.isCutOff,
+    isStale: (topicId) => options.isShardStale(metadata.shardOf(topicId)),
     ...clusterReports(deps.calls, deps.monitor, brokers, hasLevel2),
     ...configApi(deps, brokers),
     ...upgradeApi(deps, brokers),
@@ -130,9 +126,9 @@ export function clusterApi(deps: ServiceDeps, discardProgress: DiscardProgress):
       if (result.ok) return result.answer.role
       throw refused(result)
     },
-    recoverMetadata: (_context, names, dryRun) => recoveryOf(deps).recover(names, dryRun),
-    readOrphans: (_context, from) => recoveryOf(deps).readOrphans(from),
-    resumeCollection: () => recoveryOf(deps).resumeCollection(),
+    recoverMetadata: (_context, names, dryRun) => deps.recovery.recover(names, dryRun),
+    readOrphans: (_context, from) => deps.recovery.readOrphans(from),
+    resumeCollection: () => deps.recovery.resumeCollection(),
     forceEnd: forceEndCall(deps, reach, discardProgress),
     resizeRanges: ({ routing }, name, request) =>
       routing === 'forward' ? forwardResize(name, request) : resize(name, request),
@@ -148,7 +144,6 @@ export function clusterApi(deps: ServiceDeps, discardProgress: DiscardProgress):
 /** Gossip also declares live brokers dead if this one is in a minority, or if UDP is dropped. */
 function isGossipReliable({ options, metadata }: ServiceDeps, peers: readonly PeerInfo[]): boolean {
   const { contact } = options
-  if (contact === undefined) return true
   const members = peers.filter(({ nodeId }) => metadata.state.nodes.get(nodeId)?.role !== 'removed')
   const silent = members.filter(({ state }) => state === 'dead' || state === 'suspect')
   const isContradicted = silent.some(
@@ -156,11 +151,6 @@ function isGossipReliable({ options, metadata }: ServiceDeps, peers: readonly Pe
   )
   const servers = countServers([options, ...members], serverOfPeer)
   return contact.hasLeader && !isContradicted && 2 * countServers(silent, serverOfPeer) <= servers
-}
-
-function recoveryOf({ recovery }: ServiceDeps): Recovery {
-  if (recovery !== undefined) return recovery
-  throw new EastGuardError('UNKNOWN_OPERATION', 'this broker has no metadata shards to recover')
 }
 
 /** An SDK of release 0.1.0 asks for this with every topic lookup, so each call must be cheap. */
@@ -183,7 +173,7 @@ function sharedDescription(deps: ServiceDeps): () => Promise<DescribeClusterResp
       next = undefined
     })
     // This makes a client ask another broker. The alerts leave it out, since the shards may be fine.
-    const counts = options.contact?.isCutOff === true ? { ...shards(), led: [] } : shards()
+    const counts = options.contact.isCutOff ? { ...shards(), led: [] } : shards()
     return describeCluster(options, metadata.state, totals, disk, alerts(), isFull, counts)
   }
   return () => (next ??= build())

@@ -44,8 +44,8 @@ export interface ServiceDeps
   readonly totals: TopicTotals
   readonly scrubber: Scrubber
   readonly monitor: Monitor
-  readonly process?: ProcessParts | undefined
-  readonly recovery: Recovery | undefined
+  readonly process: ProcessParts
+  readonly recovery: Recovery
   readonly margin: MarginMeter | undefined
   /** Deleted topics whose local files have not been removed yet. */
   readonly dropping: ReadonlyMap<TopicId, Promise<void>>

@@ -33,13 +33,13 @@ const PROCESS = {
 
 export function processApi(deps: ServiceDeps): Pick<ClusterApi, 'processes'> {
   const { calls, metadata, options, monitor } = deps
-  const { keys, keyReloader, obstacle } = deps.process ?? {}
+  const { keys, keyReloader, obstacle } = deps.process
   calls.register(PROCESS, () => ({
     boot: options.boot,
     version: options.version,
     uptimeMs: monitor.resources().uptimeMs,
     status: {
-      obstacle: obstacle?.() ?? '',
+      obstacle: obstacle() ?? '',
       clusterKeys: identitiesOf(keys?.all ?? []),
       keyFile: keyReloader?.state ?? 'none',
     },

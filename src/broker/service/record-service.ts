@@ -111,9 +111,9 @@ function orderedDeps(deps: Dependencies): OrderedDeps {
         .flatMap(({ nodeId, state, kafka }) =>
           (state === 'alive' || state === 'suspect') && kafka ? [nodeId] : [],
         ),
-    hasBrokenLink: () => links?.isExcludedForLink(options.nodeId) === true,
+    hasBrokenLink: () => links.isExcludedForLink(options.nodeId),
     isUnreachable: (peer) =>
-      links?.isExcludedForLink(peer) === true && links.unreachableFrom(options.nodeId).has(peer),
+      links.isExcludedForLink(peer) && links.unreachableFrom(options.nodeId).has(peer),
     scope: deps.scope,
     produceLocally: (request) => partitions.produce(request),
     commit: () => {

@@ -135,7 +135,7 @@ function recoveryParts(
   { ports, fatal }: Startup,
   { recovery: file }: MetadataOptions,
   { shards }: ShardedLog,
-): NonNullable<BrokerParts['recovery']> {
+): BrokerParts['recovery'] {
   return { shards, file, disk: ports.disk, onDiskFailed: (error) => fatal.onDiskFailed(error) }
 }
 
