@@ -1,6 +1,6 @@
 // npm run bench -- append|tiny|replicated|platform|overload|failover|elastic|range-load|groups|compaction|deduplication|sharing|tail|catchup|metadata|creates|bystander|sdk|import|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
 // npm run bench -- failover --topics N [--client C] [--events E...] [--profile D]
-// npm run bench -- peers|control|tiering|events|jobs [--help]
+// npm run bench -- figures|peers|control|tiering|events|jobs [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
 
@@ -16,6 +16,7 @@ import { elastic } from './cases/elastic.ts'
 import { events } from './cases/events.ts'
 import { failover } from './cases/failover.ts'
 import { EVENTS, type FailoverOptions, failoverTopics } from './cases/failover-topics.ts'
+import { figures } from './cases/figures.ts'
 import { groups } from './cases/groups.ts'
 import { importTime } from './cases/import-time.ts'
 import { jobs } from './cases/jobs.ts'
@@ -97,13 +98,15 @@ const program = new Command('bench')
   )
   .option('--profile <dir>', 'with --topics: write a CPU profile per event and broker')
   .option('--json', 'one JSON object per result')
-  .addHelpText('after', '\nTo compare with other systems, see: bench peers --help')
+  .addHelpText('after', '\nTo repeat the figures of the manual, see: bench figures --help')
+  .addHelpText('after', 'To compare with other systems, see: bench peers --help')
   .addHelpText('after', 'To compare run() with BullMQ, see: bench jobs --help')
   .addHelpText('after', 'To count control traffic, see: bench control --help')
   .addHelpText('after', 'To measure object storage, see: bench tiering --help')
   .addHelpText('after', 'To measure latency through faults and restarts, see: bench events --help')
 
-if (process.argv[2] === 'peers') await peers(process.argv.slice(3))
+if (process.argv[2] === 'figures') figures(process.argv.slice(3))
+else if (process.argv[2] === 'peers') await peers(process.argv.slice(3))
 else if (process.argv[2] === 'control') await control(process.argv.slice(3))
 else if (process.argv[2] === 'tiering') await tiering(process.argv.slice(3))
 else if (process.argv[2] === 'events') await events(process.argv.slice(3))

@@ -9,6 +9,7 @@ import { messageOf } from '../../src/base/errors.ts'
 import { install, isPeer, VERSIONS } from '../peers/install.ts'
 import { CLIENT_WORKLOADS } from '../peers/small-clients.ts'
 import { type Report, type Run, WORKLOADS } from '../peers/types.ts'
+import { summary } from '../report.ts'
 
 const SYSTEMS = [
   'eastguard',
@@ -128,15 +129,6 @@ function isAvailable(system: string, nodes: number): boolean {
 function labelOf(system: string): string {
   const [name = ''] = system.split(':')
   return isPeer(name) ? `${system} ${VERSIONS[name]}` : system
-}
-
-function summary(values: readonly number[]): string {
-  if (values.length === 0) return ''
-  const sorted = values.toSorted((a, b) => a - b)
-  const at = (index: number): number => sorted.at(index) as number
-  const median = (at((values.length - 1) >> 1) + at(values.length >> 1)) / 2
-  const [middle, min, max] = [median, at(0), at(-1)].map((value) => Number(value.toPrecision(3)))
-  return min === max ? `${middle}` : `${middle} (${min}-${max})`
 }
 
 function listOf(choices: readonly string[]): (text: string) => string[] {
