@@ -3,6 +3,7 @@
 // A write that needs an inactive group reads the group's version, looks for members, and appends a
 // command with that version. A member that starts in between changes it, and the command fails.
 
+import { assert } from '../../base/assert.ts'
 import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
@@ -57,7 +58,7 @@ interface Dependencies extends PinDependencies {
   readonly wallClocks: Pick<WallClocks, 'latest'>
   /** The native members whose sessions have not expired. */
   nativeMembers(group: string): Promise<readonly GroupMember[]>
-  /** Until then, a Kafka member whose session has expired is still stored. */
+  /** Resolves once the group's changes are saved. Until then, a Kafka member whose session has expired is still stored. */
   kafkaGroupSaved(group: string): Promise<void>
 }
 
@@ -124,11 +125,15 @@ export class OffsetCoordinator {
     await (sender === 'kafka' ? run() : this.runSerially(group, run))
   }
 
-  /** One at a time, or a reset could mark a partition that another has just set. */
+  /** Runs a group's resets one at a time, or a reset could mark a partition that another has just set. */
   private async runSerially(group: string, run: () => Promise<void>): Promise<void> {
     const done = (this.resets.get(group) ?? Promise.resolve()).then(run, run)
     this.resets.set(group, done)
     await done.finally(() => {
+      assert(
+        this.resets.has(group),
+        'the resets of a group finish in the order in which they began',
+      )
       if (this.resets.get(group) === done) this.resets.delete(group)
     })
   }

@@ -5,6 +5,7 @@
 //   [0 ......... 812)    [812 ....... 1630)   [1630 ... high watermark)
 //                  ^ cursor: looks up the next segment in the metadata when this one ends
 
+import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import {
   activeRange,
@@ -64,7 +65,7 @@ export class Cursor implements PartitionReader {
   readonly runtime: TopicRuntime
   readonly partition: number
   offset: number
-  /** Belongs to DeliveryMeter. */
+  /** Only DeliveryMeter reads and writes this offset. */
   followedOffset = -1
   usesObjectStore = false
   private readonly context: CursorDeps
@@ -244,7 +245,11 @@ export class Cursor implements PartitionReader {
   }
 
   /** Only compaction and the copy of a restored segment put holes in the cache. */
-  private fromCache({ key, sealed }: SegmentLog, entries: readonly Entry[]): readonly Entry[] {
+  private fromCache(log: SegmentLog, entries: readonly Entry[]): readonly Entry[] {
+    const { key, sealed, highWatermark } = log
+    const last = entries[entries.length - 1] as Entry
+    assert(last.entryNumber < highWatermark, 'a reader gets only committed entries')
+    assert(last.partition === this.partition, 'a reader gets only the entries of its partition')
     return sealed || key.segment >= GENERATION_BASE ? this.withoutHoles(entries) : entries
   }
 
@@ -284,7 +289,7 @@ export class Cursor implements PartitionReader {
       const entries = await this.paced(() => source.read(this.partition, this.offset, maxBytes))
       return detached(this.withoutHoles(entries))
     } catch (error) {
-      // As in onReadFailed.
+      // The topic may have been deleted or trimmed during the read; report that instead.
       this.replica()
       throw this.offset < this.logStart ? this.outOfRange(this.committedEnd()) : error
     }

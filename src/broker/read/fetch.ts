@@ -8,6 +8,7 @@
 // An error ends the wait, unless it is that the object store does not answer: the fetch then keeps
 // trying, and waits for the records of its other partitions.
 
+import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { recordCount } from '../../model/batch/header.ts'
 import type { Entry } from '../../model/segment/entry.ts'
@@ -209,6 +210,8 @@ export class Fetch implements Watcher {
   }
 
   private complete(partitions: FetchedPartition[]): void {
+    assert(!this.completed, 'a fetch is answered once, and never after it was cancelled')
+    assert(partitions.length === this.parts.length, 'a fetch has one result for each of its parts')
     this.completed = true
     for (const [i, { cursor }] of this.parts.entries()) {
       if (!(cursor instanceof EastGuardError)) cursor.advance(partitions[i]?.entries ?? NO_ENTRIES)
@@ -218,6 +221,10 @@ export class Fetch implements Watcher {
 
   /** Reads only what follows the counted records. Waits again and returns true if that is too little. */
   private async countNewRecords(counted: Counted): Promise<boolean> {
+    assert(
+      counted.sizes.length === this.parts.length,
+      'a waiting fetch has counted each of its parts',
+    )
     // A part without a reader has an error, which ends the fetch before it waits.
     const cursors = this.parts.map(({ cursor }) => cursor as PartitionReader)
     const offsets = cursors.map(({ offset }) => offset)

@@ -6,6 +6,7 @@
 //
 // A client that is not draining its responses is skipped, which bounds the memory it can occupy.
 
+import { assert } from '../../base/assert.ts'
 import { disconnected } from '../memory/client-memory.ts'
 
 /** Limit on bytes being read for one client. A single read may exceed it. */
@@ -95,7 +96,10 @@ export class FileReads {
     else this.ready.add(changed)
     for (const account of this.ready) {
       const next = nextOf(account)
-      if (next === undefined) continue
+      assert(
+        next !== undefined,
+        'a client that waits for the read budget has a read that may start',
+      )
       const [reader, { bytes, start }] = next
       if (this.bytes > 0 && this.bytes + bytes > this.bytesMax) return
       account.waiting.delete(reader)

@@ -9,6 +9,7 @@
 // from the next grant. Nothing is read while the socket is full, or pushed without memory. With a key
 // span, batches outside it are skipped; every push carries the next offset, even an empty one.
 
+import { assert } from '../../base/assert.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { toEastGuardError } from '../common/errors.ts'
@@ -141,6 +142,8 @@ export class ConsumeStream {
   }
 
   private readPartition(partition: StreamPartition): void {
+    assert(!this.closed, 'a closed consume stream starts no read')
+    assert(!partition.ended, 'a partition is not read after its error was sent')
     const max = Math.min(this.credit, READ_BYTES_MAX)
     try {
       const read = partition.cursor.next(max)
@@ -171,6 +174,10 @@ export class ConsumeStream {
   }
 
   private deliver(partition: StreamPartition, read: readonly Entry[]): void {
+    assert(
+      partition.queued,
+      'a partition counts as queued during its read, so no second read starts',
+    )
     const { cursor, index } = partition
     const { sink } = this
     // On a lagging replica, the high watermark may be below the reader's offset.

@@ -1,6 +1,7 @@
 // Client and server for copying entries of a sealed segment between brokers, from a replica or a
 // staged tail. Entries beyond the sealed end were never committed and are not served.
 
+import { assert } from '../../base/assert.ts'
 import { getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
@@ -115,12 +116,14 @@ class RepairResponse {
   }
 
   setEntries(entries: readonly Entry[]): void {
+    assert(!this.hasEntries, 'a repair request is answered once')
     this.entries = entries
     this.hasEntries = true
     this.flow.ready()
   }
 
   end(failed: string): void {
+    assert(!this.hasEntries, 'a repair request cannot fail after it was answered')
     this.failed = failed
     this.hasEntries = true
     this.flow.ready()

@@ -1,6 +1,7 @@
 // One scrub pass: verifies this broker's copies of some topics, then waits for their repair. A
 // requested pass also verifies uploads, each of which counts as one more copy.
 
+import { assert } from '../../base/assert.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import type { Scope } from '../../base/scope.ts'
 import { rangeByNumber } from '../../core/metadata/lookup.ts'
@@ -108,6 +109,10 @@ export class ScrubPass {
       this.counts.segmentsDone++
       await this.sleep(SCRUB_SEGMENT_PAUSE_MS)
     }
+    assert(
+      this.counts.segmentsDone === this.counts.segmentsTotal,
+      'a scrub pass visits each copy that it planned once',
+    )
     this.phase = 'repairing'
     await this.awaitRepairs()
     this.env.tracker.refresh()

@@ -5,6 +5,7 @@
 //                                                    ^               │
 //                                                    └── back-off ───┘ no source available
 
+import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Scope } from '../../base/scope.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
@@ -166,6 +167,7 @@ export class SegmentRepairer {
   }
 
   private enqueue(job: RepairJob): void {
+    assert(!job.queue.ready.has(job), 'a repair is queued once')
     job.queue.ready.add(job)
     this.pump(job.queue)
   }
@@ -175,6 +177,7 @@ export class SegmentRepairer {
       if (queue.freeSlots === 0 || this.scope.stopped) return
       queue.ready.delete(job)
       queue.freeSlots--
+      assert(queue.freeSlots >= 0, 'no more repairs run than their queue has slots')
       void this.run(job)
     }
   }
@@ -191,6 +194,7 @@ export class SegmentRepairer {
         err: error,
       })
     }
+    assert(this.jobs.get(keyText(key)) === job, 'a segment has one repair at a time')
     job.queue.freeSlots++
     if (done || this.scope.stopped) this.jobs.delete(keyText(key))
     else {
@@ -248,6 +252,7 @@ export class SegmentRepairer {
         entries.slice(at),
         budget.isYielding ? YIELDING_INSTALL_BYTES : Infinity,
       )
+      assert(step.length > 0, 'each step of a repair installs at least one entry')
       at += step.length
       await this.waitForCapacity(step)
       await log.install(step)
@@ -405,7 +410,7 @@ export class SegmentRepairer {
   }
 }
 
-/** At least one. */
+/** The leading entries that fit in `bytesMax`, but at least one, so that the copy advances. */
 function firstEntries(entries: readonly Entry[], bytesMax: number): readonly Entry[] {
   let bytes = 0
   const end = entries.findIndex(({ batch }, i) => (bytes += batch.length) > bytesMax && i > 0)

@@ -2,6 +2,7 @@
 // they go out with the next append or after a short delay. Periodic heartbeats let the followers of
 // idle segments know that they are up to date.
 
+import { assert } from '../../base/assert.ts'
 import { PeriodicTask } from '../../base/periodic-task.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -81,7 +82,8 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
 
   delete(stream: FollowerStream): void {
     this.streams.delete(stream.channel)
-    this.byNode.get(stream.node)?.delete(stream)
+    const wasRegistered = this.byNode.get(stream.node)?.delete(stream)
+    assert(wasRegistered, 'a replication stream stays registered until it closes')
     this.pendingWatermarks.get(stream.node)?.delete(stream)
   }
 

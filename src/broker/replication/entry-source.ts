@@ -8,6 +8,7 @@
 // lags further gets its own encoding. A run is evicted when all followers have read it, and the
 // cache is cleared once everything is committed, so that idle segments hold no memory.
 
+import { assert } from '../../base/assert.ts'
 import type { Entry, SegmentRef } from '../../model/segment/entry.ts'
 import { type EncodedEntries, encodeEntries } from '../../wire/data/entries.ts'
 
@@ -46,11 +47,16 @@ export class EntrySource {
     const log = this.log()
     const cached = this.cache.find((run) => run.from === from)
     if (cached !== undefined && isReusable(cached, budgetBytes, log?.end ?? 0)) {
+      assert(cached.pendingReaders > 0, 'a run leaves the cache once every follower has read it')
       if (--cached.pendingReaders === 0) this.drop(cached)
       return cached.encoded
     }
     const entries = log?.readEntries(from, budgetBytes)
     if (log === undefined || entries === undefined) return undefined
+    assert(
+      (entries[0]?.entryNumber ?? from) === from,
+      'a run starts at the entry that its follower needs',
+    )
     const encoded = encodeEntries(this.ref, entries)
     if (cached !== undefined) this.drop(cached)
     if (this.followers > 1 && encoded.count > 0) {

@@ -2,6 +2,7 @@
 // only on the connection that opened it. After a sync, one message per connection carries the
 // acknowledgements of all its channels.
 
+import { assert } from '../../base/assert.ts'
 import { openOf, rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { sameSegmentRef } from '../../model/segment/entry.ts'
@@ -137,6 +138,8 @@ class IncomingPeer implements LeaderConnection {
   }
 
   begin(channel: number, follower: RangeFollower, highWatermark: number): void {
+    assert(!this.closed, 'a channel opens only on the current connection from its leader')
+    assert(!follower.segment.fenced, 'a fenced follower opens no channel')
     this.onFollowerLeft(follower)
     this.followers.set(channel, follower)
     this.channels.set(follower, channel)
@@ -197,6 +200,7 @@ class IncomingPeer implements LeaderConnection {
 
   /** Acknowledges everything that became durable in this event loop turn. */
   private flush(): void {
+    assert(this.flushing, 'a connection has at most one flush of acknowledgements scheduled')
     this.flushing = false
     if (this.closed || this.due.size === 0) return
     const { due } = this

@@ -7,6 +7,7 @@
 // Entries that a follower lacks are above the high watermark and therefore in memory. The link
 // pulls entries when it has capacity, so a slow link queues nothing here.
 
+import { assert } from '../../base/assert.ts'
 import type { SegmentLeader } from '../../core/segment/leader.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
@@ -206,6 +207,10 @@ export class FollowerStream {
 
   private fill(budgetBytes: number): readonly Uint8Array[] {
     if (this.state !== 'streaming' || this.next >= this.end) return NO_FRAMES
+    assert(
+      this.leader.replica.key.segment === this.key.segment,
+      'a replication stream ends with its segment',
+    )
     const encoded = this.source.read(this.next, Math.min(budgetBytes, DATA_FRAME_BYTES_TARGET))
     if (encoded === undefined) {
       this.fail(`entry ${this.next} is not in memory any more`)
@@ -213,6 +218,11 @@ export class FollowerStream {
     }
     if (encoded.count === 0) return NO_FRAMES
     this.next += encoded.count
+    assert(this.next <= this.end, 'a leader sends only entries that it has appended')
+    assert(
+      this.highWatermark >= this.sentHighWatermark,
+      'the high watermark of a segment never falls',
+    )
     this.markWatermarkSent()
     this.channels.flushWatermarks(this.node)
     return appendFrame({ channel: this.channel, highWatermark: this.sentHighWatermark }, encoded)

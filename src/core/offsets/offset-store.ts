@@ -8,6 +8,7 @@
 //
 // Version 3 has the progress table between the last group and those offsets.
 
+import { assert } from '../../base/assert.ts'
 import { EMPTY } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import { type ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
@@ -133,8 +134,9 @@ export class OffsetStore implements StateSection {
       const change = decide(group, command, serial)
       const rewind = 'rewind' in command ? command.rewind : command.type !== 'claim'
       if (change === 'delete') {
-        this.bytes -= group?.bytes ?? 0
-        for (const position of group?.positions.values() ?? []) this.countEpoch(position, -1)
+        assert(group !== undefined, 'only an existing group is deleted')
+        this.bytes -= group.bytes
+        for (const position of group.positions.values()) this.countEpoch(position, -1)
         this.byName.delete(command.group)
         this.shares.delete(command.group)
         this.progress.discard(command.group)
@@ -252,6 +254,8 @@ export class OffsetStore implements StateSection {
     for (const [key, next] of changes) recount(group, POSITION, positions.get(key), next)
     const before = old?.bytes ?? 0
     const total = this.bytes + group.bytes - before
+    assert(group.bytes > GROUP_FIXED_BYTES, 'the size of a group includes its header')
+    assert(total > group.bytes, 'the size of an offsets partition includes each of its groups')
     if (extra !== 'reserved') this.checkRoom(header.group, user, before, group.bytes, extra)
     for (const [key, next] of changes) {
       this.countEpoch(positions.get(key), -1)
@@ -286,6 +290,7 @@ export class OffsetStore implements StateSection {
 
   private countEpoch(position: Position | undefined, change: number): void {
     if (position?.leaderEpoch !== undefined) this.leaderEpochs += change
+    assert(this.leaderEpochs >= 0, 'a leader epoch is counted before it is removed')
   }
 
   digest(): number {

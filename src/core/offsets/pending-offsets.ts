@@ -1,6 +1,7 @@
 // The offsets that open transactions have committed in one offsets partition. They take effect at
 // the transaction's commit marker.
 
+import { assert } from '../../base/assert.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import { type ByteReader, ByteWriter } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
@@ -81,7 +82,8 @@ export class PendingOffsets {
     const { group, producerId } = offset
     const producers = this.byGroup.get(group)
     const offsets = producers?.get(producerId)
-    offsets?.delete(positionKey(offset))
+    const wasPending = offsets?.delete(positionKey(offset))
+    assert(wasPending, 'a pending offset is committed or discarded once')
     this.count(offset, -1)
     if (offsets?.size !== 0) return
     producers?.delete(producerId)
@@ -89,6 +91,10 @@ export class PendingOffsets {
     const groups = this.groupsOf.get(producerId)
     groups?.delete(group)
     if (groups?.size === 0) this.groupsOf.delete(producerId)
+    assert(
+      this.byGroup.size > 0 || (this.bytes === 0 && this.groupsOf.size === 0),
+      'the last pending offset leaves no reserved bytes and no producer behind',
+    )
   }
 
   private count(offset: PendingOffset, sign: number): void {
@@ -96,6 +102,7 @@ export class PendingOffsets {
     this.bytes += sign * bytes.length
     this.hash ^= xxh32(bytes)
     const inGroup = this.bytesIn(offset.group) + sign * bytes.length
+    assert(inGroup >= 0 && inGroup <= this.bytes, "a group's pending bytes are a part of the total")
     if (inGroup === 0) this.groupBytes.delete(offset.group)
     else this.groupBytes.set(offset.group, inGroup)
   }

@@ -244,8 +244,16 @@ export class ProgressTable {
       this.count(group, next, 1)
     }
     if (group.entries.size === 0) {
+      assert(
+        group.listsBytes === 0 && group.errorBytes === 0 && group.requests === 0,
+        'a group without progress uses none of its budgets',
+      )
       this.total.bytes -= group.bytes
       this.byGroup.delete(name)
+      assert(
+        !this.isEmpty || (this.total.bytes === 0 && this.hash === 0),
+        'an empty progress table adds nothing to the size or digest of its section',
+      )
     }
     this.countShare(name)
   }
