@@ -20,7 +20,7 @@ import {
   produce,
   readAll,
 } from '../../support/broker/batches.ts'
-import { repair, TINY_FILES, TINY_WAL_FILE_BYTES } from '../../support/broker/lone-broker.ts'
+import { TINY_FILES, TINY_WAL_FILE_BYTES } from '../../support/broker/lone-broker.ts'
 import { SOAK } from '../../support/seed-count.ts'
 import { simulate } from '../../support/simulate.ts'
 import { CUT, KILL, untilCrash } from '../../support/storage/until-crash.ts'

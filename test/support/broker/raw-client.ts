@@ -29,7 +29,6 @@ import {
   readProduced,
 } from '../../../src/wire/native/produce.ts'
 import { createTopic } from '../../../src/wire/native/topics.ts'
-import { produce } from './batches.ts'
 
 export interface Idempotence {
   readonly producerId: number
