@@ -16,7 +16,7 @@ import { damagedKey, type ObjectReader } from '../../storage/remote/remote-segme
 import type { BackupsApi } from '../api/backups.ts'
 import { JSON_NODE_ID, json } from '../rpc/json.ts'
 import type { SnapshotStoreDeps } from '../staging/stager.ts'
-import { Backup, type BackupDeps } from './backup/backup.ts'
+import { type BackupDeps, takeBackup } from './backup/backup.ts'
 import { deleteBackup } from './deletion/deletion.ts'
 import { listBackups } from './format/catalog.ts'
 import { BACKUPS_DIR, GAP } from './format/manifest.ts'
@@ -133,9 +133,7 @@ export class BackupService {
   }
 
   private startBackup(token: string, scheduled: boolean): RequestedJob<Job> {
-    return this.start('backup', token, (store, job) =>
-      new Backup(this.deps, store, job).run(scheduled),
-    )
+    return this.start('backup', token, (store, job) => takeBackup(this.deps, store, job, scheduled))
   }
 
   private start(

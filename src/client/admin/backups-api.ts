@@ -34,7 +34,7 @@ export interface RestoreOptions extends VerifyBackupOptions, Partial<RestoreRequ
 export interface BackupAdmin {
   /**
    * Backs the cluster up to its object store, and resolves when that is done. If a job fails, the
-   * error has its result as `detail.job`.
+   * error has its result as `detail.job`. A job whose broker is lost is started again.
    */
   backup(options?: BackupOptions): Promise<BackupJobResult>
   /** Restores a backup, by default all of the latest one. */

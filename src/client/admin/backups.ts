@@ -33,6 +33,8 @@ import type {
 import { BACKUP_CANCEL_MS, BACKUP_POLL_MS_MAX, BACKUP_POLL_MS_MIN } from './timings.ts'
 
 const TOKEN_BYTES = 16
+/** A job is not started for ever, because it may be what makes its brokers fail. */
+const STARTS_MAX = 10
 const CALL_OPTIONS = ['timeoutMs', 'signal']
 const JOB_OPTIONS = [...CALL_OPTIONS, 'onProgress']
 const VERIFY_OPTIONS = [...JOB_OPTIONS, 'from', 'backupId', 'topics']
@@ -51,7 +53,9 @@ export abstract class ClusterBackups implements BackupAdmin {
 
   async backup(options: BackupOptions = {}): Promise<BackupJobResult> {
     const input = this.cluster.callOptions.read('backup', options, JOB_OPTIONS)
-    return await this.runJob('backing up', input, (what, token) =>
+    // Every start has the same token, for which the brokers store only one backup.
+    const token = this.newToken()
+    return await this.runJob('backing up', input, (what) =>
       this.send(what, wire.startBackup, { token }, input),
     )
   }
@@ -59,21 +63,24 @@ export abstract class ClusterBackups implements BackupAdmin {
   async restore(options: RestoreOptions = {}): Promise<BackupJobResult> {
     const input = this.cluster.callOptions.read('restore', options, RESTORE_OPTIONS)
     const request = restoreRequest(input)
-    const { topics, allowGaps, backupId } = request
+    const { topics, allowGaps } = request
     const [topic = '', ...others] = topics
-    const isNew = allowGaps || others.length > 0 || topic.includes('*') || backupId === UPLOADS
-    return await this.runJob('restoring', input, (what, token) =>
-      isNew
-        ? this.send(what, wire.startRestoreJob, { token, ...request }, input)
-        : this.send(what, wire.startRestore, { token, topic, ...request }, input),
-    )
+    const isNew = allowGaps || others.length > 0 || topic.includes('*')
+    return await this.runJob('restoring', input, (what, backupId = request.backupId) => {
+      // Each start has a new token, with which it takes the topics' names from the earlier job.
+      const start = { ...request, backupId, token: this.newToken() }
+      return isNew || backupId === UPLOADS
+        ? this.send(what, wire.startRestoreJob, start, input)
+        : this.send(what, wire.startRestore, { topic, ...start }, input)
+    })
   }
 
   async verifyBackup(options: VerifyBackupOptions = {}): Promise<BackupJobResult> {
     const input = this.cluster.callOptions.read('verifyBackup', options, VERIFY_OPTIONS)
     const request = { ...restoreRequest(input), verifyOnly: true }
-    return await this.runJob('verifying a backup', input, (what, token) =>
-      this.send(what, wire.startRestoreJob, { token, ...request }, input),
+    const token = this.newToken()
+    return await this.runJob('verifying a backup', input, (what, backupId = request.backupId) =>
+      this.send(what, wire.startRestoreJob, { ...request, backupId, token }, input),
     )
   }
 
@@ -115,31 +122,62 @@ export abstract class ClusterBackups implements BackupAdmin {
     )
   }
 
+  private newToken(): string {
+    return toHex(this.cluster.ports.random.bytes(TOKEN_BYTES))
+  }
+
+  /**
+   * Starts the job again when its broker is lost. `start` then gets the id of the backup that the
+   * job had chosen, so that a restore does not go on with a newer one.
+   */
   private async runJob(
     what: string,
     input: Fields,
-    start: (what: string, token: string) => Promise<BackupJobStatus>,
+    start: (what: string, backupId: string | undefined) => Promise<BackupJobStatus>,
   ): Promise<BackupJobResult> {
     const onProgress = callbackOption(input, 'onProgress')
-    const { clock, random } = this.cluster.ports
-    const deadline = this.deadlineOf(input)
-    await this.cluster.checkSeeds(what, deadline)
-    let status = await start(what, toHex(random.bytes(TOKEN_BYTES)))
-    const job = { broker: status.broker, token: status.token }
+    await this.cluster.checkSeeds(what, this.deadlineOf(input))
+    let backupId: string | undefined
+    const onStatus = (status: BackupJobStatus): void => {
+      if (status.backupId !== '') backupId = status.backupId
+      onProgress(status)
+    }
+    for (let starts = 1; ; starts++) {
+      const started = await start(what, backupId).catch((cause: unknown) => {
+        throw starts === 1 ? cause : lostJob(what, cause)
+      })
+      const result = await this.followJob(what, input, started, onStatus)
+      if (!(result instanceof EastGuardError)) return unlessFailed(result)
+      if (starts === STARTS_MAX) throw result
+    }
+  }
+
+  /** Polls a job until it ends. If its broker is lost, this resolves with the error that says so. */
+  private async followJob(
+    what: string,
+    input: Fields,
+    started: BackupJobStatus,
+    onStatus: (status: BackupJobStatus) => void,
+  ): Promise<BackupJobResult | EastGuardError> {
+    const { clock } = this.cluster.ports
+    const { signal } = this.deadlineOf(input)
+    const job = { broker: started.broker, token: started.token }
+    const lost = (cause: unknown): EastGuardError => lostJob(what, cause)
+    let status = started
     try {
       for (let waitMs = BACKUP_POLL_MS_MIN; ; waitMs = Math.min(2 * waitMs, BACKUP_POLL_MS_MAX)) {
-        onProgress(status)
+        if (status.error?.code === 'BROKER_STOPPED')
+          return lost(new EastGuardError('BROKER_STOPPED', status.error.message))
+        onStatus(status)
         if (status.state !== 'running') break
-        await sleep(clock, waitMs, deadline.signal)
-        status = await this.send(what, wire.describeBackupJob, job, input).catch(
-          (cause: unknown) => {
-            throw lostJob(what, cause)
-          },
-        )
+        await sleep(clock, waitMs, signal)
+        const answer = await this.send(what, wire.describeBackupJob, job, input).catch(lost)
+        if (answer instanceof EastGuardError) return answer
+        status = answer
       }
     } catch (error) {
       // The caller needs the first error, whether or not the cancellation arrives.
-      if (deadline.signal?.aborted)
+      if (signal?.aborted)
         await Promise.allSettled([
           this.cluster.call(what, wire.cancelBackupJob, job, deadlineIn(clock, BACKUP_CANCEL_MS)),
         ])
@@ -147,16 +185,8 @@ export abstract class ClusterBackups implements BackupAdmin {
     }
     const outcome = await this.send(what, wire.describeBackupOutcome, job, input)
       .catch(unlessTooOld)
-      .catch((cause: unknown) => {
-        if (status.error === undefined) throw lostJob(what, cause)
-      })
-    const result = { ...status, ...(outcome ?? NO_OUTCOME) }
-    if (status.error === undefined) return result
-    const { code, message, hint } = status.error
-    throw new EastGuardError(code, message, {
-      detail: { job: result },
-      ...(hint !== '' && { hint }),
-    })
+      .catch((cause: unknown) => (status.error === undefined ? lost(cause) : undefined))
+    return outcome instanceof EastGuardError ? outcome : { ...status, ...(outcome ?? NO_OUTCOME) }
   }
 
   private async send<Request, Response>(
@@ -220,9 +250,16 @@ function topicsOption(input: Fields): readonly string[] {
   return [...one, ...topics.map((topic: unknown) => textOption({ topic }, 'topic'))]
 }
 
-function lostJob(what: string, cause: unknown): unknown {
-  if (!(cause instanceof EastGuardError) || cause.code === 'ABORTED') return cause
-  if (!cause.retriable && cause.code !== 'UNKNOWN_BACKUP' && cause.code !== 'TIMEOUT') return cause
+function unlessFailed(result: BackupJobResult): BackupJobResult {
+  if (result.error === undefined) return result
+  const { code, message, hint } = result.error
+  throw new EastGuardError(code, message, { detail: { job: result }, ...(hint !== '' && { hint }) })
+}
+
+/** Throws `cause` if it does not mean that the job's broker is lost. */
+function lostJob(what: string, cause: unknown): EastGuardError {
+  if (!(cause instanceof EastGuardError) || cause.code === 'ABORTED') throw cause
+  if (!cause.retriable && cause.code !== 'UNKNOWN_BACKUP' && cause.code !== 'TIMEOUT') throw cause
   return new EastGuardError(
     cause.code,
     `${what}: the job's broker has restarted or cannot be reached`,

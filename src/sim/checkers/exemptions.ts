@@ -109,7 +109,6 @@ export const EXEMPTIONS = {
     'A member of the consumer protocol that was removed gets GROUP_ID_NOT_FOUND if the group has become classic, as in Kafka.',
   'classic-names-topics':
     'The classic protocol names topics, so a member cannot tell a recreated one from its predecessor.',
-  'backup-loses-its-broker': 'A backup fails if the broker that takes it stops.',
   'recovery-refused':
     'A recovery is refused while a survivor is down or another is running (operate/disaster.md#recover-from-a-lost-majority).',
   'broker-exits-after-disk-error':

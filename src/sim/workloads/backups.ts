@@ -110,6 +110,10 @@ export class Backups implements Workload {
     const { length } = this.taken
     await this.backUp()
     if (this.taken.length === length) this.context.violation('a backup failed after the faults')
+    const listed = await retry(context, () => client.admin().listBackups())
+    const stored = listed.filter(({ scheduled }) => !scheduled).length
+    const calls = this.running.length + 1
+    if (stored > calls) context.violation(`${calls} calls have stored ${stored} backups`)
   }
 
   async stop(): Promise<void> {
@@ -201,8 +205,9 @@ export class Backups implements Workload {
       })
       context.count(isConsistent ? 'consistent backups' : 'inconsistent backups')
     } catch (error) {
-      const codes = exempt('backup-loses-its-broker', ['UNKNOWN_BACKUP', 'BROKER_STOPPED'] as const)
-      context.count(`backups that failed with ${expected(error, ...codes).code}`)
+      const { code } = expected(error)
+      if (code === 'BROKER_STOPPED') context.violation('a backup failed because its broker stopped')
+      context.count(`backups that failed with ${code}`)
     }
   }
 

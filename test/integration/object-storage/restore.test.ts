@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { BackupJobStatus } from '../../../src/model/cluster/backup.ts'
 import type { RunningBroker } from '../../../src/server/types.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { addUser, clientOf, login, outcomeOf, topicGrant } from '../../support/access.ts'
+import { addUser, clientOf, login, outcomeOf, REQUIRED, topicGrant } from '../../support/access.ts'
 import { simulate, timed } from '../../support/simulate.ts'
 import { BROKERS, SETTINGS, SETTLE_MS } from '../server/partial-views.ts'
 import { acrossClusters, text } from './backup-support.ts'
@@ -30,11 +30,22 @@ async function lostTopic(c: Cluster, before: () => Promise<unknown> = async () =
 }
 
 /** Starts a restore, and resolves once it has copied two thirds. */
-async function twoThirdsRestored(c: Cluster, signal?: AbortSignal) {
+async function twoThirdsRestored(c: Cluster, signal?: AbortSignal, admin = c.admin) {
   let status: BackupJobStatus | undefined
-  const outcome = outcomeOf(c.admin.restore({ signal, onProgress: (each) => void (status = each) }))
+  const outcome = outcomeOf(admin.restore({ signal, onProgress: (each) => void (status = each) }))
   await c.until('it has copied some', () => c.store.keys('restores/').length >= (SEGMENTS * 2) / 3)
   return { outcome, broker: c.brokers.findIndex(({ nodeId }) => nodeId === status?.broker) }
+}
+
+/** The client of a restore exits and its broker restarts, so that nothing starts the restore again. */
+async function interruptRestore(c: Cluster): Promise<void> {
+  const client = c.connect({
+    credentials: { user: 'admin', password: REQUIRED.adminPassword ?? '' },
+  })
+  const { outcome, broker } = await twoThirdsRestored(c, undefined, client.admin())
+  await client.close()
+  await c.start(broker, withStore(SLOW))
+  assert.notEqual(await outcome, 'ok')
 }
 
 test('clients that return during a restore cannot create its topic, and their group skips nothing [long]', () =>
@@ -57,12 +68,10 @@ test('clients that return during a restore cannot create its topic, and their gr
     await running
   }))
 
-test('a restore goes on where it was after its broker has restarted, and the name stays reserved [long]', () =>
+test('a restore can be resumed after the loss of its broker and its client, and the name stays reserved [long]', () =>
   simulate(withStore(SLOW), async (c) => {
     const { values } = await lostTopic(c)
-    const { outcome, broker } = await twoThirdsRestored(c)
-    await c.start(broker, withStore(SLOW))
-    assert.notEqual(await outcome, 'ok')
+    await interruptRestore(c)
     await c.sleep(30_000)
     await assert.rejects(c.admin.createTopic('t', { timeoutMs: 1000 }), /is being restored/)
     const { bytesDone } = await c.admin.restore()
@@ -72,6 +81,19 @@ test('a restore goes on where it was after its broker has restarted, and the nam
       'nothing is left',
       () => [...c.store.keys('pins/'), ...c.store.keys('restores/')].length === 0,
     )
+  }))
+
+test('a restore whose broker crashes completes with the same backup, although a newer one exists [long]', () =>
+  simulate(withStore(SLOW), async (c) => {
+    const { values } = await lostTopic(c)
+    const { outcome, broker } = await twoThirdsRestored(c)
+    await c.admin.backup()
+    assert.equal(await outcomeOf(c.admin.describeTopic('t')), 'UNKNOWN_TOPIC')
+    c.kill(broker)
+    await c.start(broker, withStore(SLOW))
+    assert.equal(await outcome, 'ok')
+    assert.deepEqual(await valuesOf(c.client, 't'), values)
+    assert.deepEqual(c.store.keys('pins/'), [])
   }))
 
 test('a cancelled restore frees the name and can be resumed, and no id is used twice [long]', () =>
@@ -207,9 +229,7 @@ test('brokers that keep only some topics respect a reservation that they learn l
 test('a restore that is run again after a newer backup asks which one is meant [long]', () =>
   simulate(withStore(SLOW), async (c) => {
     const { values, backupId } = await lostTopic(c)
-    const { outcome, broker } = await twoThirdsRestored(c)
-    await c.start(broker, withStore(SLOW))
-    await outcome
+    await interruptRestore(c)
     await c.admin.backup()
     for (const options of [{}, { topic: 't' }])
       await assert.rejects(c.admin.restore(options), {

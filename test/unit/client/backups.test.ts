@@ -45,9 +45,23 @@ test("a failed job's error is thrown", async () => {
   await assert.rejects(admin.restore(), { code: 'UNKNOWN_BACKUP', hint: 'list them' })
 })
 
-test('a lost job says that running it again is safe', async () => {
-  const { admin } = scripted(RUNNING, new EastGuardError('UNKNOWN_BACKUP', 'no such job'))
-  await assert.rejects(admin.backup(), { hint: /again is safe/ })
+test('a job that was lost ten times fails, and says that running it again is safe', async () => {
+  const lost = [RUNNING, new EastGuardError('UNKNOWN_BACKUP', 'no such job')]
+  const { admin, sent } = scripted(...Array.from({ length: 11 }, () => lost).flat())
+  await assert.rejects(admin.backup(), { code: 'UNKNOWN_BACKUP', hint: /again is safe/ })
+  assert.equal(sent.filter((name) => name === 'START_BACKUP').length, 10)
+})
+
+test('a job that its stopping broker has failed is started again, and reports no failure', async () => {
+  const error = { code: 'BROKER_STOPPED', message: 'stopped', hint: '' }
+  const { admin } = scripted(
+    RUNNING,
+    { ...RUNNING, state: 'failed', error },
+    { ...RUNNING, state: 'done' },
+  )
+  const states: string[] = []
+  await admin.backup({ onProgress: ({ state }) => void states.push(state) })
+  assert.deepEqual(states, ['running', 'done'])
 })
 
 test('a broker without the operation gives UNSUPPORTED_VERSION', async () => {

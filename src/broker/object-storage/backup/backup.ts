@@ -27,18 +27,15 @@ import {
 } from '../../maintenance/topic-pauses.ts'
 import { describeGaps, mergeGaps } from '../format/gaps.ts'
 import {
-  ABANDONED,
   type BackupObject,
   backupKey,
   encodeObject,
   groupsPage,
-  MANIFEST,
   type Manifest,
   newBackupId,
   pinsPage,
   positionsPage,
   progressPage,
-  readObject,
   topicsPage,
   USERS,
   VERIFIED,
@@ -54,10 +51,11 @@ import {
 } from '../format/topic-cut.ts'
 import type { Job } from '../jobs/job.ts'
 import { JobPin } from '../jobs/job-pins.ts'
-import { putUnlessPresent, type StoreConnection } from '../store/store-connection.ts'
+import type { StoreConnection } from '../store/store-connection.ts'
 import { type Cut, CutChooser, type CutDeps, FailedCut } from './cut.ts'
 import { offsetsByTopic, pagesOfGroups } from './groups.ts'
 import { Pauses } from './pauses.ts'
+import { hasRival, type StoredBackup, storeOnce } from './rivals.ts'
 import {
   REPLACEMENTS_MAX,
   replacedTooOften,
@@ -68,6 +66,7 @@ import {
 
 const TOPICS_AT_ONCE = 16
 const TOPICS_PER_PAGE = 100
+const RIVAL_PAUSE_MS_MAX = 5000
 const CUTS_MAX = 5
 const CUT_RETRY_MS_MIN = 500
 const CUT_RETRY_MS_MAX = 4000
@@ -88,7 +87,41 @@ interface Attempt {
   readonly gaps: BackupGap[]
 }
 
-export class Backup {
+/** Rejects with DAMAGED if the backup was stored with gaps. */
+export async function takeBackup(
+  deps: BackupDeps,
+  store: ObjectStore,
+  job: Job,
+  scheduled: boolean,
+): Promise<void> {
+  for (;;) {
+    const stored = await new Backup(deps, store, job).run(scheduled)
+    if (stored !== undefined) return report(job, stored)
+    if (!(await hasRival(store, job)))
+      throw new EastGuardError('TIMEOUT', 'the backup stalled for so long that it was given up')
+    // Rivals that end at the same moment abandon each other. A random pause separates them.
+    await job.pause(RIVAL_PAUSE_MS_MAX * deps.ports.random.float())
+    job.warnings = []
+  }
+}
+
+function report(job: Job, { manifest, warnings }: StoredBackup): void {
+  job.backupId = manifest.id
+  job.topicsDone = manifest.topics.length
+  job.topicsTotal = manifest.topics.length
+  job.groups = manifest.groups
+  job.users = manifest.users
+  job.isConsistent = manifest.isConsistent
+  job.gaps = manifest.gaps
+  job.warnings = [...warnings]
+  if (job.gaps.length === 0) return
+  const message = `the backup ${job.backupId} was stored without ${describeGaps(job.gaps)}`
+  const hint =
+    'run eg-cli scrub, repair those topics and take another backup: see docs/operate/backup.md#gaps'
+  throw new EastGuardError('DAMAGED', message, { hint })
+}
+
+class Backup {
   private readonly deps: BackupDeps
   private readonly store: ObjectStore
   private readonly job: Job
@@ -120,24 +153,19 @@ export class Backup {
     job.backupId = newBackupId(this.startedAtMs, deps.ports.random)
   }
 
-  /** Rejects with DAMAGED if the backup was stored with gaps. */
-  async run(scheduled: boolean): Promise<void> {
+  /** Returns undefined if the backup was marked as abandoned before it could finish. */
+  async run(scheduled: boolean): Promise<StoredBackup | undefined> {
     const { job } = this
     const pin = new JobPin(this.deps, this.store, job, 'backup')
     try {
       await pin.write()
       await this.uploadSealed()
-      await this.finish(await this.storeAnyCut(), scheduled)
+      return await this.finish(await this.storeAnyCut(), scheduled)
     } finally {
       this.compaction.releaseAll()
       this.retention.releaseAll()
       await pin.remove()
     }
-    if (job.gaps.length === 0) return
-    const message = `the backup ${job.backupId} was stored without ${describeGaps(job.gaps)}`
-    const hint =
-      'run eg-cli scrub, repair those topics and take another backup: see docs/operate/backup.md#gaps'
-    throw new EastGuardError('DAMAGED', message, { hint })
   }
 
   private async uploadSealed(): Promise<void> {
@@ -297,7 +325,10 @@ export class Backup {
     return this.job.writer(this.store).put(key, encodeObject(object, value))
   }
 
-  private async finish({ cut, topics, gaps }: Attempt, scheduled: boolean): Promise<void> {
+  private async finish(
+    { cut, topics, gaps }: Attempt,
+    scheduled: boolean,
+  ): Promise<StoredBackup | undefined> {
     const { deps, job } = this
     job.step = 'writing the manifest'
     assert(
@@ -327,22 +358,8 @@ export class Backup {
       ...(cut.progress.length > 0 && { progressPages: cut.progress.length }),
       users: users.size,
     }
-    await this.writeManifest(manifest)
-    job.topicsTotal = topics.length
-    job.groups = manifest.groups
-    job.users = manifest.users
-    job.isConsistent = manifest.isConsistent
-    job.gaps = manifest.gaps
-  }
-
-  private async writeManifest(manifest: Manifest): Promise<void> {
-    const { job, store } = this
-    await job.retry(() => this.deps.connection.verify())
-    const bytes = encodeObject(MANIFEST, manifest)
-    if (await putUnlessPresent(job.writer(store), backupKey(manifest.id, MANIFEST), bytes)) return
-    // An attempt that seemed to fail may have stored it.
-    if ((await readObject(job.reader(store), manifest.id, MANIFEST)) !== ABANDONED) return
-    throw new EastGuardError('TIMEOUT', 'the backup stalled for so long that it was given up')
+    await job.retry(() => deps.connection.verify())
+    return await storeOnce(this.store, job, manifest)
   }
 }
 

@@ -7,6 +7,7 @@
 //   <n>.progress    the progress of `run`, if any. Release 0.3.0 restores the backup without it
 //   users           a metadata snapshot of the users
 //   verified        the uploads that were read back, with the time of their newest object
+//   <crc>.job       the token and the warnings of its job (backup/rivals.ts). No restore reads it
 //   manifest        JSON that names the others. It is written last, and makes the backup exist
 //
 // Each begins with the line "eastguard-backup <format> <CRC32C of the rest>". The format is 1, except
@@ -110,6 +111,13 @@ export const VERIFIED: BackupObject<[string, number][]> = jsonObject(
   z.array(z.tuple([z.string(), z.number()])),
 )
 export const USERS: BackupObject<MetadataState> = snapshotObject('users')
+
+const JOB_RECORD = z.object({ token: z.string(), warnings: z.array(z.string()).readonly() })
+
+/** Its name has the token's checksum, so that one listing finds the backups of a token. */
+export function jobRecord(token: string): BackupObject<z.infer<typeof JOB_RECORD>> {
+  return jsonObject(`${crc32c(utf8(token)).toString(16)}.job`, JOB_RECORD)
+}
 
 export function topicsPage(page: number): BackupObject<MetadataState> {
   return snapshotObject(`${page}.topics`)

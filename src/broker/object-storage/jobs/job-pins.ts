@@ -12,6 +12,7 @@ import { listAll } from '../../../storage/remote/keys.ts'
 import type { ObjectReader } from '../../../storage/remote/remote-segment.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import { JSON_NODE_ID, JSON_TOPIC_ID } from '../../rpc/json.ts'
+import { isUnreadable, removeAll } from '../format/catalog.ts'
 import { encodeObject, findObjectAt, jsonObject } from '../format/manifest.ts'
 import type { WriterTimings } from '../timings.ts'
 import { writerTimings } from '../timings.ts'
@@ -42,6 +43,21 @@ export async function readPins(store: ObjectReader): Promise<ReadonlyMap<string,
     if (pin !== undefined) pins.set(key, pin)
   }
   return pins
+}
+
+/** Returns the pins of all attempts at a job, or none if a pin is damaged, which the collector reports. */
+export async function pinsOfToken(
+  store: ObjectReader,
+  kind: Pin['kind'],
+  token: string,
+): Promise<ReadonlyMap<string, Pin>> {
+  try {
+    const pins = [...(await readPins(store))]
+    return new Map(pins.filter(([, pin]) => pin.kind === kind && pin.token === token))
+  } catch (error) {
+    if (!isUnreadable(error)) throw error
+    return new Map()
+  }
 }
 
 export class JobPin {
@@ -99,6 +115,14 @@ export class JobPin {
   async remove(): Promise<void> {
     await this.stop()
     await this.store.remove([this.key]).catch(() => {})
+  }
+
+  /** Also removes the pins that attempts with the same token have left on brokers that were lost. */
+  async removeWithEarlier(): Promise<void> {
+    await this.remove()
+    await pinsOfToken(this.store, this.pin.kind, this.pin.token)
+      .then((pins) => removeAll(this.store, [...pins.keys()]))
+      .catch(() => {})
   }
 
   private async put(): Promise<void> {

@@ -33,12 +33,12 @@ export class Job {
   isConsistent = false
   isCancelled = false
   gaps: readonly BackupGap[] = []
+  warnings: string[] = []
   state: BackupJobStatus['state'] = 'running'
   error: EastGuardError | undefined
   readonly ref: BackupJobRef
   /** It stops when the job ends or is cancelled, or when the broker stops. */
   readonly scope: Scope
-  private readonly warnings: string[] = []
   private obstacle: { readonly why: string } | undefined
 
   constructor(ref: BackupJobRef, parent: Scope) {
@@ -80,7 +80,9 @@ export class Job {
       this.step = 'done'
     } catch (error) {
       this.state = 'failed'
-      this.error = asBrokerError(error)
+      // A stop can surface as any error, and the client starts the job again only for BROKER_STOPPED.
+      const isStopped = this.scope.stopped && !this.isCancelled
+      this.error = isStopped ? this.interruption() : asBrokerError(error)
     }
     void this.scope.stop()
   }

@@ -43,7 +43,8 @@ export class Verification {
     try {
       await this.read(request)
     } finally {
-      await this.pin.remove()
+      // On a broker that is stopping, the other pins can belong to the attempt that takes over.
+      await (job.scope.stopped ? this.pin.remove() : this.pin.removeWithEarlier())
     }
     if (request.from === '')
       for (const error of this.objects.values()) await this.deps.reportDamage(error)
