@@ -32,6 +32,8 @@ import type { CoreDirs, CorePlace } from '../storage/datadir/cores.ts'
 import type { StartDigestWorker } from '../storage/segment/digest-thread.ts'
 import type { LogStoreOptions } from '../storage/types.ts'
 
+export { ABANDONED_MS } from '../broker/object-storage/timings.ts'
+
 export interface ServerPorts extends BrokerPorts {
   /** Runs `digestHandler` of workers.ts. */
   readonly digestWorker: StartDigestWorker

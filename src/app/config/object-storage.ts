@@ -2,10 +2,9 @@
 
 import { resolve, sep } from 'node:path'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
-import { ABANDONED_MS } from '../../broker/object-storage/timings.ts'
 import { parseObjectStoreUrl } from '../../io/object-store/location.ts'
 import type { ObjectStoreOptions } from '../../io/object-store/options.ts'
-import type { ServerSettings } from '../../server/types.ts'
+import { ABANDONED_MS, type ServerSettings } from '../../server/types.ts'
 import type { ResolvedConfig } from './key.ts'
 import { readAuthorities } from './setting-file.ts'
 
