@@ -16,6 +16,7 @@ import { effectiveConfigsTable, ineffectiveConfigsTable } from './kafka-configs-
 import { limitsReference, nativeLimitsTables } from './limits-reference.ts'
 import { metricsTables } from './metrics-reference.ts'
 import { levelsTable, nativeProtocolTable, topicsTable } from './policy-reference.ts'
+import { timeoutsReference } from './timeouts-reference.ts'
 
 const PAGES: readonly string[] = [
   'README.md',
@@ -45,6 +46,10 @@ test('the configuration page matches the key definitions', () => {
 
 test('the limits page matches the constants', () => {
   sameAsMade('docs/reference/limits.md', limitsReference())
+})
+
+test('the time-outs page matches the constants and the defaults', () => {
+  sameAsMade('docs/reference/timeouts.md', timeoutsReference())
 })
 
 test("the native protocol's tables of limits match the constants", () => {

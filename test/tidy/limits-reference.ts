@@ -1,8 +1,6 @@
 // Generates docs/reference/limits.md and the native protocol's tables of limits from the constants
 // that enforce the limits.
 
-import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
 import { DECOMPRESSED_BYTES_MAX, SMALL_OUTPUT_BYTES } from '../../src/base/compression/budget.ts'
 import { CONTROL_TRANSPORT_SETTINGS } from '../../src/broker/transport/control/settings.ts'
 import { MEMBERS_MAX, PROFILE_BYTES_MAX } from '../../src/core/kafka-group/members.ts'
@@ -47,22 +45,9 @@ import { RESTORED_NAMES_MAX } from '../../src/wire/native/backups.ts'
 import { STOPPING_MAX } from '../../src/wire/native/cluster.ts'
 import { DESCRIBE_BYTES_MAX, DESCRIBE_TOPICS_MAX } from '../../src/wire/native/describe-topics.ts'
 import { LIST_TOPICS_MAX } from '../../src/wire/native/topics.ts'
+import { constant } from './source-constants.ts'
 
 type Row = readonly [what: string, limit: number | string, beyond: string]
-
-const FACTORS: Readonly<Record<string, number>> = { MIB, SECTION_BYTES_MAX }
-
-/** Reads a constant that its module does not export. It must be a product or a quotient. */
-function constant(module: string, name: string): number {
-  const source = readFileSync(`src/${module}.ts`, 'utf8')
-  const [, text] = source.match(`const ${name}(?:: number)? = (.+)`) ?? []
-  const value = `* ${text}`.split(/ (?=[*/] )/).reduce((result, step) => {
-    const operand = FACTORS[step.slice(2)] ?? Number(step.slice(2).replaceAll('_', ''))
-    return step.startsWith('*') ? result * operand : result / operand
-  }, 1)
-  assert.ok(value > 0, `cannot read ${name} in src/${module}.ts`)
-  return value
-}
 
 function size(bytes: number): string {
   return bytes >= MIB ? `${bytes / MIB} MiB` : `${bytes / 1024} KiB`

@@ -42,6 +42,7 @@ import {
   PROPOSAL_RETRY_MS,
   ROLL_REFUSAL_REPEAT_MS,
   ROLL_RETRY_MS_MIN,
+  STAGING_DOUBLINGS_MAX,
 } from './timings.ts'
 import type {
   EndReason,
@@ -381,7 +382,8 @@ export class RangeReconciler {
       return
     }
     // The holder may need longer to prepare, so the time-out doubles after repeated expiries.
-    const timeoutFactor = 2 ** Math.min(3, Math.max(0, this.stagingTimeouts - 1))
+    const timeoutFactor =
+      2 ** Math.min(STAGING_DOUBLINGS_MAX, Math.max(0, this.stagingTimeouts - 1))
     if (staging.isStalled(nowMs, this.timing.stageTimeoutMs * timeoutFactor)) {
       this.stagingTimeouts++
       this.onStagingFailed([], nowMs)

@@ -59,6 +59,8 @@ export const FULL_DISK_RETRY_MS = 10_000
 export const ROLL_REQUEST_BACKOFF_MS_MIN = 1000
 /** The base of the back-off between failed attempts to roll. The first retry is immediate. */
 export const ROLL_RETRY_MS_MIN = 100
+/** The time-out of a staging that keeps expiring doubles at most this many times. */
+export const STAGING_DOUBLINGS_MAX = 3
 /** How often a coordinator tells a leader again that its range cannot roll. */
 export const ROLL_REFUSAL_REPEAT_MS = 500
 /**
