@@ -64,7 +64,7 @@ function measure(section: string, dir: string): readonly Line[][] {
       process.stderr.write(output)
       return output
         .split('\n')
-        .flatMap((line) => (line.startsWith('{') ? (JSON.parse(line) as Line) : []))
+        .flatMap((line) => (line.startsWith('{') ? [JSON.parse(line) as Line] : []))
     }),
   )
 }
