@@ -117,6 +117,15 @@ export class SegmentIndex {
     this.entryEnd = block.firstEntry + block.entryCount
   }
 
+  /** The bytes of the entries, with their envelopes, in the blocks from `position` on. */
+  entryBytesFrom(position: number): number {
+    let bytes = 0
+    for (const { rows } of this.partitions.values())
+      for (let row = rows.firstAtLeast(1, position); row < rows.length; row++)
+        bytes += rows.get(row, 2)
+    return bytes
+  }
+
   private addRow(rows: Rows): number {
     const before = rows.length === 0 ? 0 : rows.memoryBytes
     const at = rows.add()

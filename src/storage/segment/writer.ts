@@ -280,19 +280,13 @@ async function beginTruncation(segment: Segment, end: number): Promise<PendingTr
     'the truncation point must be inside the file',
   )
   await writer.sync()
-  const kept = (await segment.reads.blockOf(end)).filter((entry) => entry.entryNumber < end)
-  let dropped = 0
-  for (let e = end; e < segment.end; ) {
-    const entries = await segment.reads.blockOf(e)
-    for (const entry of entries) {
-      if (entry.entryNumber >= end) dropped += ENVELOPE_BYTES + entry.batch.length
-    }
-    const last = entries.at(-1)
-    assert(last !== undefined, 'a block has entries')
-    e = last.entryNumber + 1
-  }
   const index = await Promise.resolve(segment.reads.index()).catch(unreadable)
-  const { position } = index.blockOf(end)
+  const { position, firstEntry } = index.blockOf(end)
+  // Blocks that are dropped whole are not read, because a forced end may cut off damaged ones.
+  const divided = firstEntry < end ? await segment.reads.blockOf(end) : []
+  const kept = divided.filter((entry) => entry.entryNumber < end)
+  let dropped = index.entryBytesFrom(position)
+  for (const { batch } of kept) dropped -= ENVELOPE_BYTES + batch.length
   let block: Uint8Array = new Uint8Array(0)
   if (kept.length > 0) {
     const { buffers } = await buildBlock(segment.ref, kept, position, context.turn)

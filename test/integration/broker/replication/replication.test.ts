@@ -488,7 +488,7 @@ test('a timestamp lookup gets NOT_REPLICA from a broker that lacks an older segm
   }))
 
 /** Produces four entries, and restarts A, cut off from its followers, with one of them damaged on disk. */
-async function restartWithDamage(cluster: Cluster, entry: number): Promise<() => void> {
+async function restartWithDamage(cluster: Cluster, entry: number): Promise<void> {
   for (let i = 0; i < 4; i++) {
     await produce(cluster, A, `entry ${i}`)
     // Damage costs a whole block, so each entry gets its own.
@@ -503,22 +503,22 @@ async function restartWithDamage(cluster: Cluster, entry: number): Promise<() =>
   disk.flipBit(path, at, 0)
   for (const other of [B, C]) cutReplication(cluster, A, other)
   await cluster.start(A)
-  return () => disk.flipBit(path, at, 0)
 }
 
 test('a forced end on a damaged sole replica keeps its intact entries readable', () =>
   withReplicas({ minInsyncReplicas: 1 }, async (cluster) => {
-    const flipBack = await restartWithDamage(cluster, 3)
+    await restartWithDamage(cluster, 3)
     const answer = await brokerAt(cluster, A).replicas.fence(keyOf(cluster))
     assert.equal(answer.end, 4)
     assert.match(answer.unsure ?? '', /checksum/)
     await assert.rejects(sealAt(cluster, A, 4, [A]), /staging failed/)
-    // The seal reads the entries that it truncates, so the fault must have passed by then.
-    flipBack()
+    const log = storeAt(cluster, A).find(keyOf(cluster)) ?? assert.fail()
+    const bytesBefore = log.bytes
     await sealAt(cluster, A, 3, [A])
     assert.equal(segmentsIn(cluster)[0]?.endEntry, 3)
     assert.equal((await produce(cluster, A, 'after')).offset, 3)
     await untilReadable(cluster, A, 4)
+    assert.equal(log.bytes, (3 / 4) * bytesBefore)
   }))
 
 test('a returning replica discards entries past a forced end, never serves them, and copies the rest', () =>
