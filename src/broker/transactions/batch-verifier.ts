@@ -2,7 +2,6 @@
 // to it. The batch waits for the answer in `service/admission.ts`.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
-import { producerId } from '../../model/batch/header.ts'
 import type { TopicPartition } from '../../model/group/offsets.ts'
 import {
   TRANSACTION_PARTITIONS_MAX,

@@ -21,7 +21,7 @@ function withHolds(
     openSegment: async () => log.segment,
     unfinishedCommits: async () => log.markers.splice(0),
   })
-  return driven(clock, () => run(holds, clock, log).finally(() => scope.stop()))
+  return driven(clock, () => run(holds, clock, log).finally(() => void scope.stop()))
 }
 
 test('a commit waits for the release of its own partition only', () =>
