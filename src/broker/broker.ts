@@ -127,7 +127,12 @@ export class Broker {
     this.data = new DataPlane(replication, context, runtimes, channels)
     const { calls } = this.data
     this.stager = new Stager(context, this.data.snapshotSender)
-    this.repairs = new SegmentRepairer(replication, context, this.data.repairClient)
+    this.repairs = new SegmentRepairer(
+      replication,
+      context,
+      this.data.repairClient,
+      this.data.replacements,
+    )
     this.collector = new StorageGarbageCollector(context)
     this.lifecycle = new TopicLifecycle(context, runtimes, this.repairs, this.collector)
     replication.onStop(() => {

@@ -6,6 +6,7 @@ import type { DataMessage } from '../wire/data/messages.ts'
 import type { RangeContext } from './range/context.ts'
 import type { TopicRuntimes } from './range/topic-runtimes.ts'
 import { RepairClient, RepairServer } from './repair/repair-transfer.ts'
+import { Replacements } from './repair/replacements.ts'
 import type { Channels } from './replication/channels.ts'
 import { ReplicationReceiver } from './replication/replication-receiver.ts'
 import { PeerCalls } from './rpc/peer-calls.ts'
@@ -15,6 +16,7 @@ export class DataPlane {
   readonly snapshotSender: SnapshotSender
   readonly calls: PeerCalls
   readonly repairClient: RepairClient
+  readonly replacements: Replacements
   private readonly channels: Channels
   private readonly replicationReceiver: ReplicationReceiver
   private readonly received: SnapshotReceiver
@@ -29,7 +31,8 @@ export class DataPlane {
     this.repairClient = new RepairClient(context, bulk)
     this.replicationReceiver = new ReplicationReceiver(context, runtimes, links)
     this.received = new SnapshotReceiver(context, links)
-    this.served = new RepairServer(context, bulk)
+    this.replacements = new Replacements(context.nodeId)
+    this.served = new RepairServer(context, bulk, this.replacements)
     bulk.onLink((node, direction, up) => {
       if (direction === 'out') this.repairClient.onLinkChanged(node, up)
       else this.served.onLinkChanged(node)

@@ -16,6 +16,7 @@ import { PEER_CONNECT_MS } from '../common/timings.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { Flow, Lane } from '../transport/data/types.ts'
+import type { Replacements } from './replacements.ts'
 import { REPAIR_BUDGET_WAIT_MS_MAX, REPAIR_FETCH_TIMEOUT_MS } from './timings.ts'
 
 type ClientDeps = Pick<RangeContext, 'clock'>
@@ -33,9 +34,11 @@ const NO_FRAMES: readonly Uint8Array[] = []
 export class RepairServer {
   private readonly context: ServerDeps
   private readonly links: Lane
+  private readonly replacements: Replacements
   private readonly running = new Map<NodeId, Set<RepairResponse>>()
 
-  constructor(context: ServerDeps, links: Lane) {
+  constructor(context: ServerDeps, links: Lane, replacements: Replacements) {
+    this.replacements = replacements
     this.context = context
     this.links = links
   }
@@ -50,13 +53,16 @@ export class RepairServer {
     const response = new RepairResponse(this.links, from, fetch, () => ofPeer.delete(response))
     ofPeer.add(response)
     if (ofPeer.size > FETCHES_MAX) return response.end('too many concurrent repair requests')
-    this.read(fetch).then(
+    this.read(from, fetch).then(
       (entries) => response.setEntries(entries),
       (error: unknown) => response.end(messageOf(error)),
     )
   }
 
-  private async read({ key, token, from, below, bytesMax }: Fetch): Promise<readonly Entry[]> {
+  private async read(
+    peer: NodeId,
+    { key, token, from, below, bytesMax }: Fetch,
+  ): Promise<readonly Entry[]> {
     const { store, metadata, budget } = this.context
     const topic = ifPresent(metadata.topic(key.topicId))
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
@@ -83,6 +89,8 @@ export class RepairServer {
     const log = store.find(key)
     if (log === undefined) return found
     if (log.damage !== undefined) throw new EastGuardError('DAMAGED', log.damage)
+    if (!this.replacements.offerTo(peer, key))
+      throw notReady('the source broker is replacing its own copy of the segment')
     // Not from the cache: the requester may discard its own copy because this one is readable.
     for await (const entries of log.verifier.scan(from)) if (!take(entries)) break
     // Consumers may be waiting for the few entries that a replica lacks after a fail-over.

@@ -24,6 +24,7 @@ import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import { isPastForcedEnd } from '../range/segment-sealer.ts'
 import type { RepairClient } from './repair-transfer.ts'
+import type { Replacements } from './replacements.ts'
 import { REPAIR_RETRY_MS_MAX, REPAIR_RETRY_MS_MIN } from './timings.ts'
 
 type RepairerDeps = Pick<
@@ -74,9 +75,16 @@ export class SegmentRepairer {
   /** Entries received from other replicas, whether to verify or to copy them. */
   fetched = 0
   private progressMs = 0
+  private readonly replacements: Replacements
   private readonly scope: Scope
 
-  constructor(scope: Scope, context: RepairerDeps, repairClient: RepairClient) {
+  constructor(
+    scope: Scope,
+    context: RepairerDeps,
+    repairClient: RepairClient,
+    replacements: Replacements,
+  ) {
+    this.replacements = replacements
     this.context = context
     this.repairClient = repairClient
     this.scope = scope
@@ -214,6 +222,12 @@ export class SegmentRepairer {
       if (!segment.replicas.includes(this.context.nodeId)) return true
       const { endEntry } = segment
       const found = store.find(key)
+      if (found !== undefined && found.damage === undefined && isPastForcedEnd(found, endEntry)) {
+        const hasSource = (): Promise<boolean> => this.hasCompleteSource(key, segment)
+        if (await this.replacements.discardIf(key, hasSource, () => this.openCopy(key, endEntry)))
+          continue
+        return false
+      }
       if (
         found !== undefined &&
         isLost(found, endEntry) &&

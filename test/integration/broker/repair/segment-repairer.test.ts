@@ -8,6 +8,7 @@ import { BackgroundBudget } from '../../../../src/broker/common/background-budge
 import { RangeLog } from '../../../../src/broker/common/range-log.ts'
 import type { RangeContext } from '../../../../src/broker/range/context.ts'
 import type { RepairClient } from '../../../../src/broker/repair/repair-transfer.ts'
+import { Replacements } from '../../../../src/broker/repair/replacements.ts'
 import { SegmentRepairer } from '../../../../src/broker/repair/segment-repairer.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
 import { type NodeId, nodeId, topicId } from '../../../../src/model/ids.ts'
@@ -88,7 +89,12 @@ function world(tailFrom?: number): World {
     log,
     others,
     fetched,
-    repairs: new SegmentRepairer(new Scope(clock), context, fetches),
+    repairs: new SegmentRepairer(
+      new Scope(clock),
+      context,
+      fetches,
+      new Replacements(context.nodeId),
+    ),
     topic: topic as Topic,
   }
 }

@@ -538,6 +538,15 @@ test('a returning replica discards entries past a forced end, never serves them,
     }
   }))
 
+test('two replicas past a forced end replace their copies in turn, if they have no other source', () =>
+  withReplicas({ minInsyncReplicas: 1 }, async (cluster) => {
+    await restartWithDamage(cluster, 3)
+    await brokerAt(cluster, A).replicas.fence(keyOf(cluster))
+    await sealAt(cluster, A, 3, [A])
+    await cluster.sleep(20_000)
+    assert.deepEqual([entriesAt(cluster, B, 1), entriesAt(cluster, C, 1)], [3, 3])
+  }))
+
 test('a broker refuses to fence or inspect a segment that it does not hold', () =>
   withReplicas({}, async (cluster) => {
     const nowhere = keyOf(cluster, 7)
