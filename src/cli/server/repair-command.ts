@@ -66,7 +66,7 @@ async function abandon(out: Output, config: Config, flags: RepairFlags): Promise
     const left = existsSync(join(config.dataDir, directory))
     await out.line(`core ${core} is given up${left ? `; its files are in ${directory}` : ''}`)
     await out.line(
-      "start the server, find the dead core in 'eg-cli describe-cluster', and run 'eg-cli remove-broker <its number> --core-only'",
+      "start the server, find the dead core in 'eg-cli describe-cluster', and run 'eg-cli decommission-broker <its number> --core-only'",
     )
     await out.line(
       "a lone server has lost that core's records and metadata shards: restore its backup instead, or see docs/operate/disaster.md#recover-from-a-lost-majority",

@@ -103,7 +103,7 @@ function tooFewCores(cores: number, needed: number): EastGuardError {
     'INVALID_CONFIG',
     `cores is ${cores}, but the data directory has ${needed} cores, whose records would be abandoned`,
     {
-      hint: `start with cores: ${needed}. To lower it, run 'eg-cli drain-broker <server>/<core> --core-only' for each core above ${cores}, by its name in describe-cluster, wait for 'eg-cli describe-cluster --wait 600', and run 'eg-cli remove-broker <server>/<core> --core-only' for each. Restart with cores: ${cores} once the log says "a removed core has stopped" for all of them. A core that has never joined the cluster holds nothing: give it up with 'eastguard repair --without-core <n> --accept-loss'`,
+      hint: `start with cores: ${needed}. To lower it, run 'eg-cli decommission-broker <server>/<core> --core-only' for each core above ${cores}, by its name in describe-cluster. Restart with cores: ${cores} once the log says "a removed core has stopped" for all of them. A core that has never joined the cluster holds nothing: give it up with 'eastguard repair --without-core <n> --accept-loss'`,
     },
   )
 }

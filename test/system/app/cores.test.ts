@@ -137,7 +137,7 @@ test('a broker becomes the first of two cores, which share a log, probes, metric
   await refusal(
     server.spawn(1),
     2,
-    /remove-broker <server>\/<core> --core-only.*data directory has 2 cores/,
+    /decommission-broker <server>\/<core> --core-only.*data directory has 2 cores/,
   )
   await assert.rejects(startBroker({ dataDir: server.dataDir }), /has 2 cores/)
   await assert.rejects(startBroker({ config: { cores: 2 } }), /only 'eastguard server'/)
@@ -329,13 +329,11 @@ test('a core whose event loop hangs fails the probes, and dies at the second sig
   await within(10_000, 'the orphan ends', () => !isRunning(second))
 })
 
-test('cores is lowered after a core was drained and removed, and can rise again [long]', async (t) => {
+test('cores is lowered after a core was decommissioned, and can rise again [long]', async (t) => {
   const server = await setUp(t, () => ['--display-name=east'])
   let broker = await server.start(2)
   await server.write()
-  server.cli('drain-broker east/2 --core-only')
-  server.cli('describe-cluster --wait 50')
-  server.cli('remove-broker east/2 --core-only --yes')
+  server.cli('decommission-broker east/2 --core-only --yes')
   await within(
     60_000,
     () => broker.log(),
