@@ -322,6 +322,11 @@ ${startBroker(4)}
     containing: 'name: secure',
     before: 'node scripts/make-certs.mjs certs; cp billing.password admin-password',
   },
+  {
+    page: 'docs/operate/upgrade.md',
+    containing: 'systemctl',
+    skip: 'procedures.soak upgrades with rolling-restart, without ssh and systemd',
+  },
   { page: 'docs/reference/chart.md', containing: '', skip: 'make test-chart covers it' },
   { page: 'docs/operate/kubernetes.md', containing: '', skip: 'make test-chart covers it' },
   {
