@@ -109,3 +109,23 @@ test('a new broker is not ready until it has registered in shard 0, even after a
     await cluster.admin.setBrokerRole(joining.broker.nodeId, 'draining')
   })
 })
+
+test('a new broker that waits for shard 0 does not block its recovery, and then registers [long]', () => {
+  const settings = { metadataShards: SHARDS, membership: membershipOf([0, 1, 2, 3, 4], 10_000) }
+  return simulate({ brokers: 6, warmUpMs: 20_000, settings }, async (cluster) => {
+    const voters = cluster.broker().shards.copies.of(0).current.members?.voters ?? []
+    const [survivor = assert.fail(), ...lost] = cluster.machines.filter(({ broker }) =>
+      voters.includes(broker.nodeId),
+    )
+    const [joining = assert.fail()] = lost
+    const names = lost.map(({ broker }) => broker.nodeId)
+    for (const machine of lost) machine.kill()
+    joining.wipe()
+    const started = joining.startOnce()
+    await cluster.sleep(60_000)
+    const admin = cluster.connect({ seeds: [survivor.host] }).admin()
+    await admin.recoverMetadata(names)
+    await started
+    await admin.setBrokerRole(joining.broker.nodeId, 'draining')
+  })
+})
