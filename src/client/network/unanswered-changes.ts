@@ -1,5 +1,5 @@
 // An attempt at an administrative change that got no answer can still take effect for a while, and
-// undo a later change of the same topic, user, group, broker or configuration. Two waits prevent that:
+// undo a later change of the same topic, user, group, broker or setting. Two waits prevent that:
 //
 // - A client does not send a change that one of its own unanswered attempts could undo.
 // - After a broker has stayed silent, a call returns only when the attempt can no longer take
@@ -7,35 +7,55 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { aborted, type Deadline, within } from '../../base/timing.ts'
+import type { AccessChange } from '../../model/access/codec.ts'
 import { CHANGE_MS_MAX } from '../../model/limits.ts'
+import type { NodeRole } from '../../model/topic/metadata.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { OPERATION } from '../../wire/native/operations.ts'
 
-const { ALTER_TOPIC, CREATE_TOPIC, DELETE_TOPIC } = OPERATION
+const { ALTER_ACCESS, ALTER_CONFIG, ALTER_TOPIC, CREATE_TOPIC, DELETE_TOPIC, SET_BROKER_ROLE } =
+  OPERATION
 
 /** The fields by which the requests of ORDERED_CHANGES name what they change. */
 const TARGET_FIELDS = ['name', 'user', 'group', 'nodeId']
 
-/** The later operations on a topic that a late one can undo. On other targets, any can undo any. */
-const UNDOES: ReadonlyMap<number, readonly number[]> = new Map([
+/** An operation, or the variant of one that changes a user or a broker's role. */
+type Action = number | AccessChange['kind'] | NodeRole
+
+/** The later actions on the same target that a late one can undo. One that is not listed can undo any. */
+const UNDOES = new Map<Action, readonly Action[]>([
   [CREATE_TOPIC, [DELETE_TOPIC]],
   [DELETE_TOPIC, [CREATE_TOPIC]],
   [ALTER_TOPIC, [ALTER_TOPIC, CREATE_TOPIC]],
+  ['createUser', ['deleteUser']],
+  ['grant', ['revoke', 'deleteUser', 'createUser']],
+  ['revoke', ['grant']],
+  // The removal of a broker is permanent, so no other role undoes it.
+  ['draining', ['member']],
+  ['member', ['draining']],
 ])
 
 export interface Change {
-  readonly operation: number
-  readonly target: string
-  /** A change with the same operation and content is a repetition, which needs no order. */
+  readonly action: Action
+  readonly targets: readonly string[]
+  /** A change with the same action and content is a repetition, which needs no order. */
   readonly content: string
 }
 
 export function changeOf(operation: number, request: unknown): Change {
   return {
-    operation,
-    target: JSON.stringify(request, TARGET_FIELDS),
+    action: actionOf(operation, request),
+    targets:
+      operation === ALTER_CONFIG
+        ? (request as { changes: readonly { key: string }[] }).changes.map(({ key }) => key)
+        : [JSON.stringify(request, TARGET_FIELDS)],
     content: JSON.stringify(request),
   }
+}
+
+function actionOf(operation: number, request: unknown): Action {
+  if (operation === ALTER_ACCESS) return (request as AccessChange).kind
+  return operation === SET_BROKER_ROLE ? (request as { role: NodeRole }).role : operation
 }
 
 export class UnansweredChanges {
@@ -106,7 +126,7 @@ export class UnansweredChanges {
 }
 
 function canUndo(earlier: Change, later: Change): boolean {
-  if (earlier.target !== later.target) return false
-  if (earlier.operation === later.operation && earlier.content === later.content) return false
-  return UNDOES.get(earlier.operation)?.includes(later.operation) ?? true
+  if (!earlier.targets.some((target) => later.targets.includes(target))) return false
+  if (earlier.action === later.action && earlier.content === later.content) return false
+  return UNDOES.get(earlier.action)?.includes(later.action) ?? true
 }

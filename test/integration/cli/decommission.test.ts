@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
+import { EastGuardError } from '../../../src/base/errors.ts'
+import { BrokerConnection } from '../../../src/client/network/connection.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { membershipOf } from '../../../src/sim/settings.ts'
+import { OPERATION } from '../../../src/wire/native/operations.ts'
 import { addUser, login } from '../../support/access.ts'
 import { assertEnded, keepWriting, runCli } from '../../support/cli/simulated.ts'
 import { SLOW_HEARTBEATS, secured } from '../../support/setups.ts'
@@ -159,4 +162,23 @@ test('a dead broker is decommissioned although no other can take its replicas', 
     const line = 'decommission-broker 3 --yes --allow-fewer-replicas --timeout 60'
     assertEnded(await runCli(cluster, line), 0, /is decommissioned/)
     await verify()
+  }))
+
+test('a broker is removed although the first request to drain it got no answer [long]', () =>
+  simulate(setupOf(4), async (cluster) => {
+    const { prototype } = BrokerConnection
+    const request = Reflect.get(prototype, 'request')
+    let requests = 0
+    const lossy: typeof request = async function (this: BrokerConnection, message, ...rest) {
+      const response = await request.bind(this)(message, ...rest)
+      if (message.operation !== OPERATION.SET_BROKER_ROLE || requests++ > 0) return response
+      throw new EastGuardError('CONNECTION_LOST', 'the connection was lost before the answer')
+    }
+    const mocked = mock.method(prototype, 'request', lossy)
+    try {
+      assertEnded(await runCli(cluster, 'decommission-broker broker-4 --yes'), 0, /decommissioned/)
+      assert.equal(requests, 3)
+    } finally {
+      mocked.mock.restore()
+    }
   }))
