@@ -168,7 +168,9 @@ export class Job {
       const segments = ranges.find((other) => other.range === range.range)?.segments
       return inputs.every(({ digest }, i) => segments?.[i]?.digest === digest)
     })
-    if (!isCurrent) throw new EastGuardError('METADATA_CONFLICT', 'the segments have changed')
+    if (isCurrent) return
+    const message = 'the compaction was given up, because its input segments changed after planning'
+    throw new EastGuardError('METADATA_CONFLICT', message)
   }
 
   private prepare({ range, inputs, outputs }: RangePlan): Rewrite {

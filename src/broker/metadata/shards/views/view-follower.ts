@@ -258,7 +258,8 @@ export class ViewFollower {
     const fault = bytes.length > 0 ? this.applyChange(feed, bytes) : undefined
     if (fault !== undefined) this.dropSource(feed)
     else if (update.hasLeader) feed.confirmedMs = this.now
-    // The request that named a hash may have been lost. A source that is starting has no totals.
+    // This broker asks again soon if its view still lacks a wanted topic, because the request for it
+    // may have been lost. The same goes for the shard's totals, which a starting source lacks.
     const isIncomplete = feed.view.wanted.size > 0 || feed.totals === undefined
     if (isIncomplete) feed.dueMs = Math.min(feed.dueMs, feed.askedMs + VIEW_RESEND_MS)
     return fault
