@@ -24,7 +24,7 @@ export interface BrokerApi {
     readonly nodeId: NodeId
     readonly clusterId: string
     readonly version: string
-    /** The brokers that recoveries have given up, which clients must not use. */
+    /** The brokers that a disaster recovery has declared lost. Clients must not use them. */
     lostBrokers?(): readonly NodeId[]
   }
   readonly memory: MemoryBudget

@@ -241,7 +241,10 @@ export class Broker {
     })
   }
 
-  /** It must learn of metadata changes before the ranges do, to tell a planned move from a fail-over. */
+  /**
+   * The group coordinator must subscribe to metadata changes before the ranges do, so that it can
+   * tell a planned move from a fail-over.
+   */
   private makeKafkaGroups(systemTopics: SystemTopics): KafkaGroupCoordinator {
     const { offsets, topicList, data } = this
     const { ports, metadata } = this.parts
@@ -389,7 +392,8 @@ export class Broker {
     registerGauges(parts, context, repairs)
     this.maintenance.start(this.scope)
     this.systemMaintenance.start()
-    // The work that the stop waits for may itself be waiting for disk space or for its budget.
+    // Stopping the scope waits for its tracked work, which may itself be waiting for disk space or
+    // for the background budget. Both waits are therefore ended here.
     this.scope.onStop(() => {
       parts.store.stopWaitingForSpace()
       parts.budget.stop()

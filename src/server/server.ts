@@ -1,4 +1,4 @@
-// Broker start-up, one function per phase. Each phase registers its cleanup on the shutdown stack,
+// Broker start-up, one function per phase. Each phase registers its cleanup on the `shutdown` scope,
 // so shutdown runs in reverse order.
 //
 // The admin listener opens first, so that a long recovery reports as alive but not ready.
@@ -47,7 +47,10 @@ import type { Startup } from './startup/state.ts'
 import { watchWalDevice } from './startup/wal-device.ts'
 import type { RunningBroker, ServerOptions } from './types.ts'
 
-/** The rest of `drain_timeout_ms` is for the requests in flight. */
+/**
+ * The share of `drain_timeout_ms` for which a stopping broker waits for clients to move to other
+ * brokers. The rest is for the requests in flight.
+ */
 const AWAIT_CLIENTS_SHARE = 0.6
 
 /** If a phase fails, closes everything opened so far and rejects with that phase's error. */
@@ -244,7 +247,8 @@ async function serve(
 ): Promise<void> {
   const { shutdown, fatal } = startup
   shutdown.onStop(() => stopServing(startup, discovery, listeners))
-  // Together, because a peer's call that finds no handler would mean that there are no listeners.
+  // Both start in the same turn, because a peer whose call found no handler would conclude that
+  // this broker has no named listeners.
   await Promise.all([listeners.announce(started.broker), started.listenForPeers()])
   listeners.all.open(started.broker.api)
   startup.httpApi?.open(started.broker.api)

@@ -24,12 +24,12 @@ const KINDS = {
     bytesPerSecond: 256 * KIB,
   },
   denied: { message: 'a request was denied', bytesPerSecond: 32 * KIB },
-  /** Past its bytes it is still written, with shorter lists. */
+  /** A successful change is written even beyond the byte limit, but then with shorter lists. */
   change: { message: CHANGED, bytesPerSecond: 256 * KIB },
   /** A successful change that is also part of some clients' routine. */
   routine_change: { message: CHANGED, bytesPerSecond: 256 * KIB },
   refused_change: { message: CHANGED, bytesPerSecond: 32 * KIB },
-  /** Failed, but may have taken effect. */
+  /** A change whose request failed, but which may still have taken effect. */
   uncertain_change: { message: CHANGED, bytesPerSecond: 32 * KIB },
 } as const
 export type AuditKind = keyof typeof KINDS
@@ -37,9 +37,14 @@ export type AuditKind = keyof typeof KINDS
 const FLUSH_MS = 1000
 /** An allowance for the time, level and message of a line. */
 const LINE_BYTES = 128
-/** Beyond its bytes, a kind is counted for each of this many users, and once for all others. */
+/**
+ * Once a kind has exceeded its byte limit, its records are only counted: separately for this many
+ * users, and together for all others.
+ */
 const SAMPLED_USERS_MAX = 10
-/** Longer than any valid name. */
+/**
+ * Longer texts are cut. The limit exceeds the length of every valid name, so that names stay whole.
+ */
 const TEXT_CHARS_MAX = 600
 const CHANGE_ITEMS_MAX = 1000
 const OTHER_ITEMS_MAX = 16
@@ -117,7 +122,8 @@ export class AuditLog {
       for (const [key, { count, last }] of byKey) {
         if (count === 0) continue
         this.write(kind, last, count - 1)
-        // This line opens the next period, so that a steady stream of repeats takes one per second.
+        // The line that was just written counts as the first of the next period, so that a steady
+        // stream of repeats produces only one line per second.
         if (!this.scope.stopped) track(this.periodOf(kind), key, last)
       }
       for (const { count, last } of sampledByUser.values())

@@ -14,7 +14,10 @@ import type { MetadataLog } from '../metadata/types.ts'
 import { USERS_CATCH_UP_MS } from './timings.ts'
 
 export interface OidcOptions extends JwtRules {
-  /** Part of the names of its users and roles. Absent for `oidc_issuer`. */
+  /**
+   * The issuer's name, which is part of the names of its users and roles. The issuer that
+   * `oidc_issuer` configures has none.
+   */
   readonly name?: string | undefined
   /** The claim that lists the user's roles. Absent: tokens give no roles. */
   readonly rolesClaim?: string | undefined

@@ -20,7 +20,10 @@ import { SESSION_SWEEP_MS } from './timings.ts'
 
 interface SessionEvents {
   onRevoked(): void
-  /** Called by each sweep until the session is renewed or removed. */
+  /**
+   * Each sweep calls this once the session's JWT has ended, until the session is renewed or
+   * removed.
+   */
   onExpired(): void
 }
 
@@ -41,7 +44,10 @@ export class LoginSession implements Principal {
   readonly watchers: Map<Watcher, PartitionReader> = new Map()
   private readonly deps: AuthDependencies
   private account: Account
-  /** Keeps its identity until one of `records` changes, because caches of decisions depend on it. */
+  /**
+   * The user with its roles. It stays the same object until one of `records` changes, because
+   * cached authorisation decisions depend on that.
+   */
   private user: User | undefined
   private records: readonly User[] = []
   /** The state that `records` come from, and its version at that time. */
@@ -129,7 +135,8 @@ export class LoginSessions {
     const session = new LoginSession(this.deps, account, method, usage)
     const user = session.currentUser()
     if (user === undefined) throw credentialEnded(this.deps, name)
-    // An administrator must be able to connect in order to raise the default.
+    // The default connection quota does not apply to administrators, who must be able to connect in
+    // order to raise it.
     const isAdmin = findGrant(user, ADMINISTER) !== undefined
     const limit = isAdmin ? user.quota.connections : session.limitOf(user, 'connections')
     if (limit > 0 && usage.connections >= limit) {
@@ -164,7 +171,8 @@ export class LoginSessions {
     }
     const { users } = this.deps.metadata.state.access
     const nowMs = this.deps.ports.clock.monotonic()
-    // A user without a record must not escape its quota by reconnecting.
+    // The usage of a user that the metadata does not list is kept until its rates are idle, so that
+    // the user cannot escape its quota by reconnecting.
     for (const [name, { connections, produced, consumed }] of this.usage) {
       if (connections === 0 && !users.has(name) && produced.isIdle(nowMs) && consumed.isIdle(nowMs))
         this.usage.delete(name)

@@ -19,7 +19,10 @@ interface WaitingStep {
 }
 
 export class BackgroundBudget implements StoreBudget {
-  /** Bytes per second that each connection of a lagging consumer may read, whatever the budget. */
+  /**
+   * Bytes per second that each connection of a lagging consumer may read, even if the budget is
+   * used up.
+   */
   catchUpMinRate: number = CATCH_UP_MIN_DEFAULT
   private readonly clock: Clock
   private readonly core = new WorkBudget<WaitingStep>()
@@ -103,7 +106,7 @@ export class BackgroundBudget implements StoreBudget {
     this.core.onWalSync(ms)
   }
 
-  /** Lets all work go on, now and later. */
+  /** Resumes all waiting steps. From then on, no step waits for the budget. */
   stop(): void {
     void this.scope.stop()
     for (const { waiting } of Object.values(this.core.queues)) {

@@ -40,7 +40,10 @@ export class PartitionCleaner {
     this.read = read
   }
 
-  /** Returns about how many of the bytes that it read `copy` will skip. */
+  /**
+   * Maps each key of the uncompacted records to its newest offset. Returns an estimate of the bytes
+   * that `copy` will skip because all their records are overwritten.
+   */
   async mapKeys(): Promise<number> {
     const { options } = this
     await this.call({ kind: 'start', options })

@@ -50,7 +50,7 @@ import {
 } from './timings.ts'
 
 const DEFAULTS = { memoryBytes: 4 * MIB }
-/** Failures that need an operator. The others pass with a fail-over or a new plan. */
+/** The failures that need an operator. A fail-over or a new plan resolves all others. */
 const ALERTS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'STORAGE_FULL',
   'DECODE_FAILED',
@@ -66,11 +66,11 @@ interface Failure {
 
 interface Tracked {
   requested: readonly number[]
-  /** By the job's first partition. */
+  /** The latest failure of each job, keyed by the job's first partition. */
   readonly failures: Map<number, Failure>
-  /** Runs until a job is due for `max_compaction_lag_ms`. */
+  /** Fires when `max_compaction_lag_ms` makes a job due. */
   lagTimer?: Timer
-  /** The monotonic time at which that lag is exceeded. */
+  /** The monotonic time at which the topic exceeds `max_compaction_lag_ms`. */
   missedAtMs?: number
 }
 
@@ -202,7 +202,8 @@ export class Compactor {
     if (compactionLagLimit(topic.policy) === Infinity) return Infinity
     const { clock } = this.deps.ports
     const led = topic.ranges.filter((range) => this.leads(topic, range))
-    // A job for an ancestor includes descendants that other brokers lead.
+    // The job of a range that was split or merged includes its descendants, so their lag counts
+    // here even if other brokers lead them.
     const watched = led.some(({ state }) => state === 'sealed') ? topic.ranges : led
     const ranges = watched.map((range) => ({ range, inputs: range.segments }))
     const { dueInMs, missedInMs } = lagDeadline(topic, ranges, this.now())
@@ -263,7 +264,9 @@ export class Compactor {
     }
   }
 
-  /** Leaves out the ranges that cannot be reached. */
+  /**
+   * The last stable offset of each partition of the plans, except in ranges that cannot be reached.
+   */
   private async stableOffsets(plans: readonly Plan[]): Promise<ReadonlyMap<number, number>> {
     const lookups = plans.flatMap((plan) => {
       const runtime = this.runtimes.get(plan.topic.topicId)
@@ -365,7 +368,8 @@ export class Compactor {
       )
       return { phase: isClean ? 'done' : 'deferred', ...idle }
     }
-    // The caller also waits for expired tombstones to go.
+    // The requester also waits for the removal of expired tombstones, which a pause for a backup
+    // would postpone.
     this.pauses.end(topicId)
     if (this.job?.plan.topic.topicId !== topicId) return { phase: 'waiting', ...idle }
     return { phase: 'compacting', bytesRead: this.job.bytesRead, bytesTotal: this.job.bytesTotal }

@@ -26,7 +26,10 @@ import type { Compute } from '../../ports/compute.ts'
 import type { FilterOptions, FilterState } from '../common/filter-messages.ts'
 import type { KeyMap } from './key-map.ts'
 
-/** Clients differ in the codecs and snappy framings that they can read, so records keep theirs. */
+/**
+ * Clients differ in the codecs and snappy framings that they can read, so compacted records keep
+ * their original encoding.
+ */
 type Encoding = Codec | 'unframed snappy'
 
 export class RecordFilter implements FilterState {
@@ -40,7 +43,10 @@ export class RecordFilter implements FilterState {
   private readonly compute: Compute
   private builder = new SparseBatchBuilder(0)
   private encoding: Encoding = 'none'
-  /** Never lower than the epoch of an input, which readers may have seen. */
+  /**
+   * The leader epoch of the output batches. It is never lower than the epoch of an input, which
+   * readers may have seen.
+   */
   private epoch = 0
 
   constructor(options: FilterOptions, keys: KeyMap, compute: Compute) {
@@ -86,7 +92,10 @@ export class RecordFilter implements FilterState {
     this.epoch = Math.max(this.epoch, epoch)
   }
 
-  /** Holes stay, so a loss is still reported. */
+  /**
+   * Copies the surviving records to the output. Holes are kept, so that readers still learn of lost
+   * records.
+   */
   async copy(batches: readonly Uint8Array[]): Promise<void> {
     for (const batch of batches) {
       this.epoch = Math.max(this.epoch, leaderEpoch(batch))
@@ -111,7 +120,8 @@ export class RecordFilter implements FilterState {
       const copied = { offset, timestamp, logAppendTime, fields }
       if (encoding !== this.encoding) await this.flush(this.builder.endOffset)
       while (!this.builder.append(copied, this.options.batchBytes)) {
-        // A gap goes before the next record, so that a fetch inside it returns a record.
+        // Removed offsets belong to the batch of the next surviving record, so that a fetch at one
+        // of them returns a record.
         await this.flush(this.builder.count > 0 ? this.builder.endOffset : offset)
       }
       this.encoding = encoding
@@ -121,12 +131,13 @@ export class RecordFilter implements FilterState {
   private survives({ key, value, offset }: StoredRecord): boolean {
     const { logStart, tombstoneHorizon, dirtyEnd } = this.options
     if (offset < logStart) return false
-    // A record without a key predates the topic's cleanup policy.
+    // A record without a key is kept, because it was written before the topic became compacted.
     if (key === null || offset >= this.cleanOffset) return true
     if (this.keys.get(key) > offset) return false
     if (value !== null) return true
-    // The last record stays, because many clients commit only the offsets of records that they get.
-    // It gets no deadline, which would make one job after another due.
+    // A tombstone that is the last record is kept, because many clients commit only the offsets of
+    // records that they receive. It starts no tombstone deadline, which would make one job after
+    // another due.
     if (offset === dirtyEnd - 1) return true
     if (offset < tombstoneHorizon) return false
     this.keptTombstone = true

@@ -1,4 +1,5 @@
-// Runs one plan: reserves generation numbers, writes the outputs and commits the switch.
+// Runs one compaction plan: reserves generation numbers, writes the compacted segments (the
+// outputs), and commits the metadata change that replaces the input segments with them.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Scope } from '../../base/scope.ts'
@@ -105,7 +106,8 @@ export class Job {
     const replicas = new Set(plan.ranges.flatMap(({ range }) => this.replicasOf(range)))
     this.members = [...replicas].filter((node) => this.isMember(node))
     const inputs = inputsOf(plan)
-    // New segments are read twice.
+    // Segments that were never compacted are read twice: to map their keys, and to copy their
+    // records.
     this.bytesTotal = totalBytes([
       ...inputs,
       ...inputs.filter((segment) => segment.generation === undefined),
@@ -204,8 +206,9 @@ export class Job {
       const { fields, belowSegment, writer } = target
       const { firstOffset, segment } = firstFrom(chain, fields.segment)
       fields.firstOffsets.push(firstOffset)
-      // Retention takes this as the time when the previous output was sealed. Without a previous
-      // one, it takes it as the age of the oldest record.
+      // Retention reads an output's `openedAtMs` as the time when the previous output was sealed,
+      // so the latest time of its partitions is used. For the first output, retention reads it as
+      // the time of the oldest record, so the earliest is used.
       const choose = target.isFirst ? Math.min : Math.max
       target.openedAtMs = choose(target.openedAtMs ?? segment.openedAtMs, segment.openedAtMs)
       const next = firstFrom(chain, belowSegment)
@@ -246,7 +249,10 @@ export class Job {
     )
   }
 
-  /** One tombstone deadline runs at a time; newer tombstones start theirs when it has passed. */
+  /**
+   * The partition's checkpoint after this job. A checkpoint has only one tombstone deadline, so the
+   * retention of newer tombstones starts when that deadline has passed.
+   */
   private checkpoint(partition: number, nowMs: number): CleanerCheckpoint {
     const before = checkpointOf(this.plan.topic, partition)
     const cleaned = this.cleaned.get(partition)

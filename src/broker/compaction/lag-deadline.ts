@@ -1,5 +1,6 @@
-// When `max_compaction_lag_ms` makes a job due. The leader rolls a segment halfway between the two
-// lags (range/segment-limits.ts), so a job that starts on time has the other half to finish.
+// Computes when `max_compaction_lag_ms` makes a job due. The leader rolls a segment halfway between
+// the minimum and the maximum compaction lag (range/segment-limits.ts), so a job that starts on
+// time has the other half to finish.
 
 import type { Topic } from '../../core/metadata/types.ts'
 import { compactionLagLimit, compactionPolicy } from '../../model/topic/policy.ts'
@@ -34,7 +35,8 @@ export function lagDeadline(
     )
     if (oldest < 0) continue
     const { openedMs, sealedMs = now.latestMs } = timeOf(range, oldest)
-    // A plan measures the minimum lag by the earlier clock, and would refuse a job that came sooner.
+    // The clock skew is added, because a plan measures the minimum lag by the earliest clock and
+    // would leave the segment out if the job started sooner.
     const skewMs = minMs > 0 ? now.latestMs - sealedMs - ageOf(sealedMs, now) : 0
     const eligibleAtMs = sealedMs + minMs + Math.min(COMPACTION_SKEW_MS_MAX, Math.max(0, skewMs))
     const dueAtMs = Math.max(openedMs + (minMs + maxMs) / 2, eligibleAtMs)

@@ -34,7 +34,10 @@ const CHUNK: s.Schema<Chunk> = {
 
 const JSON_KEY = z.object({ topicId: JSON_TOPIC_ID, range: z.number(), segment: z.number() })
 
-/** Names the exact generation, so a broker with stale metadata cannot supply an older one. */
+/**
+ * Reads from an input segment. The key names the exact generation, so a broker with stale metadata
+ * cannot supply an older one.
+ */
 export const READ_INPUT = {
   name: 'compaction.read',
   request: json(z.object({ key: JSON_KEY, partition: z.number(), offset: z.number() })),

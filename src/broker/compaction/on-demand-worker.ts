@@ -20,7 +20,10 @@ export class OnDemandWorker<Request, Response> {
     })
   }
 
-  /** One job at a time. A crashed worker has lost its state, so only the next job gets a new one. */
+  /**
+   * Runs a job on the worker. Calls must not overlap. A worker that crashes loses the job's state,
+   * so it is replaced only for the next job.
+   */
   async use(job: (worker: Worker<Request, Response>) => Promise<void>): Promise<void> {
     throwIfStopped(this.scope)
     this.idleTimer?.cancel()

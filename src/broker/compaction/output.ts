@@ -14,7 +14,7 @@ import type { BatchSink } from './cleaner.ts'
 import { CHUNK_BYTES, SEAL_OUTPUT, WRITE_OUTPUT } from './methods.ts'
 import { COMPACTION_CALL_MS } from './timings.ts'
 
-/** The slowest disk that is given time to verify its copy. */
+/** The lowest disk speed that the time-out for verifying a copy allows for. */
 const VERIFY_BYTES_PER_MS = 2048
 
 export class OutputWriter implements BatchSink {

@@ -37,7 +37,10 @@ import { TOMBSTONE_RESTART_GRACE_MS } from './timings.ts'
 
 /** Outputs grow beyond `segment_bytes` rather than exceed about this many per range. */
 const OUTPUTS_TARGET = 64
-/** Retention drops whole segments, so an output combines at most this share of its limits. */
+/**
+ * Retention drops whole segments, so one output spans at most this share of the retention time and
+ * size.
+ */
 const RETENTION_SHARE = 0.25
 
 /** An output replaces the segments numbered from `segment` to below `belowSegment`. */
@@ -94,14 +97,17 @@ export function firstFrom(
   chain: readonly SegmentOfPartition[],
   segment: number,
 ): SegmentOfPartition {
-  // Outputs end before the open segment, so there always is one.
+  // Outputs end before the open segment, so the search always finds a segment.
   return chain.find((located) => located.segment.segment >= segment) as SegmentOfPartition
 }
 
 export interface PlanOptions {
-  /** Predicts the jobs that are coming. */
+  /** Also plans for sealed segments that have no digest yet, in order to predict the coming jobs. */
   readonly assumeSettled?: boolean
-  /** By partition. A segment with records from there on must wait for its transactions to end. */
+  /**
+   * The last stable offset of each partition. A segment with records at or after it must wait for
+   * its transactions to end.
+   */
   readonly stableOffsets?: ReadonlyMap<number, number>
 }
 
@@ -163,7 +169,10 @@ function hasParentsIn(topic: Topic, { parents }: Range, ranges: ReadonlySet<Rang
   return relatives(topic, parents).every((parent) => ranges.has(parent))
 }
 
-/** Leaves the ranges whose ancestors are all in the set, and both parents of a merge or neither. */
+/**
+ * Removes ranges from the set until each remaining one has all its ancestors in the set, and the
+ * set has either both parents of a merge or neither.
+ */
 function removeUnreachable(topic: Topic, ranges: Set<Range>): void {
   for (let size = -1; size !== ranges.size; ) {
     size = ranges.size
@@ -227,7 +236,10 @@ function groupInputs(
   return outputs
 }
 
-/** Whether the tombstones' deadline runs. One that a wrong clock has set must start again. */
+/**
+ * Whether the checkpoint has a valid deadline for removing tombstones. A deadline that a wrong
+ * clock has set does not count, so the next job starts it again.
+ */
 export function hasTombstoneDeadline({ topic, now }: Plan, checkpoint: CleanerCheckpoint): boolean {
   const { tombstoneOffset, tombstoneTimeMs } = checkpoint
   return tombstoneOffset > 0 && isPlausibleTime(tombstoneTimeMs, topic.createdAtMs, now.latestMs)
@@ -239,7 +251,8 @@ export function tombstoneHorizon(plan: Plan, checkpoint: CleanerCheckpoint): num
   const { uptimeMs } = plan.now
   if (!hasTombstoneDeadline(plan, checkpoint)) return 0
   if (uptimeMs < Math.min(deleteRetentionMs, TOMBSTONE_RESTART_GRACE_MS)) return 0
-  // The commit time can be slightly ahead of `earliestMs`.
+  // The age is clamped to 0, because the checkpoint's time can be slightly ahead of
+  // `now.earliestMs`.
   return Math.max(0, ageOf(checkpoint.tombstoneTimeMs, plan.now)) >= deleteRetentionMs
     ? checkpoint.tombstoneOffset
     : 0

@@ -68,7 +68,8 @@ export class CompactionReplica {
       if (capacity === 'full')
         throw new EastGuardError('STORAGE_FULL', 'the disk of a replica is full')
       if (capacity === 'ok') {
-        // The batches are views of a receive buffer.
+        // The batches are copied, because they are views of a receive buffer and the log keeps
+        // them.
         await log.install(
           entries.map((entry) => ({ ...entry, batch: new Uint8Array(entry.batch) })),
         )
@@ -97,9 +98,11 @@ export class CompactionReplica {
   private async seal(key: SegmentKey): Promise<string> {
     const log = this.output(key)
     await log.seal(log.end)
-    // Recovery ignores the WAL entries of a segment that has neither metadata nor a file.
+    // The flush gives the output a file. The metadata does not list the output yet, and recovery
+    // ignores the WAL entries of a segment that has neither metadata nor a file.
     await this.context.store.flush()
-    // The output replaces its inputs, so it is read back.
+    // The digest is computed from the file, because the inputs are deleted once the output is
+    // committed.
     return await this.output(key).digest(undefined, (bytes) => this.afterStep(bytes))
   }
 

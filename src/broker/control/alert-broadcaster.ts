@@ -7,7 +7,10 @@ import type { ControlOptions, RangeAlert } from '../coordinator/types.ts'
 import type { MessageBatcher } from './message-batcher.ts'
 import { ALERT_BROADCAST_MS, ALERT_TTL_MS } from './timings.ts'
 
-/** Alerts per coordinator. More imply a broker outage, which is visible anyway. */
+/**
+ * The most alerts that are sent or kept per coordinator. More than this mean that a broker is down,
+ * which is reported anyway.
+ */
 const ALERTS_MAX = 256
 /** Longest accepted alert text, in characters. */
 const TEXT_MAX = 1024
@@ -44,7 +47,10 @@ export class AlertBroadcaster {
     return [...this.own(), ...[...this.byNode.values()].flatMap(({ alerts }) => alerts)]
   }
 
-  /** Stores a known peer's alerts. Without a cluster key, unknown sender ids are unbounded. */
+  /**
+   * Stores a peer's alerts. Unknown senders are ignored, because without a cluster key they could
+   * fill the map with any number of ids.
+   */
   onAlerts(from: NodeId, received: readonly RangeAlert[]): void {
     if (!this.options.brokers().some(({ node }) => node === from)) return
     const alerts = received.filter(({ text }) => text.length <= TEXT_MAX).slice(0, ALERTS_MAX)

@@ -186,7 +186,10 @@ export class ControlPlane implements CoordinatorClient {
     }
   }
 
-  /** Counts local open segments whose minimum in-sync replicas so many servers can satisfy. */
+  /**
+   * Counts the local open segments of topics whose minimum of in-sync replicas is at most
+   * `servers`.
+   */
   private countOpen(servers: number = Number.POSITIVE_INFINITY): number {
     const { metadata, nodeId } = this.options
     let count = 0

@@ -17,7 +17,7 @@ import type {
 import { AdaptiveTicker } from '../common/adaptive-ticker.ts'
 import type { ControlOptions } from '../coordinator/types.ts'
 
-/** Failed replicas reported per round, with waiting producers and without. */
+/** A round reports up to this many failed replicas for which producers wait, and as many others. */
 const UNFIT_MAX = 128
 /** Upper bound of the random first sequence number. */
 const FIRST_SEQ_MAX = 2 ** 40
@@ -25,9 +25,15 @@ const FIRST_SEQ_MAX = 2 ** 40
 /** Urgent rounds may run this many times more often than regular ones. */
 const URGENT_SPEEDUP = 4
 
-/** The longest idle interval as a share of the lease. The rest covers a coordinator election. */
+/**
+ * The longest renewal interval without writes, as a share of the lease's duration. The rest of the
+ * lease must outlast the election of a new coordinator.
+ */
 const IDLE_TTL_SHARE = 0.2
-/** The same for `replica_ack_timeout_ms`, the silence after which a leader reported dead is fenced. */
+/**
+ * The longest renewal interval without writes, as a share of `replica_ack_timeout_ms`. A leader
+ * that is reported dead is fenced after it has been silent for that time-out.
+ */
 const IDLE_ACK_SHARE = 0.6
 
 /** With more coordinators than this in the cluster, writes do not raise the renewal rate. */
@@ -161,14 +167,14 @@ export class LeaseRenewer {
     let busy = drafts.size > 0
     const led = replicas.ledShards()
     for (const at of led) {
-      // Rounded, because ticks are not exact.
+      // The lease's age is rounded to whole intervals, because ticks are not exact.
       const ageMs = Math.round((nowMs - this.table.renewedMs(at)) / leaseSyncMs) * leaseSyncMs
       const isUrgent =
         this.urgent ||
         ageMs > this.idleMs ||
         (replicas.isActive(at.shard) && this.writesRaiseRate(nowMs))
       busy ||= isUrgent
-      // The next round may be two intervals away.
+      // An idle lease is renewed early, because the next round may be two intervals away.
       if (isUrgent || ageMs + 2 * leaseSyncMs > this.idleMs) this.draftFor(drafts, at.shard)
     }
     this.urgent = false
@@ -184,7 +190,10 @@ export class LeaseRenewer {
     return busy
   }
 
-  /** Also in a large cluster while a sync is slow, so that a stuck disk is reported promptly. */
+  /**
+   * Whether leases with recent writes are renewed at the full rate. In a large cluster that happens
+   * only while a sync is slow, so that a stuck disk is reported promptly.
+   */
   private writesRaiseRate(nowMs: number): boolean {
     const { shards, timing } = this.options
     if (nowMs - this.countedAtMs >= COORDINATOR_COUNT_INTERVAL_MS) {

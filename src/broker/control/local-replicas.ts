@@ -51,7 +51,10 @@ export interface LocalReplicasOptions {
 export class LocalReplicas implements Replicas {
   private readonly options: LocalReplicasOptions
   private readonly digesting = new PrioritySemaphore(DIGESTS_MAX)
-  /** For entries that no flush has hashed yet. A restart seals many such segments at once. */
+  /**
+   * Hashes the entries that no flush has hashed yet, one segment at a time, because a restart seals
+   * many such segments at once.
+   */
   private readonly hashing = new PrioritySemaphore(1)
   private blocksDigested = 0
   private readonly answered = new WeakSet<SegmentLog>()
@@ -128,14 +131,17 @@ export class LocalReplicas implements Replicas {
     if ('kind' in found) return found
     const digest = this.mayAnswerFromMemory(found) ? await this.knownDigest(found) : undefined
     if (digest !== undefined) return { kind: 'whole', digest, bytes: found.bytes }
-    // Coordinators limit their inspections, and a tiny segment takes one read at most.
+    // A tiny segment skips the semaphore, because it takes at most one read and coordinators
+    // already limit their inspections.
     if (found.bytes <= TINY_SEGMENT_BYTES_MAX) return await this.computeDigest(key)
     return await this.digesting.run(() => this.computeDigest(key))
   }
 
   /**
-   * Whether the answer will only settle the segment. One that may let another copy be dropped must
-   * come from the disk. Coordinators ask again before a drop, but not those of earlier releases.
+   * Whether an inspection may be answered without reading the file. That is safe only if the
+   * coordinator merely records the digest: an answer that may let it drop another copy must come
+   * from the disk. Current coordinators inspect again before a drop, but those of earlier releases
+   * do not.
    */
   private mayAnswerFromMemory(log: SegmentLog): boolean {
     const { context } = this.options
@@ -147,7 +153,10 @@ export class LocalReplicas implements Replicas {
     return replicas.every((node) => context.metadata.state.nodes.get(node)?.role === 'member')
   }
 
-  /** After a failure, the read that follows gives the answer. */
+  /**
+   * The digest that the log has computed in memory. Returns undefined if that fails, and the caller
+   * then reads the file.
+   */
   private async knownDigest(log: SegmentLog): Promise<string | undefined> {
     const paced = (): Promise<string | undefined> =>
       log.knownDigest((bytes) => this.afterStep('flush', bytes))

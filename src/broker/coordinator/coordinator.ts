@@ -94,7 +94,10 @@ export class Coordinator {
   private checkedPeriod = -1
   private overloadEndMs = Number.NEGATIVE_INFINITY
   private hasOverdueLease = false
-  /** Brokers whose replicas others should hold. */
+  /**
+   * The brokers that have been down for longer than the repair delay, whose replicas are therefore
+   * moved to others.
+   */
   private lostBrokers: ReadonlySet<NodeId> = new Set()
 
   constructor(options: ControlOptions, send: (to: NodeId, message: SegmentMessage) => void) {
@@ -132,7 +135,8 @@ export class Coordinator {
       drainTimeoutMs: options.drainTimeoutMs,
       candidatesOf: forAny('open'),
       isWritten: (key) => this.isWritten(key),
-      // A snapshot counts once when it is built and once for each copy that is sent.
+      // The limit is doubled, because `bytes` counts a snapshot once when it is built and once for
+      // each copy that is sent.
       sharesSyncs: (bytes) =>
         featureLevel(metadata.state) >= FEATURE_LEVEL_2 && bytes <= 2 * SMALL_SNAPSHOT_BYTES_MAX,
       isOverloaded: () => this.isOverloaded,
@@ -233,7 +237,7 @@ export class Coordinator {
     return this.ledOfTopic(topic.topicId) && this.resizer.run(topic, request)
   }
 
-  // Time.
+  // Periodic work.
 
   private get tickMs(): number {
     return this.options.leaseSyncMs / TICKS_PER_LEASE_SYNC
@@ -292,7 +296,8 @@ export class Coordinator {
     const onlyDrains = this.ranges.isDraining && this.lostBrokers.size === 0
     this.sealed.tick(this.ranges.isSaturated || onlyDrains || this.isOverloaded)
     this.placer.tick()
-    // Repairs come first.
+    // Replicas are spread over zones only while no repair is waiting, because repairs are more
+    // urgent.
     if (this.sealed.waitingCount === 0 && !this.isOverloaded) this.spreader.tick(this.now)
   }
 
@@ -477,7 +482,8 @@ export class Coordinator {
     const { shards, ports } = this.options
     const { boot, seq, oldestSyncMs } = request
     const withheld = this.ranges.withheldFrom(from)
-    // A leader that never receives its lease takes no writes, so the lease must expire here too.
+    // An unreachable leader would never receive its lease, and so takes no writes. Its lease is not
+    // renewed, so that it expires here too and the leader is replaced.
     const isRefused = withheld.length > WITHHELD_MAX || this.options.isUnreachable(from)
     const grantable = isRefused ? [] : request.shards.filter((at) => this.canGrant(from, at))
     const grantRequest = { from, boot, oldestSyncMs, shards: grantable.map(({ shard }) => shard) }

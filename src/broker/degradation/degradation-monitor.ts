@@ -33,7 +33,7 @@ import {
 } from './timings.ts'
 import { WorkMeter } from './work-meter.ts'
 
-/** How many peers a broker compares itself with. */
+/** The bounds on the number of peers with which a broker compares its delays. */
 const PANEL_MIN = 4
 const PANEL_MAX = 8
 
@@ -61,7 +61,7 @@ export interface DegradationMonitorOptions {
   readonly serverOf: ServerOf
   /** The leaders and followers of this broker's open segments. */
   replicationPeers(): ReadonlySet<NodeId>
-  /** The total appended as a leader. */
+  /** The total bytes that this broker has appended as a leader. */
   ledBytes(): number
   send(to: NodeId, message: BrokerDelays): void
 }
@@ -126,7 +126,7 @@ export class DegradationMonitor {
     if (!isAsking || this.options.floorMs === 0) return
     this.askedUntilMs = now + MEASURE_ACTIVE_MS
     this.ticker.wake()
-    // Otherwise this round's question has already carried the report.
+    // The sender needs no answer if this broker has already sent it a report in this round.
     if (!(this.isAsking && this.panel.some(({ node }) => node === from)))
       this.send([from], this.report(now), false)
   }
@@ -164,7 +164,8 @@ export class DegradationMonitor {
     if (this.isAsking) this.judge(now)
     if (this.panel.length > 0) this.measure(now)
     const isBusy = this.isDegraded || now < Math.max(this.activeUntilMs, this.askedUntilMs)
-    // An aligned tick comes up to half an interval later than a whole one.
+    // Ticks fall on multiples of their interval, so the next one may be up to half of
+    // MEASURE_TICK_MS more than an interval away.
     this.eventLoop.expectTickBy(
       now + MEASURE_TICK_MS / 2 + (isBusy ? MEASURE_TICK_MS : MEASURE_IDLE_TICK_MS),
     )
@@ -205,7 +206,10 @@ export class DegradationMonitor {
     return new Set(nodes.filter((node) => !degraded.has(node)))
   }
 
-  /** The ends of slow links, then the replication peers, then others up to the minimum. */
+  /**
+   * The peers with a suspected link come first, then the replication peers, and then others until
+   * there are PANEL_MIN.
+   */
   private peersToCompare(suspected: ReadonlySet<NodeId>): readonly Peer[] {
     const { nodeId } = this.options
     const replicating = this.options.replicationPeers()
@@ -220,7 +224,10 @@ export class DegradationMonitor {
       .filter((peer, at) => at < PANEL_MIN || rank(peer) < 2)
   }
 
-  /** The cores of a server share its disk and network, so they are no standard for each other. */
+  /**
+   * Whether the broker is a core of this server. Cores share a disk and a network, so comparing
+   * their delays would reveal nothing.
+   */
   private isSibling(node: NodeId): boolean {
     const { nodeId, serverOf } = this.options
     return serverOf(node) === serverOf(nodeId)
@@ -283,7 +290,10 @@ export class DegradationMonitor {
       : text
   }
 
-  /** Peers must know before they are given this broker's shards, or they would give them back. */
+  /**
+   * Tells the peers whether this broker is degraded. They are told before the local state changes,
+   * which transfers shard leaderships to them; otherwise they would transfer those back.
+   */
   private announce(nowMs: number): void {
     this.announcedAtMs = nowMs
     this.send(nodesOf(this.options.peers()), this.report(nowMs), false)

@@ -27,7 +27,10 @@ import {
   PROCESS_STALL_MS,
 } from './timings.ts'
 
-/** A check probes this many other servers, which is every link of up to five in both directions. */
+/**
+ * A check probes this many other servers. In a cluster of up to five servers, checking every broker
+ * thus tests every link in both directions.
+ */
 const CHECKED_PEERS = 4
 
 /** Tests a broker's disk and some of its links now, because an idle broker notices no fault. */
@@ -49,7 +52,10 @@ export interface FaultMonitorOptions {
   /** Whether the peer has restarted, and this broker has not heard that it serves. */
   isRecovering(node: NodeId): boolean
   receivedAtMs(node: NodeId): number | undefined
-  /** Every broker sends every other a message more often than this. */
+  /**
+   * The longest silence to expect from a healthy peer, since all brokers send each other periodic
+   * reports.
+   */
   silenceMsMax(): number
   isLeaving(node: NodeId): boolean
   readonly serverOf: ServerOf
@@ -68,7 +74,10 @@ export class FaultMonitor {
   /** When each doubtful peer is probed next. Infinite while a probe runs. */
   private readonly probeAtMs = new Map<NodeId, number>()
   private announced = { faults: faultsOf(NO_REPORT), atMs: Number.NEGATIVE_INFINITY }
-  /** An empty report is repeated until then, since it may be lost. */
+  /**
+   * The report is repeated until this time even after its faults have cleared, because a peer may
+   * miss the first empty one.
+   */
   private announceUntilMs = Number.NEGATIVE_INFINITY
   /** When this process started, or last ended a stall. */
   private resumedAtMs: number
@@ -100,7 +109,8 @@ export class FaultMonitor {
     const before = this.reports.get(from)?.report ?? NO_REPORT
     this.reports.set(from, { report: message.report, atMs: this.now })
     this.ticker.wake()
-    // The sender's shards may follow its report, and must not be given back.
+    // A changed report is judged at once. The sender may transfer its shard leaderships next, and
+    // this broker must not transfer them back.
     if (faultsOf(before) !== faultsOf(message.report)) this.judge()
   }
 
@@ -189,7 +199,10 @@ export class FaultMonitor {
       if (!isSame(node) || nowMs - atMs >= ANNOUNCEMENT_TTL_MS) this.reports.delete(node)
   }
 
-  /** A peer that cannot dial this broker still accepts its connections, so none of those fails. */
+  /**
+   * Treats a long silence as a failed connection. A peer that cannot dial this broker still accepts
+   * connections from it, so no failure would otherwise be seen here.
+   */
   private noteSilentPeers(nowMs: number): void {
     const limitMs = this.options.silenceMsMax()
     for (const node of this.peers.keys()) {

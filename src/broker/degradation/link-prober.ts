@@ -1,6 +1,7 @@
 // Tests round trips to a peer on both ports. A path whose MTU is misconfigured passes handshakes,
-// pings and heartbeats, so the probe of the data port exceeds a jumbo frame. That of the cluster port
-// is small: a lost packet would block the votes and fences with which the cluster leaves the broker.
+// pings and heartbeats, so the probe of the data port exceeds a jumbo frame. The probe of the
+// cluster port is small, because a lost packet would block the votes and fences that the cluster
+// needs to fail over from the broker.
 
 import { EastGuardError } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'

@@ -45,9 +45,12 @@ export class GroupService {
   }
   private readonly topics: SystemTopics
   private readonly ports: BrokerPorts
-  /** Bounded by the listeners' limits on requests in flight. */
+  /**
+   * The waiting watch requests of each group. The listeners' limits on requests in flight bound
+   * their number.
+   */
   private readonly watchers = new Map<string, Set<Watcher>>()
-  /** By partition. */
+  /** The heartbeat ages for each partition of the assignments topic. */
   private readonly ages = Array.from({ length: SYSTEM_PARTITIONS }, () => new HeartbeatAges())
 
   constructor(scope: Scope, topics: SystemTopics, ports: BrokerPorts) {
@@ -154,8 +157,9 @@ export class GroupService {
   }
 
   /**
-   * A member can measure a peer's silence only from its own join, so one that lives for less than
-   * a session timeout would never get a crashed peer's partitions.
+   * Evicts, in a member's name, the timed-out peers that have been silent since before it joined. A
+   * member can measure a peer's silence only from its own join, so one that lives for less than a
+   * session timeout would otherwise never get a crashed peer's partitions.
    */
   private evictPredecessors(group: string, state: GroupState, memberId: number): void {
     const [ages, nowMs] = [this.agesOf(group), this.ports.clock.monotonic()]
@@ -174,7 +178,8 @@ export class GroupService {
       const state = table.get(group)
       if (state === undefined) return undefined
       const targets = state.silentSince(Infinity, (member) => ages.hasTimedOut(member, nowMs))
-      // The log takes an eviction only in the name of a member, which may be a target.
+      // The log accepts an eviction only from a member of the group, but that member may itself be
+      // among the evicted.
       const sender = [...state.members.values()].findLast(({ replaced }) => !replaced)
       if (sender === undefined || targets.length === 0) return undefined
       const message = { kind: 'evict', memberId: sender.memberId, targets } as const
@@ -182,7 +187,7 @@ export class GroupService {
     })
     if (request === undefined) return
     await this.publish(request).catch((error: unknown) => {
-      // Another join has made room.
+      // UNKNOWN_MEMBER means that a concurrent join has already evicted the sender and made room.
       if (!(error instanceof EastGuardError) || error.code !== 'UNKNOWN_MEMBER') throw error
     })
   }

@@ -14,7 +14,10 @@ import { indexAfter, mergeByName, Pacer, select } from './sorted.ts'
 import { type ListingDeps, shardCount } from './sources.ts'
 import { LIST_FRESH_MS, LIST_IDLE_MS } from './timings.ts'
 
-/** Finding a broker's ranges visits every segment of a topic. */
+/**
+ * The cost of one topic for the Pacer. It is high because finding a broker's ranges visits every
+ * segment of the topic.
+ */
 const STEPS_PER_HELD_TOPIC = 16
 
 interface ShardCopy {
@@ -63,7 +66,10 @@ export class TopicList {
     return start === 0 && limit >= all.length ? all : all.slice(start, start + limit)
   }
 
-  /** The topics with a segment on a broker, which may be down. Like `read`, but not shared. */
+  /**
+   * The topics with a segment on a broker, which may be down. Unlike with `read`, concurrent
+   * callers do not share the work.
+   */
   heldBy(node: NodeId): Promise<readonly HeldTopic[]> {
     const { calls, clock, metadata } = this.deps
     return this.index.read(async (sorted) => {
@@ -80,7 +86,7 @@ export class TopicList {
     })
   }
 
-  /** The topics that this broker has, which include all that it holds. */
+  /** The topics in the local metadata, which include all of which this broker has a replica. */
   local(): Promise<readonly Topic[]> {
     return this.index.read((sorted) => sorted)
   }

@@ -102,7 +102,8 @@ export class MaintenanceScheduler {
       await this.pinProducerExpiry(runtime)
       if (this.context.metadata.isCollectionSuspended) return
       await dropEmptySegments(this.context, runtime.topic, () => this.allBrokersUp())
-      // On a full disk, the backup itself would wait for the space.
+      // A running backup postpones retention, except on a full disk, where the backup itself would
+      // wait for the space that retention frees.
       if (
         this.pauses.postponesCheck(runtime.topic.topicId) &&
         this.context.store.capacity(0) !== 'full'
@@ -141,7 +142,10 @@ function hasHeldRecords({ topic, deleted }: TopicRuntime, now: ClusterTime): boo
   return drops.some((drop) => !waitsForParent(topic, drop))
 }
 
-/** Retention deletes only sealed segments, and counts their age from a plausible sealing time. */
+/**
+ * Rolls the open segments that are old or have an implausible time, because retention deletes only
+ * sealed segments and counts their age from a plausible sealing time.
+ */
 function rollOldSegments(runtime: TopicRuntime, { latestMs }: ClusterTime): void {
   const { topic } = runtime
   const { retentionMs } = retentionLimits(topic.policy)

@@ -1,5 +1,6 @@
 // Keeps this broker's profile in shard 0, and finds out when the broker has caught up. It then stays
-// caught up for this boot: a probe that fell with every failure would take all brokers out of service.
+// caught up for this boot: a health probe that failed whenever a peer failed would take all brokers
+// out of service.
 //
 // A broker is new until it has caught up once. The profile records that, so a restart cannot skip it.
 
@@ -24,7 +25,10 @@ import type { Uses } from '../rpc/service-parts.ts'
 import type { Surveyor } from './surveyor.ts'
 import { ARRIVAL_ANSWER_MS, ARRIVAL_CHECK_MS } from './timings.ts'
 
-/** Below feature level 3: consecutive good checks, because the totals of other shards lag. */
+/**
+ * Below feature level 3, this many checks in a row must find no obstacle, because the totals of
+ * other shards arrive late.
+ */
 const CONFIRMATIONS = 4
 
 /** Served by the leader of shard 0, so that brokers that start together share its surveys. */
@@ -71,7 +75,10 @@ export class Arrival {
     return this.obstacle !== undefined && this.record?.profile?.hasCaughtUp !== true
   }
 
-  /** A shard may have lost its quorum for good, which must not keep restarted brokers out of service. */
+  /**
+   * Whether a restarted broker stops waiting for unavailable shards. A shard may have lost its
+   * quorum for good, which must not keep the broker out of service.
+   */
   private get hasWaitedForShards(): boolean {
     return this.deps.ports.clock.monotonic() - this.startedMs >= REPAIRS_STALLED_MS
   }
@@ -143,7 +150,10 @@ export class Arrival {
     return obstacle === undefined ? undefined : [obstacle, ...this.degradations()].join('; ')
   }
 
-  /** Open segments have no copy on a degraded broker, which may be what this one waits for. */
+  /**
+   * Describes the degraded brokers. They get no replicas of open segments, which may be why this
+   * broker has not caught up.
+   */
   private degradations(): readonly string[] {
     const { degraded, brokers } = this.deps.cluster()
     return brokers.flatMap(({ nodeId, nodeNumber }) =>
@@ -157,7 +167,10 @@ export class Arrival {
     return this.confirmations >= CONFIRMATIONS ? undefined : (obstacle ?? this.obstacle)
   }
 
-  /** Earlier releases answer no survey, and do not report the copies that they are making. */
+  /**
+   * Why this broker has not caught up, judged from the cluster's totals. Brokers below feature
+   * level 3 answer no survey, and do not report the segments that they are copying.
+   */
   private obstacleInTotals(alive: ReadonlySet<NodeId>): string | undefined {
     const { options, repairs } = this.deps
     const { shards, shardsLed, underReplicated, brokers } = this.deps.cluster()
@@ -168,7 +181,8 @@ export class Arrival {
     const weak = options.shards().filter(({ members }) => members.some((node) => !alive.has(node)))
     const hasVotes = options.shards().some(({ members }) => members.includes(options.nodeId))
     const isOtherDown = brokers.some(({ nodeId, role }) => role === 'member' && !alive.has(nodeId))
-    // The totals do not say which broker a range lacks.
+    // The totals do not say which broker a range lacks. If another broker is down, a restarted
+    // voter therefore does not wait for the missing replicas.
     if (options.boot > 1 && hasVotes && isOtherDown) return undefined
     if (weak.length > 0) return `metadata shards with a voter that is down: ${weak.length}`
     return underReplicated > 0 ? `ranges with too few replicas: ${underReplicated}` : undefined

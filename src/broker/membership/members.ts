@@ -215,7 +215,10 @@ export class Members {
     return this.swim.cluster
   }
 
-  /** How many empty brokers start the cluster together, if this is one of them; otherwise 0. */
+  /**
+   * How many brokers with empty data directories found the cluster together, if this is one of
+   * them; otherwise 0.
+   */
   get expectedBrokers(): number {
     return this.bootstrap?.expectedBrokers ?? 0
   }

@@ -18,7 +18,10 @@ import { Charge, MemoryAccount, MemoryPool } from './pool.ts'
 import { CLIENT_TRANSFER_MS_MAX, STALLED_CLIENT_CHECK_MS } from './timings.ts'
 import { TurnScheduler } from './turn-scheduler.ts'
 
-/** A client is judged by its progress over this many checks, not by time: the broker may stall. */
+/**
+ * A client counts as stalled if it makes too little progress over this many checks. Checks are
+ * counted instead of time, because the broker itself may stall.
+ */
 const STALL_CHECKS = 3
 /**
  * A client that reads steadily may show no progress for seconds, while the kernel drains its send

@@ -1,4 +1,5 @@
-// The values of the dynamic keys on this broker: the cluster's where it has one, otherwise its own.
+// The values of the dynamic configuration keys on this broker. A value that is stored for the
+// cluster overrides the one in the broker's own configuration.
 
 import type { Scope } from '../../base/scope.ts'
 import type { WorkCaps } from '../../core/budget/kinds.ts'
@@ -29,9 +30,9 @@ interface Dependencies {
 }
 
 export class DynamicConfig {
-  /** A key is missing if it has no value, as the rates of an absent object store. */
+  /** A key without a value is missing, such as the object store's rates if no store is configured. */
   values: ReadonlyMap<DynamicKey, EffectiveValue> = new Map()
-  /** For the limits that a user does not have itself. */
+  /** Supplies each limit that a user's own quota does not set. */
   defaultQuota: Quota = NO_QUOTA
   private readonly deps: Dependencies
   private readonly cores: number
@@ -84,7 +85,8 @@ export class DynamicConfig {
       consumeBytesPerSecond: number('default_quota_consume_bytes_per_second'),
       connections: number('default_quota_connections'),
     }
-    // Neither the earlier level nor the new one may hide these lines.
+    // The changes are logged at a fixed level, so that neither the old `log_level` nor the new one
+    // hides them.
     ports.log.control?.setLevel('warn')
     for (const [key, { value, source }] of this.values) {
       const previous = before.get(key)?.value
@@ -141,7 +143,8 @@ function capsOf(number: (key: DynamicKey) => number, cores: number): WorkCaps {
     upload_check: upload,
     download: upload,
     restore: cap('object_store_restore_bytes_per_second'),
-    // Without a cap, that scrub is off. One broker runs it for the cluster.
+    // This rate is not divided among the cores, because one broker scrubs the object store for the
+    // whole cluster. Without a rate, that scrub is off.
     object_scrub: number('object_store_scrub_bytes_per_second') || undefined,
   }
 }

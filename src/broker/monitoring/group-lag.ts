@@ -115,7 +115,8 @@ export class GroupLagMeter {
     })
     if (positions === undefined) return undefined
     const previous = this.groups.get(group)?.oldestAgeMs ?? 0
-    // A partition that cannot be read must not make the alert clear.
+    // A partition that cannot be read counts with the group's previous age, so that an alert does
+    // not clear by mistake.
     return (await this.ages.of(positions, topics)).reduce<number>(
       (max, age) => Math.max(max, age ?? previous),
       0,

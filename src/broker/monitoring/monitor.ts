@@ -39,7 +39,10 @@ import { ALERT_EVALUATION_MS } from './timings.ts'
 import type { TopicTotals } from './topic-totals.ts'
 import { Trend } from './trend.ts'
 
-/** Alerts per broker. Only group alerts can reach it, and they come last. */
+/**
+ * The limit on a broker's alerts. Only group alerts can be so many, and they come last, so no
+ * others are cut off.
+ */
 const ALERTS_MAX = 1000
 const QUEUE_GAUGES = [
   'eastguard_metadata_proposals',

@@ -32,7 +32,10 @@ import type { DamagedUploads } from './tiering/damaged-uploads.ts'
 import { isAlive } from './tiering/request-upload.ts'
 import { CANCEL_WAIT_MS, SOURCE_RETRY_MS, STATUS_CALL_MS } from './timings.ts'
 
-/** Each kind has this limit, so that restores from a store that hangs do not block backups. */
+/**
+ * Backups, restores and verifications each have this limit, so that restores from a store that
+ * hangs do not block backups.
+ */
 const RUNNING_MAX = 2
 const ENDED_MAX = 32
 const TOKEN_LENGTH_MAX = 64
@@ -74,7 +77,10 @@ export class BackupService {
   readonly api: BackupsApi
   private readonly deps: BackupDeps & RestoreDeps
   private readonly scope: Scope
-  /** A stop does not wait for these jobs, because they change only the metadata and the store. */
+  /**
+   * The broker's shutdown does not wait for these jobs, because they change only the metadata and
+   * the object store.
+   */
   private readonly jobs: RequestedJobs<Job>
 
   constructor(given: Dependencies) {

@@ -105,7 +105,10 @@ export class Housekeeping {
     this.verifiedMs = nowMs
   }
 
-  /** A new leader makes a pass at once. Between passes it saves how long it has waited. */
+  /**
+   * Runs a pass of the collector if one is due, as it is at once on a new leader of shard 0.
+   * Between passes, it saves how long the objects have been unused.
+   */
   private async collect(passMs: number): Promise<void> {
     const { connection, metadata, ports, settings } = this.deps
     const { clock } = ports

@@ -27,12 +27,15 @@ export const BACKUP_WAIT_MS: number = 20 * 60_000
 export const PAUSE_RENEW_MS: number = PAUSE_MS / 3
 /** How long a broker waits for the status of another broker's job. */
 export const STATUS_CALL_MS = 3000
-/** A cancellation waits this long for its job to end, and must then still answer that call. */
+/**
+ * A cancellation waits this long for its job to end, which leaves time to answer within
+ * STATUS_CALL_MS.
+ */
 export const CANCEL_WAIT_MS: number = STATUS_CALL_MS / 2
 
 /** A call for an upload or download returns after this long. The caller repeats it until the end. */
 export const TRANSFER_POLL_MS = 2000
-/** How long the caller waits for the answer to each of those calls. */
+/** The time-out of a call for an upload or download. */
 export const TRANSFER_CALL_MS: number = TRANSFER_POLL_MS + 5000
 /** The bounds of the back-off after a failed upload or download. */
 export const TRANSFER_RETRY_MS_MIN = 500
@@ -44,7 +47,7 @@ export const FAILURE_LOG_MS = 60_000
 export const READ_WAIT_MS = 3000
 /** After a failed read, clients do not wait for the store until it answers or this time has passed. */
 export const READ_STALL_MS = 10_000
-/** During such a stall, one read in this time tries the store. */
+/** While the store counts as stalled, only one read in this time is sent to it. */
 export const READ_PROBE_MS = 500
 /** Bytes that were read from the store stay cached for at least this long, if there is room. */
 export const CACHE_IDLE_MS = 15_000

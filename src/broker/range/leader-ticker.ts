@@ -12,7 +12,10 @@ import { LEADER_TICK_MS_MAX, LEADER_TICK_MS_MIN, LEVEL_1_ROUND_MS } from './timi
 
 /** The interval grows by LEADER_TICK_MS_MIN for this many waiting leaders, up to LEADER_TICK_MS_MAX. */
 const LEADERS_PER_TICK = 250
-/** Frozen leaders take turns, because a fail-over may leave thousands waiting for their rolls. */
+/**
+ * A frozen leader is one that waits for its roll. Only this many are visited per tick, in turn,
+ * because a fail-over may leave thousands of them.
+ */
 const FROZEN_PER_TICK = 16
 
 export interface Tickable {

@@ -10,7 +10,7 @@ import { scalesByLoad, scalingPolicy } from '../../model/topic/policy.ts'
 import type { PartitionBytes } from '../../model/topic/resize.ts'
 import { PARTITION_REPORT_INTERVAL_MS } from './timings.ts'
 
-/** A report with more partitions than this sums up neighbours. */
+/** If a range has more written partitions than this, its report adds up adjacent partitions. */
 const REPORT_PARTITIONS_MAX = 1024
 
 interface MeteredRange {
@@ -45,7 +45,8 @@ export class PartitionMeter {
     for (const [{ topic, key }, counts] of this.ranges) {
       let total = 0
       for (const bytes of counts.values()) total += bytes
-      // A topic with one cold range can neither split nor merge.
+      // A topic whose only range has little traffic can neither split nor merge, so it needs no
+      // report.
       const cold = isCold(
         (total * 1000) / PARTITION_REPORT_INTERVAL_MS,
         scalingPolicy(topic.policy),
@@ -56,7 +57,10 @@ export class PartitionMeter {
   }
 }
 
-/** Each group of neighbours is reported under its busiest partition. */
+/**
+ * Combines adjacent partitions into at most REPORT_PARTITIONS_MAX groups, and reports each group
+ * under its busiest partition.
+ */
 function summarise(counts: ReadonlyMap<number, number>): readonly PartitionBytes[] {
   const sorted = [...counts].sort(([a], [b]) => a - b)
   const size = Math.ceil(sorted.length / REPORT_PARTITIONS_MAX)

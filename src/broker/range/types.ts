@@ -68,7 +68,7 @@ export interface Replicas {
 export interface WorkSample {
   /** The fraction of the time in which the event loop was busy. */
   readonly load: number
-  /** The part of it that went to requests for other leaders. */
+  /** The part of `load` that was spent on requests for partitions that other brokers lead. */
   readonly misdirected: number
   readonly scale: WorkScale
   /** The ranges that this broker leads, except for idle ones. */
@@ -98,7 +98,10 @@ export interface CoordinatorClient {
   readonly hooks: ReplicaHooks
   /** True if this broker holds a valid leader lease for the segment. */
   leased(key: SegmentKey): boolean
-  /** True if that holds for every segment that it leads. Takes no time per segment. */
+  /**
+   * True if this broker holds a valid lease for every segment that it leads. The cost does not grow
+   * with the number of segments.
+   */
   hasAllLeases(): boolean
   /**
    * Describes an open segment that only an operator can seal. With `end`, also seals it there.

@@ -16,7 +16,10 @@ import type { ReadAccount } from './file-reads.ts'
 const TAIL_RECORDS = 1000
 const SEGMENTS_SEARCHED = 8
 const PRODUCER_RATE_FACTOR = 2
-/** Time that a connection spent on other things is credited up to this. */
+/**
+ * A connection that has paused between reads may make up for at most this much of the pause by
+ * reading faster.
+ */
 const CREDIT_MS_MAX = 1000
 
 export function isCatchingUp(offset: number, logEnd: number): boolean {
@@ -33,7 +36,8 @@ export function onCatchUpRead(
   entries: readonly Entry[],
 ): void {
   const bytes = entriesBytes(entries)
-  // This broker's append rate includes the partition's only if it has the open segment.
+  // Without a replica of the open segment, this broker's append rate omits the partition's writes,
+  // so their rate is estimated.
   const producerRate =
     runtime.replicaOf(partition) === undefined
       ? estimatedWriteRate(activeRange(runtime.topic, partition), clock.wall())
@@ -50,8 +54,9 @@ export function onCatchUpRead(
 }
 
 /**
- * A range's write rate, from its last settled segment. The time since that was opened includes the
- * open segment, which at a steady rate is at most as large.
+ * Estimates a range's bytes per second from its last segment of known size. That size is doubled,
+ * because the time since the segment was opened also covers the open segment, which at a steady
+ * rate is at most as large.
  */
 function estimatedWriteRate(range: Range | undefined, wallMs: number): number {
   const last = range?.segments

@@ -11,7 +11,7 @@ import type { TopicRuntime } from '../range/topic-runtime.ts'
 
 /** How the transactions with records in a span of offsets have ended. */
 export interface Outcomes {
-  /** The last stable offset. Nothing is known from here on. */
+  /** The last stable offset. The outcomes of transactions at or after it are unknown. */
   readonly stableOffset: number
   readonly highWatermark: number
   /** The records below this offset have been deleted or compacted, and their aborts forgotten. */
@@ -43,7 +43,10 @@ export function hasTransactions(entries: readonly Entry[]): boolean {
   return false
 }
 
-/** The entries before the first whose transaction may be open. Throws NOT_REPLICA if they are outdated. */
+/**
+ * The entries before the first one whose transaction may be open. Throws NOT_REPLICA if they were
+ * compacted or deleted meanwhile, because their aborts are then forgotten.
+ */
 function stableEntries(entries: readonly Entry[], outcomes: Outcomes): readonly Entry[] {
   const first = entries.find(({ batch }) => isTransactional(batch))
   if (first !== undefined && first.baseOffset + first.recordCount <= outcomes.floor) {
@@ -84,7 +87,8 @@ export function committedEntries(
 /** The stable entries, and the aborts that a Kafka client needs to skip their aborted batches. */
 export function withAborts(all: readonly Entry[], outcomes: Outcomes): EntriesWithAborts {
   const stable = stableEntries(all, outcomes)
-  // Pages may overlap, and librdkafka uses up one listed abort per marker.
+  // Pages of aborts may overlap. Duplicates are removed, because librdkafka consumes only one
+  // listed abort per marker.
   const distinct = [...new Map(outcomes.aborts.map((each) => [each.markerOffset, each])).values()]
   const abortOf = abortFinder(distinct)
   const markers = new Set<number>()
@@ -94,7 +98,8 @@ export function withAborts(all: readonly Entry[], outcomes: Outcomes): EntriesWi
     else if (isTransactional(batch)) met.add(abortOf(batch))
   }
   const aborts = distinct.filter((each) => met.has(each) || markers.has(each.markerOffset))
-  // If a marker is lost or compacted, the client would skip that producer's later batches too.
+  // The entries end before the first abort marker that they lack. If that marker was lost or
+  // compacted, the client would otherwise skip the producer's later batches too.
   const end = aborts.reduce(
     (least, { markerOffset }) =>
       markers.has(markerOffset) ? least : Math.min(least, markerOffset),
@@ -106,7 +111,10 @@ export function withAborts(all: readonly Entry[], outcomes: Outcomes): EntriesWi
   }
 }
 
-/** A gap that a client can tell from one that compaction has left. */
+/**
+ * A gap for markers and aborted batches. It is flagged, so that a client can tell it from a gap
+ * that compaction has left.
+ */
 export function hiddenEntry(partition: number, from: number, end: number): Entry {
   const entry = gapEntry(partition, from, end)
   setHidden(entry.batch)

@@ -40,7 +40,10 @@ import { isStale } from './staleness.ts'
 
 const BARRIER_VALID_MS = 2000
 
-/** A pending barrier, or the monotonic time until which the last one holds. */
+/**
+ * For each topic, its pending metadata read barrier, or the monotonic time until which the last one
+ * counts as recent.
+ */
 const barriers = new WeakMap<TopicRuntime, Promise<void> | number>()
 
 export type CursorDeps = Pick<
@@ -218,7 +221,10 @@ export class Cursor implements PartitionReader {
       : refreshing.then(() => this.next(maxBytes))
   }
 
-  /** A live replica of the open segment is in touch with the cluster and needs no barrier. */
+  /**
+   * Waits for recent metadata before a compacted topic is read; see `refreshMetadata`. A live
+   * replica of the open segment is in touch with the cluster and need not wait.
+   */
   private refreshGenerations(): Promise<void> | undefined {
     const { runtime } = this
     if (!isCompacted(runtime.topic.policy) || this.tailError === undefined) return undefined
@@ -244,7 +250,10 @@ export class Cursor implements PartitionReader {
     return this.fromCache(this.log, entries)
   }
 
-  /** Only compaction and the copy of a restored segment put holes in the cache. */
+  /**
+   * Checks the entries of a cached read. Only sealed and compacted segments are searched for holes,
+   * because only compaction and the copy of a restored segment put holes in the cache.
+   */
   private fromCache(log: SegmentLog, entries: readonly Entry[]): readonly Entry[] {
     const { key, sealed, highWatermark } = log
     const last = entries[entries.length - 1] as Entry
@@ -299,7 +308,10 @@ export class Cursor implements PartitionReader {
     return this.account.turn !== undefined && isCatchingUp(this.offset, this.logEnd())
   }
 
-  /** As with the read budget, the promise never settles if the read is cancelled while it waits. */
+  /**
+   * Runs a read, after a wait for the background budget if the reader is catching up. The promise
+   * never settles if the read is cancelled during that wait.
+   */
   private async paced(read: () => Promise<readonly Entry[]>): Promise<readonly Entry[]> {
     if (!isCatchingUp(this.offset, this.logEnd())) return await read()
     const { account, cancellations } = this

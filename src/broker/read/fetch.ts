@@ -46,7 +46,10 @@ export interface FetchLimits {
    * instead of returning them.
    */
   readonly skipsGaps?: boolean
-  /** Each partition comes first in some fetches, so the later ones may be skipped in this one. */
+  /**
+   * Whether the order of the partitions rotates between fetches. The later ones may then be skipped
+   * in this fetch without starving.
+   */
   readonly isRotated?: boolean
   /** Grows to cover the result. The caller releases it once the response is queued. */
   readonly memory?: Charge | undefined
@@ -74,7 +77,10 @@ interface PartRead {
 }
 
 const NO_ENTRIES: readonly Entry[] = []
-/** Fewer bytes are simply read again at each wake-up. */
+/**
+ * A waiting fetch that has read this many bytes remembers their size, and reads only the new
+ * records when it wakes. Below that, it reads everything again.
+ */
 const COUNTED_BYTES_MIN = 64 * 1024
 /** The reads that one fetch spends on looking for a record after a gap. */
 const GAP_READS_MAX = 64
@@ -121,7 +127,10 @@ export class Fetch implements Watcher {
     else void this.run()
   }
 
-  /** The results follow the order of the parts, and lack those that were added after the last read. */
+  /**
+   * Adds a partition to a running fetch. The results follow the order of the parts, and omit the
+   * parts that were added after the last read.
+   */
   add(part: FetchPart): void {
     this.added.push(part)
     this.wake()
@@ -153,7 +162,8 @@ export class Fetch implements Watcher {
     this.running = true
     do {
       this.release()
-      // The caller of `wake` may be in the middle of a commit, which may wake other parts too.
+      // The read is deferred, because the caller of `wake` may be in the middle of a commit that
+      // wakes other parts too.
       await Promise.resolve()
       if (this.completed) return
       this.rerun = false
@@ -316,7 +326,7 @@ export class Fetch implements Watcher {
     return { partitions, sizes, blocked }
   }
 
-  /** For the next `count` offloaded parts. Returns the index after the last of them. */
+  /** Starts to load the next `count` offloaded parts. Returns the index after the last of them. */
   private prefetch(from: number, count: number, bytesLeft: number): number {
     let at = from
     for (let started = 0; started < count && bytesLeft > 0 && at < this.parts.length; at++) {
@@ -351,7 +361,8 @@ export class Fetch implements Watcher {
     for (let reads = 0; this.wantsMore(partition, otherBytes, offset); reads++) {
       const bytesRead = bytesOf(partition.entries)
       const needsRecord = mayLackRecords(partition.entries, offset)
-      // Aborted transactions can be of any length. These clients continue after a gap.
+      // An aborted transaction can be of any length, so the search for a record is limited. Clients
+      // without `skipsGaps` advance past a gap by themselves.
       if (needsRecord && reads >= GAP_READS_MAX && this.limits.skipsGaps !== true) {
         blocked = true
         break
@@ -373,7 +384,10 @@ export class Fetch implements Watcher {
     return { partition, isCut, blocked }
   }
 
-  /** With `hasEnough`, it does not wait for the background budget, which would hold the memory. */
+  /**
+   * With `hasEnough`, a partition that would wait for the background budget is left unread, because
+   * the fetch would hold its memory during the wait.
+   */
   private async readPartition(
     cursor: PartitionReader | EastGuardError,
     maxBytes: number,
@@ -423,7 +437,10 @@ export class Fetch implements Watcher {
   }
 }
 
-/** Records may have been committed since `knownEnd` was read. */
+/**
+ * The high watermark is raised to the end of the entries, because records may have been committed
+ * since `knownEnd` was read.
+ */
 function withEntries(
   { logStart }: PartitionReader,
   knownEnd: number,

@@ -28,7 +28,7 @@ export interface ReadAccount {
   closed: boolean
   /** Set while the client's next catch-up read has to wait. See catch-up.ts. */
   turn: Promise<void> | undefined
-  /** When that wait ends at the latest. */
+  /** The monotonic time at which the wait for `turn` ends at the latest. */
   dueMs: number
 }
 

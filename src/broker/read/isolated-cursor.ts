@@ -20,7 +20,10 @@ type Entries = readonly Entry[]
 export class IsolatedCursor extends Cursor {
   override readonly isolation: Isolation
   private readonly outcomes: OutcomeSource
-  /** Where the last read met an open transaction. Only needed without the range state. */
+  /**
+   * The offset at which the last read met an open transaction. It stands in for the last stable
+   * offset if this broker lacks the range state.
+   */
   private blockedAt = Infinity
 
   constructor(
@@ -84,7 +87,8 @@ export class IsolatedCursor extends Cursor {
   private hideAborted(entries: Entries, outcomes: Outcomes): Entries {
     const visible = committedEntries(entries, outcomes, hiddenEntry)
     if (visible.length > 0) return visible
-    // A replica of the open segment can wait for the transaction's end.
+    // The reader is redirected, because only a replica of the open segment can wait for the
+    // transaction to end.
     this.blockedAt = this.offset
     throw this.redirectToReplicas(this.openSegment())
   }

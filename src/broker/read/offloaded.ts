@@ -5,8 +5,9 @@ import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 
 /**
- * Its reads have a memory budget of their own. They reject with DAMAGED, with NOT_READY and
- * `detail.isOffloaded` while the store does not answer, or with NOT_REPLICA if the segment is gone.
+ * A segment in the object store. Its reads have a memory budget of their own. They reject with
+ * DAMAGED, with NOT_READY and `detail.isOffloaded` while the store does not answer, or with
+ * NOT_REPLICA if the segment is gone.
  */
 export interface OffloadedSegment extends Pick<SegmentLog, 'read' | 'readByTime'> {
   readonly isOffloaded: true

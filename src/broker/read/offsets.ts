@@ -10,7 +10,10 @@ import { endOf } from './committed.ts'
 import type { Cursor } from './cursor.ts'
 import type { FoundOffset, TimeSearch } from './time-search.ts'
 
-/** The time index is of no use after a marker that matches. Beyond this, a request accepts markers. */
+/**
+ * If the time index finds a transaction marker, the search must read on sequentially to find a
+ * record. After reading this many bytes in that way, a request accepts a marker as its result.
+ */
 const BYTES_AFTER_MARKERS_MAX = 64 * 1024 * 1024
 const READ_BYTES_MAX = 64 * 1024
 
@@ -47,7 +50,8 @@ export async function offsetByTime(
   // Read the high watermark first: the search may miss records committed while it runs.
   await cursor.refreshEnd()
   const known = await cursor.highWatermark()
-  // Also read first: a later redirect could name a segment beyond those searched.
+  // `tailError` is also read before the search, because a later redirect could name a segment
+  // beyond those searched.
   const { tailError } = cursor
   const segments = segmentsOf(cursor.runtime.topic, cursor.partition)
   if (segments.every(({ segment }) => segment.segment < fromSegment)) {
@@ -81,7 +85,10 @@ export async function offsetByTime(
   return { offset: known, timestamp: -1 }
 }
 
-/** Compaction may have combined the segment with earlier ones since the search reached it. */
+/**
+ * The segment at which a search resumes. Compaction may have combined `fromSegment` with earlier
+ * segments since the search reached it.
+ */
 function resumeSegment(segments: readonly SegmentOfPartition[], fromSegment: number): number {
   const covering = segments.findLast(({ segment }) => segment.segment <= fromSegment)?.segment
   return covering?.generation === undefined ? fromSegment : covering.segment
@@ -99,7 +106,8 @@ async function firstInSegment(
   for (let entries: readonly Entry[] = first === undefined ? [] : [first]; entries.length > 0; ) {
     for (const { batch } of entries) {
       if (readBytes > 1) search.bytesAfterMarkers += batch.length
-      // A marker has the broker's time, which can be far ahead of the records around it.
+      // Markers are skipped, because they carry the broker's time, which can be far ahead of the
+      // records around them.
       if (isMarker(batch) && search.bytesAfterMarkers < BYTES_AFTER_MARKERS_MAX) {
         readBytes = Math.min(2 * readBytes + 4096, READ_BYTES_MAX)
         continue

@@ -4,7 +4,7 @@
 import type { Entry } from '../../model/segment/entry.ts'
 import type { Charge } from '../memory/pool.ts'
 
-/** An entry object and the views of its batch. */
+/** The estimated memory of an entry object and of the views of its batch. */
 const ENTRY_OVERHEAD_BYTES = 256
 /** The size of a read when memory is scarce. */
 const SCARCE_READ_BYTES = 1024 * 1024

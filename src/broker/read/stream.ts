@@ -31,7 +31,7 @@ export interface KeySpan {
 export interface StreamSink {
   /** While true, the stream is paused. Call `resume` afterwards. */
   readonly isBlocked: boolean
-  /** Covers the entries until `push` returns. */
+  /** The memory charge that covers the entries until `push` returns. */
   readonly memory: Charge
   /** Delivers zero or more batches of the partition at `index`. */
   push(

@@ -20,9 +20,12 @@ export interface FoundOffset {
   readonly offset: number
   /** The record's timestamp for a lookup by time; otherwise -1. */
   readonly timestamp: number
-  /** For the latest offset, if transaction markers precede it: the first of them. Lag counts up to here. */
+  /**
+   * Set for the latest offset if transaction markers directly precede it. It is the offset of the
+   * first of those markers, and consumer lag counts up to it.
+   */
   readonly recordsEnd?: number
-  /** For the latest offset, if an open transaction keeps it below the high watermark. */
+  /** Set for the latest offset if an open transaction keeps that offset below the high watermark. */
   readonly highWatermark?: number
 }
 

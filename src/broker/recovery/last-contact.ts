@@ -30,7 +30,10 @@ export class LastContact {
     if (contact !== undefined && !scope.stopped) await scope.track(this.write(contact))
   }
 
-  /** Undefined if a shard does not answer, or if there is no other broker to lose. */
+  /**
+   * Passes a read barrier on every shard, and returns the time and the applied positions. Returns
+   * undefined if a shard does not answer, or if there is no other broker to lose.
+   */
   private async confirm(): Promise<Contact | undefined> {
     const { options, metadata, shards, wallClocks } = this.deps
     if (options.others().length === 0) return undefined
@@ -56,7 +59,10 @@ export class LastContact {
     }
   }
 
-  /** Without the file, a recovery names an earlier time, so damage to it does no harm. */
+  /**
+   * A damaged file counts as missing. That is safe, because a recovery then reports an earlier time
+   * since which changes may be lost.
+   */
   private async read(): Promise<Contact | undefined> {
     try {
       const bytes = await readChecked(this.deps.disk, PATH)

@@ -29,7 +29,10 @@ import { SURVIVOR_CALL_MS } from './timings.ts'
 
 const KEYS_PER_CALL = 10_000
 const CONCURRENT_PROPOSALS = 32
-/** They copy a restarted shard at once, before the rebalancer has planned its members. */
+/**
+ * This many survivors start as learners of a restarted shard, so that they copy it before the
+ * rebalancer has planned its members.
+ */
 const FIRST_LEARNERS = 2
 
 export class Recovery {
@@ -68,7 +71,8 @@ export class Recovery {
   resumeCollection(): Promise<void> {
     const { metadata, calls, ports } = this.deps
     return this.runs.run(async () => {
-      // Fails while a recovery is unfinished.
+      // The read barrier fails while a recovery is unfinished, so collection cannot resume too
+      // early.
       await metadata.readBarrierOnAll()
       await this.propose({ kind: 'ResumeCollection' })
       const brokers = await this.brokers()
@@ -101,7 +105,8 @@ export class Recovery {
           state === 'alive' && cluster?.recovery?.banned.includes(nodeId) !== true,
       )
     const running = [options.nodeId, ...peers.map(({ nodeId }) => nodeId)]
-    // A survivor registers again if the recovery has undone that.
+    // The recovery may have lost a survivor's registration. That broker registers again, so the
+    // error is retriable.
     const unregistered = running.find((node) => !nodes.has(node))
     if (unregistered !== undefined)
       throw new EastGuardError('NOT_READY', `broker ${unregistered} has not registered yet`)
@@ -123,7 +128,8 @@ export class Recovery {
       preview.named.map(({ nodeId }) => nodeId),
     )
     const plan = await planRecovery(this.deps, census, 'final')
-    // A broker that restarted after its survey has supplied less than it reported.
+    // A survivor that restarted after its survey may have supplied less data than it reported, so
+    // every survivor must still know this run.
     for (const node of census.survivors) {
       if (
         census.surveys.get(node)?.run !== run ||

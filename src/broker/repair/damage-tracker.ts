@@ -49,7 +49,8 @@ export class DamageTracker {
       log.error('the scrub found a damaged segment', { topic, ...key, damage })
       this.refresher.start()
     }
-    // The only copy stays in service: its other records are still readable.
+    // A copy is marked as damaged only if another replica exists. A sole copy stays in service,
+    // because its other records are still readable.
     if (this.hasOtherReplicas(key)) {
       store.find(key)?.verifier.markDamaged()
       this.context.damaged(key)
@@ -66,7 +67,10 @@ export class DamageTracker {
     return this.damageOf(key) === undefined && this.missingEntries(key) === 0
   }
 
-  /** A replica may trail a segment that was only just sealed; that is not a problem. */
+  /**
+   * Describes the entries that the copy lacks. They are not reported until the segment has a
+   * digest, because a replica may trail a segment that was only just sealed.
+   */
   private problemOf(key: SegmentKey): string | undefined {
     const missing = this.missingEntries(key)
     const settling = this.assigned(key)?.digest === '' && this.hasOtherReplicas(key)

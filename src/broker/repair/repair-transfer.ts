@@ -26,7 +26,10 @@ type ServerDeps = Pick<RangeContext, 'budget' | 'metadata' | 'store'>
 const PART_BYTES = 256 * 1024
 /** Maximum number of concurrent requests per peer. */
 const FETCHES_MAX = 16
-/** Shared, because a returning broker may ask for thousands of segments before it is connected. */
+/**
+ * One error object serves all requests, because a returning broker may ask for thousands of
+ * segments before it is connected.
+ */
 const UNREACHABLE = notReady('the source broker cannot be reached')
 const NO_FRAMES: readonly Uint8Array[] = []
 
@@ -91,9 +94,11 @@ export class RepairServer {
     if (log.damage !== undefined) throw new EastGuardError('DAMAGED', log.damage)
     if (!this.replacements.offerTo(peer, key))
       throw notReady('the source broker is replacing its own copy of the segment')
-    // Not from the cache: the requester may discard its own copy because this one is readable.
+    // The scan bypasses the cache, because the requester may discard its own copy once this one has
+    // proved readable.
     for await (const entries of log.verifier.scan(from)) if (!take(entries)) break
-    // Consumers may be waiting for the few entries that a replica lacks after a fail-over.
+    // A small response does not wait for the budget, because consumers may be waiting for the few
+    // entries that a replica lacks after a fail-over.
     await budget.spend(
       'repair_source',
       entriesBytes(found),

@@ -19,7 +19,10 @@ type ScrubDeps = Pick<RangeContext, 'budget' | 'clock' | 'log' | 'metadata' | 'n
 const FINDINGS_MAX = 100
 const PROBLEM_LENGTH_MAX = 1000
 const TOPICS_PER_TURN = 100
-/** After this many unchecked uploads in a row, the others are not tried. Each may take a time-out. */
+/**
+ * After the object store has failed for this many uploads in a row, the remaining ones are reported
+ * as unchecked, because each attempt could last until its time-out.
+ */
 const STORE_FAILURES_MAX = 3
 
 export interface UploadToScrub {
@@ -57,7 +60,10 @@ interface Finding extends Target {
 export interface ScrubOrder {
   /** Segments that were written after this wall time come first. Nothing may have read them yet. */
   readonly newSinceMs: number
-  /** The new ones and the others each start at this fraction of their number, and wrap around. */
+  /**
+   * Where the pass starts in the list of new segments and in the list of the others, as a fraction
+   * of the list's length. It wraps around at the end of each list.
+   */
   readonly startAt: number
 }
 
@@ -75,7 +81,10 @@ function inScrubOrder(
   ]
 }
 
-/** When the segment's successor was opened, which for the last of a range is in a child range. */
+/**
+ * When the segment's successor was opened. The successor of a range's last segment is in a child
+ * range.
+ */
 function endedAtMsOf(topic: Topic, { segments, children }: Range, at: number): number {
   const [child] = children
   const next =

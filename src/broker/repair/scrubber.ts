@@ -66,7 +66,8 @@ export class Scrubber {
     let lastPassMs: number | undefined
     const task = new PeriodicTask(scope, { intervalMs }, () => {
       const nowMs = context.clock.wall()
-      // The position is not stored. A random start keeps restarts from starving the same segments.
+      // The progress of a pass is not stored. It starts at a random position, so that frequent
+      // restarts do not always leave the same segments unchecked.
       startAt ??= fraction()
       const order = { newSinceMs: lastPassMs ?? nowMs - intervalMs, startAt }
       lastPassMs = nowMs

@@ -33,12 +33,21 @@ type RepairerDeps = Pick<
 >
 
 const COPIES_MAX = 2
-/** Concurrent copies share their frames and WAL syncs. A source serves 16 requests at a time. */
+/**
+ * Many tiny segments are copied at once, so that they share frames and WAL syncs. The number stays
+ * below the 16 requests that a source serves per peer.
+ */
 const TINY_COPIES_MAX = 12
 const CHUNK_BYTES = 4 * 1024 * 1024
-/** Bounds the memory of copies that turn out to have large entries. */
+/**
+ * The fetch size for a tiny copy. It bounds the memory if the segment turns out to have large
+ * entries.
+ */
 const TINY_CHUNK_BYTES = 4 * TINY_SEGMENT_BYTES_MAX
-/** The entries of one WAL sync while the budget yields. Clients' entries share that sync. */
+/**
+ * While clients are being delayed, a repair writes at most this much per WAL sync, because the
+ * clients' entries wait for the same sync.
+ */
 const YIELDING_INSTALL_BYTES = 512 * 1024
 
 /** Jobs that wait for one of a limited number of slots. */
@@ -146,7 +155,7 @@ export class SegmentRepairer {
       if (!seals.has(key)) seals.seal(key, log, endEntry)
       return
     }
-    // An output that was recovered before its compaction committed has no high watermark yet.
+    // A compacted segment that was recovered before its job committed has no high watermark yet.
     if (segment.generation !== undefined && isComplete(log, endEntry)) log?.advance(endEntry)
     if (isComplete(log, endEntry) || this.sources(segment).length === 0) return
     const text = keyText(key)
@@ -274,7 +283,8 @@ export class SegmentRepairer {
       this.copied += step.length
       job.copied += step.length
       job.sources.add(source)
-      // Consumers may be waiting for the few entries that a replica lacks after a fail-over.
+      // A small repair does not wait for the budget, because consumers may be waiting for the few
+      // entries that a replica lacks after a fail-over.
       const bytes = entriesBytes(step)
       const isSmall = job.queue === this.tiny && bytes <= TINY_SEGMENT_BYTES_MAX
       await budget.spend('repair', bytes, isSmall ? 0 : Infinity)
@@ -438,7 +448,8 @@ function isTinyCopy(
 ): boolean {
   if (log !== undefined && isLost(log, endEntry)) return false
   if (bytes !== undefined) return bytes - (log?.bytes ?? 0) <= TINY_SEGMENT_BYTES_MAX
-  // The size of an unsettled segment is unknown, but a replica rarely lacks more than a few entries.
+  // The metadata has no size for a segment that is not verified yet, so each missing entry is
+  // assumed to have the maximum size. A replica rarely lacks more than a few.
   return (endEntry - (log?.end ?? 0)) * entryBytesMax <= CHUNK_BYTES
 }
 
@@ -447,7 +458,10 @@ function isLost(log: SegmentLog, end: number): boolean {
   return log.damage !== undefined || isPastForcedEnd(log, end)
 }
 
-/** A fault in the file counts even while the cache or an open handle can still serve the entries. */
+/**
+ * Whether a damaged copy may be intact up to `end`. A fault in the file counts even while the cache
+ * or an open handle can still serve the entries.
+ */
 async function mayBeWhole(log: SegmentLog, end: number, throttle: Throttle): Promise<boolean> {
   if (isPastForcedEnd(log, end) || log.durableEnd < end) return false
   if (log.verifier.fault === undefined) await log.verifier.verify(throttle)

@@ -20,8 +20,8 @@ export const REPAIR_RETRY_MS_MAX = 30_000
  */
 export const REPAIRS_STALLED_MS: number = 2 * REPAIR_RETRY_MS_MAX
 /**
- * A check of segment files on a slow disk delays a description no longer than this, and continues
- * afterwards.
+ * A request to describe a topic waits at most this long for the check of its segment files. On a
+ * slow disk, the check continues afterwards.
  */
 export const FILE_CHECK_WAIT_MS_MAX = 250
 

@@ -16,11 +16,14 @@ import {
   type StreamRegistry,
 } from './replication-sender.ts'
 
-/** Long enough for the next append of a steady producer to carry the update. */
+/**
+ * A high watermark update waits this long, so that the next append of a steady producer can carry
+ * it.
+ */
 const WATERMARK_DELAY_MS = 9
 /** Heartbeats sent per `hwStaleMs`. */
 const HEARTBEATS_PER_STALE_PERIOD = 4
-/** A scan of this many streams costs too little to be worth skipping. */
+/** With at most this many streams, checking each one's lease is cheap, so no heartbeat is skipped. */
 const SCAN_FREE_STREAMS = 500
 /** Maximum number of high watermarks in one message. */
 const WATERMARKS_PER_MESSAGE_MAX = 4096
@@ -156,8 +159,9 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
   }
 
   /**
-   * Sends heartbeats. Streams without a lease are left out, as another broker may lead them. That
-   * takes a scan, and under load a lease is often missing for a moment, so every other one is skipped.
+   * Sends heartbeats. Streams without a lease are left out, as another broker may lead them.
+   * Finding them takes a scan of all streams, and under load a lease is often missing for a moment.
+   * With many streams, every second heartbeat that would need the scan is therefore skipped.
    */
   private sendHeartbeats(): void {
     const allLeased = this.hasAllLeases()

@@ -175,8 +175,8 @@ class IncomingPeer implements LeaderConnection {
   }
 
   private refuse(channel: number, entryNumber: number, why: string): void {
-    // A parked entry may be rejected after the connection closed, and a restarted leader reuses
-    // channel numbers.
+    // An entry that waited for storage capacity may be rejected after its connection has closed. No
+    // refusal is sent then, because a restarted leader reuses channel numbers.
     if (this.closed) return
     this.end(channel)
     this.respond(() => ({ kind: 'refuse', channel, entryNumber, why }))

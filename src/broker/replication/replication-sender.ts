@@ -121,7 +121,10 @@ export class FollowerStream {
     return this.leader.replica.log?.end ?? 0
   }
 
-  /** Polled while any lease is missing, which keeps an idle leader's lease timestamp current. */
+  /**
+   * Whether the leader holds its lease. Heartbeats poll this while any lease is missing, which
+   * keeps an idle leader's lease timestamp current.
+   */
   get hasLease(): boolean {
     const { leader } = this
     return leader.unleasedForMs(this.channels.clock.monotonic()) === 0

@@ -20,7 +20,7 @@ import { JSON_NODE_ID, json } from '../rpc/json.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 
 const CHECK_MS = 1000
-/** Also the longest that a silent peer delays the start. */
+/** The time-out of an exchange, and so the longest that a silent peer delays this broker's start. */
 const CALL_MS = 2000
 
 export interface AdvertisedListener extends Address {

@@ -36,7 +36,10 @@ interface Dependencies extends Uses<'options' | 'ports' | 'metadata' | 'runtimes
 export class LocalPartitions {
   private readonly deps: Dependencies
   private readonly admission: Admission
-  /** Apart from other reads, because a seek by time keeps its batch while it waits to decompress it. */
+  /**
+   * Seeks by time have their own read budget, because a seek holds its batch while it waits to
+   * decompress it, which would delay other reads.
+   */
   readonly seeks: FileReads
 
   constructor(deps: Dependencies) {
@@ -123,7 +126,10 @@ export class LocalPartitions {
     return new TimeSearch(this.deps.ports, this.deps.memory.decompression)
   }
 
-  /** See OffsetQuery in api/records.ts. `client` is an account with `seeks`. Rejects with an EastGuardError. */
+  /**
+   * See OffsetQuery in api/records.ts. `client` must be an account of the `seeks` budget. Rejects
+   * with an EastGuardError.
+   */
   async findOffset(
     topicId: TopicId,
     partition: number,

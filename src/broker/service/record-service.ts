@@ -92,7 +92,8 @@ function countBatch(
   { routing }: RequestContext,
   { topicIdBytes, topicIdAt, partition, batch, continuesRequest = false }: ProduceRequest,
 ): void {
-  // A client whose batches are always forwarded keeps to its broker, whichever one leads.
+  // A batch that is always forwarded is not attributed to its range, because its client would stay
+  // on this broker even if the leadership moved.
   const runtime = routing === 'forward' ? undefined : runtimes.find(topicIdBytes, topicIdAt)
   work.onBatch(runtime, partition, batch.length, continuesRequest)
 }
@@ -138,7 +139,8 @@ function readCalls(
     },
     setReadState(context, state) {
       reads.setState(context.reads, state)
-      // A seek adds little to the unsent responses, so it goes on while they wait.
+      // Seeks are not paused while the client has unsent responses, because they add little to
+      // those.
       if (state === 'closed') partitions.seeks.setState(seekAccountOf(context), state)
       if (state === 'closed') connections.close(context.reads)
       if (context.routing !== undefined) budget.setState(accountOf(context), state)
@@ -217,7 +219,10 @@ function eachOnce<T>(
   )
 }
 
-/** Gives each caller an account with a further budget. */
+/**
+ * Returns a function that gives each caller a second read account, for use with a separate
+ * FileReads budget.
+ */
 function separateAccounts(): (context: RequestContext) => ReadAccount {
   const accounts = new WeakMap<ReadAccount, ReadAccount>()
   return ({ reads }) => {

@@ -12,11 +12,17 @@ import { COMMIT_HOLD_MS, EXPIRED_HOLD_MEMORY_MS } from './timings.ts'
 
 interface Hold {
   readonly partition: number
-  /** Any other leader of the partition would have opened a later segment. */
+  /**
+   * The partition's open segment when the hold began. It reveals a change of coordinator, because
+   * any other leader would have opened a later segment.
+   */
   readonly segment: number
-  /** Markers make it `unsettled`. Once it has been settled, that is final. */
+  /**
+   * Sending commit markers resets the phase to `unsettled`. If that happens after the hold has
+   * settled, it never settles again.
+   */
   phase: 'unsettled' | 'checking' | 'settled'
-  /** Undefined once commits may go on. */
+  /** The promise that new commits wait for. Undefined once they may go on. */
   blocking: Promise<void> | undefined
   unblock(): void
   timer: Timer

@@ -59,7 +59,10 @@ export interface CoordinatorDeps extends MarkerSenderDeps {
 /** The end of a transaction whose outcome is fixed. Neither promise rejects. */
 interface Ending {
   readonly serial: number
-  /** The markers are stored and `complete` is on its way, so a further record may follow it. */
+  /**
+   * Resolves when the markers are stored and the `complete` record is being appended, so that the
+   * next record of the transactional id may follow it.
+   */
   readonly marked: Promise<unknown>
   readonly completed: Promise<unknown>
 }
@@ -92,7 +95,8 @@ export class TransactionCoordinator {
       const message = `the transaction time-out is ${timeoutMs} ms; it must be from 1 to ${timeoutMsMax}`
       throw new EastGuardError('INVALID_TRANSACTION_TIMEOUT', message)
     }
-    // The first round may only abort the previous producer's transaction.
+    // Two rounds may be needed, because the first may do no more than abort the previous producer's
+    // transaction.
     for (let round = 0; round < 2; round++) {
       const state = await this.afterEnding(transactionalId)
       const version = state?.header.version ?? 0
@@ -151,7 +155,8 @@ export class TransactionCoordinator {
       const { marked } = this.finish(after)
       if (awaitsMarkers) await this.waitFor(marked)
     }
-    // A repeat of this request may have come first, with another spare producer id.
+    // A retry of this request may have been applied first, with another spare producer id. The
+    // answer then comes from the stored header.
     return producerOf(
       raisesEpoch && isSame(request, after.header.previous) ? after.header : expected,
     )
@@ -244,7 +249,10 @@ export class TransactionCoordinator {
     return waitAtMost(this.deps.clock, MARKERS_WAIT_MS, work)
   }
 
-  /** Appends the command if it changes `state`, and returns the header that it makes of `state`. */
+  /**
+   * Appends the command if it changes `state`. Returns the header that results from applying it to
+   * `state`.
+   */
   private async run(
     state: TransactionState | undefined,
     command: TransactionCommand,

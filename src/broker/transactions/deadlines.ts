@@ -34,9 +34,12 @@ interface Dependencies {
 
 interface LogPartition {
   isBusy: boolean
-  /** Monotonic. */
+  /** When idle transactional ids are next looked for, on the monotonic clock. */
   expiryCheckAtMs: number
-  /** When each open transaction was first seen here, by serial. Wall clocks may be wrong. */
+  /**
+   * When this broker first saw each open transaction, by serial. These monotonic times enforce the
+   * time-out even if a wall clock is wrong.
+   */
   seenAtMs: Map<number, number>
 }
 
@@ -44,7 +47,7 @@ export class TransactionDeadlines {
   private readonly deps: Dependencies
   private readonly led = new Map<number, LogPartition>()
   private livePeers = new Set<string>()
-  /** Monotonic. */
+  /** When a peer was last seen to fail or restart, on the monotonic clock. */
   private peerDownAtMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: Dependencies) {
@@ -75,7 +78,8 @@ export class TransactionDeadlines {
   private async check(partition: number): Promise<void> {
     const { clock, log } = this.deps.ports
     const { idExpiryMs } = this.deps
-    // After an outage, producers get this long to use their ids again.
+    // A new coordinator delays its first expiry check, so that producers can use their ids again
+    // after an outage.
     const expiryCheckAtMs = clock.monotonic() + Math.min(ID_EXPIRY_CHECK_MS_MAX, idExpiryMs)
     const led = getOrAdd(this.led, partition, () => ({
       isBusy: false,
@@ -115,7 +119,8 @@ export class TransactionDeadlines {
       else if (Math.max(earliestMs - startedAtMs, nowMs - seenAt(state)) >= timeoutMs + graceMs)
         overdue.push(state.header)
     }
-    // The commit of an overdue transaction may be waiting for a backup.
+    // Nothing is aborted while a backup holds back commits, because an overdue transaction may be
+    // waiting to commit.
     if (coordinator.holds.isHeld(partition)) return
     await forEachConcurrently(overdue, CONCURRENT_RECORDS, async (header) => {
       const { transactionalId, serial, timeoutMs } = header

@@ -179,7 +179,8 @@ export class Transactions {
     const { coordinators } = this
     const { systemTopics, runtimes, router, offsets } = this.deps
     return {
-      // Authorisation calls this before `init` and `end`, so it must hide a move as they do.
+      // Authorisation calls this before `init` and `end`, so it must retry during a change of
+      // coordinator as they do.
       describe: (context, transactionalId) =>
         this.retrying(context, () => coordinators.describe({ transactionalId })),
       list: (_context, query) => coordinators.list(query),
@@ -204,7 +205,10 @@ export class Transactions {
     }
   }
 
-  /** A partition that does not exist would never store its marker. */
+  /**
+   * Refuses system topics and unknown partitions. A transaction with an unknown partition could
+   * never store all its markers.
+   */
   private async checkPartitions(partitions: readonly TopicPartition[]): Promise<void> {
     for (const { name } of (await this.deps.offsets.checkPartitions(partitions)).values()) {
       if (isSystemTopic(name))

@@ -56,7 +56,7 @@ const COMMANDS = {
   put: s.variant(9, { group: s.text, offsets: groupPartitionList(OFFSET_COMMIT) }),
   /** Adds the offsets that the group lacks, and leaves its members alone. Needs feature level 3. */
   restore: s.variant(10, RESET_REQUEST),
-  /** The rest need feature level 4. */
+  /** This command and the following ones need feature level 4. */
   commitProgress: s.variant(11, PROGRESS_COMMIT),
   restoreProgress: s.variant(12, RESTORED_GROUP),
   request: s.variant(13, NEW_RECORD_REQUEST),

@@ -76,7 +76,10 @@ interface Totals {
   hash: number
 }
 
-/** The bytes that pending offsets will add to their group, and that they take until then. */
+/**
+ * The space to reserve for pending offsets. `group` is what they will add to their group at the
+ * commit, and `partition` is what they occupy in the offsets partition until then.
+ */
 interface Room {
   readonly group: number
   readonly partition: number
@@ -88,7 +91,10 @@ interface Group extends GroupState, Totals {
 }
 
 export class OffsetStore implements StateSection {
-  /** The size without the groups' users, to which the limits apply. */
+  /**
+   * The encoded size of the groups, to which the size limits apply. It excludes the names of their
+   * users.
+   */
   private bytes = 4
   /** How many positions have a leader epoch. */
   private leaderEpochs = 0
@@ -152,7 +158,8 @@ export class OffsetStore implements StateSection {
       } else {
         this.update(change, timeMs, userOf(record))
         this.updateProgress(command, change)
-        // As in Kafka, the later record wins.
+        // As in Kafka, the later record wins, so this one overrides the offsets that open
+        // transactions wrote earlier.
         if (rewind) this.pending.discard(command.group, serial, change.put ?? change.remove ?? [])
       }
       this.countShare(command.group)
@@ -171,7 +178,10 @@ export class OffsetStore implements StateSection {
     else this.progress.addRequest(command, positionOf(group, command).offset, serial)
   }
 
-  /** Follows `update`. Only a claim sets a position and leaves its progress as it is. */
+  /**
+   * Stores or discards the progress of the partitions that the command has changed. Call it after
+   * `update`. A claim is the only command that sets a position and keeps its progress.
+   */
   private updateProgress(command: GroupCommand, { header, put = [], remove }: Change): void {
     const { group, kind } = header
     if (kind !== 'native') return this.progress.discard(group)
@@ -183,12 +193,16 @@ export class OffsetStore implements StateSection {
       if (offsets.get(positionKey(next)) !== next.offset) continue
       const bytes = next.offset < 0 ? undefined : command.progress[i]
       const isAccepted = this.progress.put(group, next, bytes ?? EMPTY, partitions)
-      // Older progress only repeats records, unless the owner has gone back to records before it.
+      // If the new progress is refused, the old one stays, which at worst repeats records. After a
+      // rewind it could skip records, so it is discarded.
       if (!isAccepted && 'rewind' in command && command.rewind) this.progress.discard(group, [next])
     }
   }
 
-  /** Reserves the room for the offsets now, because the marker cannot be refused. */
+  /**
+   * Keeps a transaction's offsets as pending. Their space is reserved now, because the commit
+   * marker cannot be refused.
+   */
   private stage(
     header: StoredGroup,
     offsets: readonly PendingOffset[],

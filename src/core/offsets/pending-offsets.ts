@@ -25,7 +25,10 @@ export type PendingOffset = s.ValueOf<typeof PENDING>
 type Offsets = Map<string, PendingOffset>
 
 export class PendingOffsets {
-  /** More than the offsets will add to their groups. */
+  /**
+   * The encoded size of the pending offsets. It exceeds what they will add to their groups at the
+   * commit.
+   */
   bytes = 0
   hash = 0
   /** By group, then by producer id, then by `positionKey`. */
@@ -69,7 +72,10 @@ export class PendingOffsets {
     return taken
   }
 
-  /** Discards the offsets that a record with this serial overwrites. Default: all of the group. */
+  /**
+   * Discards the pending offsets that a record with this serial overwrites. Without `partitions`,
+   * it does so in all partitions of the group.
+   */
   discard(group: string, serial: number, partitions?: readonly TopicPartition[]): void {
     for (const offsets of Array.from(this.byGroup.get(group)?.values() ?? [])) {
       const found = partitions?.flatMap((each) => offsets.get(positionKey(each)) ?? [])

@@ -1,6 +1,7 @@
-// The progress of `run` and the operators' requests in one offsets partition. They have a budget of
-// their own, so they never take the room of offsets. Within it, error texts and requests have
-// separate limits: texts must not displace keys, and a full group is the one that needs requests.
+// The progress that consumers store through the SDK's `run`, and the operators' requests for waiting
+// records, in one offsets partition. They have their own size budget, so they never take the room of
+// offsets. Error texts and requests have separate limits within it, so that texts cannot displace
+// progress, and an operator can still send requests to a group whose progress is at its limit.
 //
 //   u32 groups, then each: text name, list { topic id, u32 partition, progress, list request }
 
@@ -94,7 +95,7 @@ export class ProgressTable {
     return this.byGroup.size === 0
   }
 
-  /** An upper bound. */
+  /** An upper bound on the size of the encoded table. */
   get encodedBytes(): number {
     const { bytes, errorBytes, requests } = this.total
     return this.isEmpty ? 0 : 4 + bytes + errorBytes + requests * REQUEST_BYTES
@@ -147,7 +148,7 @@ export class ProgressTable {
     return true
   }
 
-  /** Default: all partitions of the group. */
+  /** Removes the progress of `partitions`, or by default of all partitions of the group. */
   discard(group: string, partitions?: readonly TopicPartition[]): void {
     const entries = this.byGroup.get(group)?.entries
     if (entries === undefined) return
@@ -155,8 +156,9 @@ export class ProgressTable {
   }
 
   /**
-   * Throws the reason for a rejection. The id is at least `serial`, so an id that the owner has
-   * seen is not used again after the progress was discarded.
+   * Stores an operator's request for a waiting record, or throws the reason for its rejection. The
+   * request's id is at least `serial`, so an id that the partition's owner has seen is not used
+   * again after the progress was discarded.
    */
   addRequest(request: NewRecordRequest, committed: number, serial: number): void {
     const { group, partition, action, offset } = request
@@ -291,7 +293,7 @@ function errorBytesOf(entry: ProgressEntry | undefined): number {
   return entry === undefined ? 0 : entry.progress.length - entry.errorsAt
 }
 
-/** The name and the number of entries. */
+/** The encoded size of a group's name and of its entry count. */
 function nameBytes(group: string): number {
   return 2 + utf8(group).length + 4
 }

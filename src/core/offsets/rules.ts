@@ -31,7 +31,7 @@ export interface GroupState {
   readonly activeAtMs: number
 }
 
-/** The other commands change only the progress table. */
+/** The commands that change a group. The two that are left out change only the progress table. */
 export type GroupCommand = Exclude<OffsetCommand, { type: 'request' | 'discardProgress' }>
 
 export interface Change {

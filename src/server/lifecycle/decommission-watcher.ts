@@ -11,7 +11,10 @@ import { DECOMMISSION_LINGER_MS, DECOMMISSION_POLL_MS } from '../timings.ts'
 export interface RemovalOptions {
   readonly scope: Scope
   readonly log: Log
-  /** A further core can be removed alone, and its server then still needs the data directory. */
+  /**
+   * Whether this broker is a core of its server other than the first. Such a core can be removed
+   * alone, and its server then still needs the data directory.
+   */
   readonly isFurtherCore: boolean
   /** Whether the metadata marks this broker as removed. */
   removed(): boolean

@@ -213,7 +213,8 @@ function openStore(
     identity: dataDir.identity,
     catalog: {
       ...catalogOf(metadata.localTopics(), dataDir.nodeId),
-      // A restore stages range states before it creates the topic.
+      // Reserved topics count too, because a restore stages range states before it creates the
+      // topic.
       topicName: (topicId) =>
         (metadata.localTopics().get(topicId) ?? metadata.reservation({ topicId }))?.name,
       unavailable: {

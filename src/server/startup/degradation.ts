@@ -66,7 +66,8 @@ export function monitorFaults(
     scope,
     ports,
     nodeId: dataDir.nodeId,
-    // By then the broker has failed as a follower, and is about to lose its leases.
+    // After a sync has taken this long, the broker has failed as a follower and is about to lose
+    // its leases.
     hungMs: Math.max(leaseTtlMs, 2 * replicaAckTimeoutMs),
     degraded,
     logs: [walSyncs, journalSyncs],

@@ -156,7 +156,8 @@ async function gossipDiscovery(
     scope,
     log,
     dataDir,
-    // A server with only its own cores is alone, and those find it through their seed.
+    // Only peers on other servers are stored. A server that knows only its own cores counts as
+    // alone, and those cores find it through their seed.
     known: remote,
     onFailed: (error) => options.onFailed(error),
   })

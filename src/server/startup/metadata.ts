@@ -174,7 +174,8 @@ function linksOf(
     versions: options.settings.capabilities?.peerVersions,
     onWallClock(node, wallMs) {
       const server = discovery.serverOf(node)
-      // An unknown peer may be a core of this server, which has the same clock.
+      // The cores of this server share its clock, so their readings are ignored. An unknown peer
+      // may be one of them.
       const mayBeOwn = server === undefined ? own !== undefined : server === (own ?? nodeId)
       if (!mayBeOwn) wallClocks.onPeerClock(node, wallMs, server)
     },
@@ -182,7 +183,10 @@ function linksOf(
   })
 }
 
-/** No data directory records this boot, so a banned broker is refused as a stale copy, and stops. */
+/**
+ * The boot that is reported as a banned broker's latest. No data directory records it, so that
+ * broker is refused as a stale copy, and stops.
+ */
 const BANNED = { bootCount: Number.MAX_SAFE_INTEGER, id: '' }
 
 export function memoryOf(
@@ -299,7 +303,10 @@ async function storeBans({ recovery }: MetadataOptions, log: ShardedLog): Promis
   }
 }
 
-/** An empty broker has nothing to contribute, so it waits for the recovery like any new one. */
+/**
+ * Whether the broker starts in order to take part in a metadata recovery. One with a new data
+ * directory has nothing to contribute, so it waits like any new broker.
+ */
 export function isForRecovery({ settings, dataDir }: MetadataOptions): boolean {
   return settings.metadataRecovery === true && !dataDir.fresh
 }

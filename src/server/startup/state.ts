@@ -10,7 +10,10 @@ import type { FatalErrorHandler } from '../lifecycle/fatal-error-handler.ts'
 import type { ServerOptions } from '../types.ts'
 
 export interface Startup extends ServerOptions {
-  /** Gets `server` once the data directory is open. */
+  /**
+   * The `server` field is added once the data directory is open, because that holds the server's
+   * id.
+   */
   settings: ServerOptions['settings']
   readonly shutdown: Scope
   readonly fatal: FatalErrorHandler

@@ -7,10 +7,16 @@ import { walBytes } from '../../storage/datadir/wal-files.ts'
 import type { Startup } from './state.ts'
 
 const POLL_MS = 10_000
-/** Beyond `wal_files_max`: the file that exceeds the limit, and a spare. */
+/**
+ * The WAL needs room for two files beyond `wal_files_max`: the one that exceeds the limit, and a
+ * spare.
+ */
 const EXTRA_FILES = 2
 
-/** Call it before the log opens, while its files keep their names. */
+/**
+ * Call this before the log store opens, because it measures the WAL files, which an open store may
+ * rename.
+ */
 export async function watchWalDevice(
   { ports, settings, shutdown, place }: Startup,
   disk: Disk,

@@ -22,7 +22,10 @@ import {
 } from '../timings.ts'
 
 const HUNG = "a read of the issuer's JWKS, CA or token file does not return"
-/** Tokens can cause this many refreshes at once, and then one per interval. */
+/**
+ * Tokens that no known key verifies can cause a burst of this many refreshes, and then one per
+ * KEYS_DEMAND_INTERVAL_MS.
+ */
 const DEMAND_BURST = 5
 
 type RefreshCounters = Readonly<Record<'refreshes' | 'failures', Counter>>
@@ -140,7 +143,8 @@ export class IssuerKeys {
   }
 
   private async fetch(): Promise<string> {
-    // A read cannot be cancelled, and each one that hangs keeps a thread that the log needs.
+    // A file read cannot be cancelled, and each one that hangs occupies a thread that the log store
+    // needs. No second fetch therefore starts before the first has returned.
     if (this.isFetching) throw new Error(HUNG)
     const { clock } = this.ports
     const { signal } = this.stopping
@@ -154,7 +158,8 @@ export class IssuerKeys {
 
   private install(text: string): void {
     const keys = this.options.source.parse(text)
-    // An issuer that withdraws a key publishes another, so this is a fault and not a withdrawal.
+    // An issuer that withdraws a key publishes another. An empty key set is therefore treated as a
+    // failed refresh, and the known keys stay in use.
     if (keys.fingerprints.size === 0) throw new Error('the key set has no public signing key')
     const before = this.current.fingerprints
     const added = [...keys.fingerprints].filter((key) => !before.has(key)).length

@@ -13,15 +13,21 @@ import type { OidcOptions } from '../options.ts'
 import { KEYS_REFRESH_WAIT_MS, LATE_TOKEN_LIFETIME_MS } from '../timings.ts'
 import { IssuerKeys, keyMetrics } from './issuer-keys.ts'
 
-/** Signatures are checked on the thread pool that disk IO uses. */
+/** Few signatures are checked at once, because the checks share a thread pool with disk IO. */
 const CHECKS_AT_ONCE = 2
 const CHECKS_PENDING_MAX = 1000
-/** A limit for each issuer, so that a slow issuer does not hold up the tokens of known keys. */
+/**
+ * How many logins may wait for a refresh of one issuer's keys. They are counted apart from the
+ * pending checks, so that a slow issuer does not delay tokens whose keys are known.
+ */
 const REFRESH_WAITERS_MAX = 1000
 
 /** The validity of a session's JWT. */
 export interface JwtLease {
-  /** Past the token's expiry and the clock tolerance, or the issuer has removed its key. */
+  /**
+   * Whether the token has expired, allowing for the clock tolerance, or the issuer has removed its
+   * key.
+   */
   hasEnded(): boolean
   /** The time within which the client should renew the session. At least 1. */
   lifetimeMs(): number
@@ -139,7 +145,8 @@ export class JwtVerifier {
     if (name === undefined) return { fault: `the token lacks the claim '${userClaim}'` }
     if (!isUserClaim(name))
       return { fault: `the token's claim '${userClaim}' must be a text of ${CLAIM_FORM}` }
-    // Many issuers let users enter any address. Some write the flag as text.
+    // Many issuers let users enter any email address, so only a verified one may name a user. Some
+    // issuers write `email_verified` as a string.
     const { email_verified: isVerified, cnf } = claims
     if (userClaim === 'email' && isVerified !== true && isVerified !== 'true')
       return { fault: "the token's email address is not verified: 'email_verified' must be true" }
@@ -151,7 +158,8 @@ export class JwtVerifier {
     const lease: JwtLease = {
       hasEnded: () => clock.wall() >= endsAtMs || !keys.current.fingerprints.has(key),
       lifetimeMs() {
-        // Earlier than the end, because a renewal may wait behind the client's other requests.
+        // The client is asked to renew before the session ends, because the renewal may wait behind
+        // its other requests.
         const nowMs = clock.wall()
         const ms = Math.max(
           expiresAtMs - nowMs,

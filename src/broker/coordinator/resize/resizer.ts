@@ -53,7 +53,10 @@ interface Job {
   readonly request: ResizeRequest
   readonly moved: MovedChild | undefined
   readonly sinceMs: number
-  /** Undefined while other jobs have all turns. */
+  /**
+   * When the job first found fewer than RUNNING_MAX resizes running. Undefined while it is queued
+   * behind them.
+   */
   turnSinceMs?: number
   leaderWaitEndMs?: number
   /** The topic's policy asks for this split. */
@@ -198,7 +201,10 @@ export class Resizer {
     )
   }
 
-  /** A job that waits for a roll or a new leader holds no turn, and starts that wait again. */
+  /**
+   * Whether the job may start, because fewer than RUNNING_MAX resizes run. A job that waits for a
+   * roll or a new leader reserves no slot, and starts that wait again if others take all slots.
+   */
   private hasTurn(job: Job): boolean {
     const running = [...this.jobs.values()].filter(({ resize }) => resize !== undefined)
     if (running.length < RUNNING_MAX) return true

@@ -46,7 +46,10 @@ const NOT_APPLIED: ReadonlySet<ErrorCode> = new Set([
   'METADATA_UNAVAILABLE',
 ])
 
-/** These may leave the batch stored, or a later one accepted, so only a sequence makes a retry safe. */
+/**
+ * After one of these errors, the batch or a later one may have been stored, so only a batch with a
+ * sequence number can be retried safely.
+ */
 const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
   'NOT_LEADER',
   'CONNECTION_LOST',
@@ -59,11 +62,11 @@ const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
 interface QueuedBatch {
   readonly number: number
   readonly request: ProduceRequest
-  /** Those of the connection that it came from. */
+  /** The produce state of the connection that sent the batch. */
   readonly writes: TopicWrites
   /** On the monotonic clock. */
   readonly deadline: number
-  /** The request's batch, or a copy once the local log may hold that one. */
+  /** The request's batch. A retry uses a copy if the local log may still hold the original. */
   batch: Uint8Array
   /** This broker's latest term when the batch arrived. Pending while its metadata may be behind. */
   term: LeadershipTerm | undefined | 'pending'
@@ -87,10 +90,16 @@ export class PartitionQueue implements ProduceSink, Unanswered {
   /** Set if a sent batch must be sent again, once all others in flight are answered. */
   private resendReason: string | undefined
   private isWaiting = false
-  /** The other leader has answered the last call, but cannot append, as without a lease. */
+  /**
+   * Whether the remote leader answered the last call but could not append, for example for lack of
+   * a lease.
+   */
   private isLeaderWaiting = false
   private hasCurrentMetadata: boolean
-  /** Until then, an earlier batch may still reach a former leader and fill a gap in the sequence. */
+  /**
+   * Until this time, an earlier batch may still reach a former leader and fill a gap in the
+   * sequence numbers.
+   */
   private expectsEarlierUntilMs = 0
   /** The attempts that have failed since a batch was answered or the segment was opened. */
   private retries:
@@ -143,7 +152,10 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     return this.deps.clock.monotonic() < this.expectsEarlierUntilMs
   }
 
-  /** Otherwise no client can have been told that another broker leads the partition. */
+  /**
+   * Batches are forwarded only if the partition's leadership may have moved. Otherwise no client
+   * can have been told of a second leader.
+   */
   private get mayForward(): boolean {
     const { runtime, partition } = this.ref
     return mayHaveMoved(runtime.topic, runtime.openSegment(partition))
@@ -167,7 +179,8 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     const needsDrain = typeof term === 'object' && this.needsDrain(term, writes)
     const isRefused = writes.refused.has(this.ref.partition)
     if (this.appending > 0 && (isRefused || needsDrain || leader !== undefined)) return false
-    // The leader recognises only that many batches as duplicates.
+    // The leader recognises duplicates only among a producer's last PRODUCER_WINDOW batches, so no
+    // more may be in flight.
     if (this.appending >= PRODUCER_WINDOW && isSequenced(entry)) return false
     if (isRefused) this.failAll(RESEND_FIRST)
     else if (term === 'pending') this.waitFor(this.catchUp(entry))
@@ -177,7 +190,10 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     return true
   }
 
-  /** Fails the unsent batches that have timed out: their client may already have resent them. */
+  /**
+   * Returns the next batch to send. Batches that have timed out are failed instead, because their
+   * client may already have resent them.
+   */
   private nextEntry(): QueuedBatch | undefined {
     for (; this.unsent < this.nextNumber; this.unsent++) {
       const entry = this.entries.get(this.unsent)
@@ -263,7 +279,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     if (writes.connection.input.closeForResend()) writes.refused.add(this.ref.partition)
   }
 
-  // The local leader.
+  // Appending on the local leader.
 
   private append(entry: QueuedBatch): void {
     const { number, request, batch } = entry
@@ -330,7 +346,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     return request
   }
 
-  // Another leader.
+  // Forwarding to a remote leader.
 
   private async forward(leader: NodeId, first: QueuedBatch): Promise<void> {
     const sent = this.takeForCall(first)
@@ -388,7 +404,8 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     if (error?.code === 'NOT_LEADER') this.refuseLaterBatches(entry)
     const { sink, slot } = this.remove(entry)
     if (error !== undefined) return sink.refused(slot, error.code, error.message)
-    // The listener reads the time from the batch.
+    // The listener reads the log append time from its own batch, but the leader has set it only in
+    // the forwarded copy.
     if (this.ref.runtime.topic.policy.timestampType === 'log_append')
       setLogAppendTime(entry.batch, maxTimestamp)
     sink.produced(slot, baseOffset, logTimeMs)
@@ -406,7 +423,8 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     if (this.retries === undefined || this.retries.segment !== segment)
       this.retries = { count: 0, sinceMs: clock.monotonic(), segment }
     const retriedMs = clock.monotonic() - this.retries.sinceMs
-    // This broker may never learn of a move, or never reach the new leader.
+    // With a broken link, this broker may never learn of a move or reach the new leader, so it
+    // stops retrying.
     const isHopeless = this.deps.hasBrokenLink() && retriedMs >= FORWARD_RETRY_FOR_MS
     const isLate = this.isLate(oldest, retriedMs)
     // A client that has disconnected sends its unacknowledged batches again itself.
@@ -431,7 +449,10 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     )
   }
 
-  /** With `only`, spares the batches of the pool's other connections. */
+  /**
+   * Refuses the queued batches with NOT_LEADER. With `only`, it refuses just the batches of that
+   * connection.
+   */
   private failAll(reason: string, only?: TopicWrites): void {
     const message = `the leader of ${partitionName(this.ref)} did not take the batch: ${reason}`
     for (const entry of Array.from(this.entries.values())) {
@@ -443,7 +464,10 @@ export class PartitionQueue implements ProduceSink, Unanswered {
   }
 }
 
-/** Whether the broker has not applied the move to it yet, or has applied a later one. */
+/**
+ * Whether the called broker refused a batch because it does not know yet that it leads the
+ * partition, or knows of a later leader.
+ */
 function isRedirect(error: EastGuardError): boolean {
   if (NOT_APPLIED.has(error.code)) return true
   return error.code === 'NOT_LEADER' && redirectIn(error).segment !== SEGMENT_UNKNOWN
@@ -453,12 +477,18 @@ function isSequenced({ batch }: QueuedBatch): boolean {
   return producerId(batch) !== NO_PRODUCER
 }
 
-/** Only the oldest batch may start a producer, or it could overtake one that must be sent again. */
+/**
+ * Only the oldest batch may set the first sequence number of an unknown producer. A later one could
+ * overtake a batch that must be sent again.
+ */
 function allowsAnyFirstSequence({ wasOldest, request }: QueuedBatch): boolean {
   return wasOldest && request.sink.allowsAnyFirstSequence?.(request.slot) === true
 }
 
-/** For a failure other than a redirect, which any batch can follow. */
+/**
+ * Whether the batch may be sent again after a failure other than a redirect. After a redirect,
+ * every batch may.
+ */
 function mayRetry(queued: QueuedBatch, code: ErrorCode): boolean {
   const isAfterGap = code === 'OUT_OF_ORDER_SEQUENCE' || code === 'UNKNOWN_PRODUCER_ID'
   return isSequenced(queued) && (isAfterGap ? !queued.wasOldest : TRANSIENT.has(code))
@@ -466,7 +496,8 @@ function mayRetry(queued: QueuedBatch, code: ErrorCode): boolean {
 
 function mayShareCall(a: QueuedBatch, b: QueuedBatch): boolean {
   const [x, y] = [a.request.transaction, b.request.transaction]
-  // A call has the time-out of its first batch, which must not fail those of a more patient process.
+  // A call has the time-out of its first batch, so it must not include another connection's batch
+  // whose time-out is much longer.
   const isAsPatient = b.request.timeoutMs - a.request.timeoutMs <= FORWARD_ANSWER_MARGIN_MS
   return (
     (a.writes === b.writes || isAsPatient) &&

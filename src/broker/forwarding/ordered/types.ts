@@ -29,7 +29,7 @@ export interface OrderedDeps {
 export interface AwaitedDrain {
   /** On the monotonic clock. */
   readonly startedMs: number
-  /** The partition's move, by the metadata's wall clock. */
+  /** When the partition's leadership moved, as a wall time from the metadata. */
   readonly movedAtMs: number
 }
 
@@ -60,12 +60,18 @@ export interface TopicWrites<Queue = Unanswered> {
   readonly drainedEpochs: Map<number, number>
   /** The partitions whose batches are refused, because the client must resend earlier ones first. */
   readonly refused: Set<number>
-  /** For the partitions that a redirect has refused, when a drain first failed for that, or Infinity. */
+  /**
+   * The partitions for which this stopping broker has refused a batch with a redirect. The value is
+   * when that first made a drain fail, or Infinity until then.
+   */
   readonly redirectReportedMs: Map<number, number>
   lastWriteMs: number
-  /** The same, by partition. */
+  /** When the connection last wrote to each partition. */
   readonly writtenMs: Map<number, number>
-  /** Whether it has written to a partition that this broker has not led since it started. */
+  /**
+   * Whether the connection has written to a partition that this broker has not led since it
+   * started.
+   */
   hasWrittenWithoutTerm: boolean
 }
 
@@ -84,19 +90,19 @@ export interface ProducerConnection<Queue = Unanswered> {
   hasProduced: boolean
   /** Whether all its new batches are refused, because this broker is stopping. */
   isRedirected: boolean
-  /** Its batches in queues. */
+  /** How many of the connection's batches are in partition queues. */
   queuedCount: number
   isClosed: boolean
 }
 
 /** A consumer's change from a former leader of a partition to this broker. */
 export interface Handover {
-  /** That of this broker's term. */
+  /** The epoch of this broker's leadership term. */
   readonly epoch: number
   readonly offset: number
   /** When the consumer first asked for that offset or was last served, on the monotonic clock. */
   sinceMs: number
-  /** Whether that offset gets its records. */
+  /** Whether a fetch at `offset` is answered with records. */
   isServed: boolean
   /** How often the consumer has asked for the offset again after it got the records. */
   retries: number

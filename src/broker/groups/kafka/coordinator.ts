@@ -157,7 +157,8 @@ export class KafkaGroupCoordinator {
       if (loaded?.isOutdated(stored) === true) loaded.unload()
       return stored
     } catch (error) {
-      // Sessions must not run out while heartbeats cannot be served.
+      // Unloading the group stops its session timers, which must not expire while heartbeats cannot
+      // be served.
       this.loaded.get(group)?.unload()
       throw error
     }
@@ -190,7 +191,10 @@ export class KafkaGroupCoordinator {
     return loaded
   }
 
-  /** A user may load half of the groups that the others leave room for. */
+  /**
+   * Throws NOT_READY if no further group may be loaded. One user may take at most half of the
+   * capacity that the other users leave free.
+   */
   private checkRoom(user: string | undefined): void {
     const free = LOADED_GROUPS_MAX - this.loaded.size
     const held = user === undefined ? 0 : (this.loadedByUser.get(user) ?? 0)
@@ -209,7 +213,10 @@ export class KafkaGroupCoordinator {
     else this.loadedByUser.set(user, count)
   }
 
-  /** Kafka's responses have no room for the reason. Clients can repeat a refusal at will. */
+  /**
+   * Logs why a save failed, because Kafka's responses cannot carry the reason. The warnings are
+   * rate-limited, because a client can repeat a refused request at will.
+   */
   private onSaveFailed(group: string, err: unknown): void {
     const { log, clock } = this.ports
     const message = 'could not save a Kafka group'
@@ -271,7 +278,8 @@ export class KafkaGroupCoordinator {
       await lookups
       stored = await this.read(group)
     }
-    // No broker retries this code, which would apply the heartbeat after the later one.
+    // A forwarding broker does not retry STALE_EPOCH. A retry would apply this heartbeat after the
+    // later one.
     if (!isLatest())
       throw new EastGuardError('STALE_EPOCH', 'the member has sent a later heartbeat')
     this.resolver.checkConversion(request, stored, this.loaded.get(group), confirmed)
@@ -330,7 +338,11 @@ export class KafkaGroupCoordinator {
     }
   }
 
-  /** Another coordinator may renew sessions and raise epochs without a write to the group. */
+  /**
+   * Unloads the groups of the partitions whose leader has changed. Their loaded state may become
+   * outdated, because another coordinator can renew sessions and raise epochs without saving the
+   * group.
+   */
   private onLeaderChanges(changes: readonly LeaderChange[]): void {
     const now = this.ports.clock.monotonic()
     const left = new Map(changes.map(({ partition }): [number, LeftGroup[]] => [partition, []]))
@@ -348,7 +360,8 @@ export class KafkaGroupCoordinator {
     if (this.scope.stopped) return
     for (const group of groups)
       this.loaded.get(group)?.resumeSessions(this.handover?.take(partition, group))
-    // Sessions run only while their groups are loaded.
+    // The partition's groups are loaded now, because sessions expire only while their group is
+    // loaded.
     this.checkLeadership(partition)
   }
 

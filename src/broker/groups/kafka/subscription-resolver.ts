@@ -20,11 +20,11 @@ import { fromStored } from './record.ts'
 import { type Listing, TopicChanges, type TopicSource } from './topic-changes.ts'
 import { TopicPattern, type Viewer } from './topic-pattern.ts'
 
-/** See `TopicPattern.weight`. */
+/** The limit on the total `TopicPattern.weight` of the cached patterns. */
 const PATTERNS_WEIGHT_MAX = 500_000
 
 interface Progress {
-  /** In the log of changes. */
+  /** How far the group has read the log of TopicChanges. */
   position?: number
   running?: Promise<void> | undefined
   followDueMs?: number
@@ -141,7 +141,10 @@ export class SubscriptionResolver {
     return getOrAdd(this.progress, group, () => ({}))
   }
 
-  /** The topics that the group subscribes to by name, unless it has just followed them. */
+  /**
+   * The topics that the group subscribes to by name. The list is empty if their metadata watches
+   * were renewed within SUBSCRIPTION_FOLLOW_MS.
+   */
   private namesToFollow(group: GroupState): string[] {
     const progress = this.progressOf(group)
     const nowMs = this.clock.monotonic()
@@ -160,7 +163,10 @@ export class SubscriptionResolver {
     return progress.running
   }
 
-  /** This broker's metadata may be behind the previous coordinator's, so a loss is confirmed first. */
+  /**
+   * Applies the changed topics to the group. This broker's metadata may be behind the previous
+   * coordinator's, so a read barrier must first confirm that a topic or a partition is gone.
+   */
   private async updateTopics(
     loaded: LoadedGroup,
     group: GroupState,

@@ -29,7 +29,7 @@ interface Observation {
   /** Undefined if there is no such topic. */
   readonly topic: SubscribedTopic | undefined
   readonly atMs: number
-  /** How many listings had been started before it. */
+  /** How many listings had been started before this observation. */
   readonly round: number
 }
 
@@ -39,7 +39,10 @@ export class TopicChanges {
   private readonly scope: Scope
   /** The local topics. */
   private readonly known = new Map<TopicId, SubscribedTopic & { readonly name: string }>()
-  /** By name. Empty while all topics are local. */
+  /**
+   * The last result of a lookup or listing, by topic name. The map is empty while all topics are
+   * local.
+   */
   private readonly observed = new Map<string, Observation>()
   private names: string[] = []
   private dropped = 0
@@ -89,7 +92,10 @@ export class TopicChanges {
     return subscribed(ifPresent(found))
   }
 
-  /** If not, `lookUp` says nothing about the topic. The log has the name once that changes. */
+  /**
+   * Whether this broker can tell if the topic exists. Until it can, `lookUp` says nothing about the
+   * topic. The name appears in the log of changes when it becomes known.
+   */
   isKnown(name: string): boolean {
     if (this.metadata.topicNamed(name) !== 'unknown') return true
     const last = this.observed.get(name)
@@ -170,7 +176,8 @@ export class TopicChanges {
       }
       if (pacer.isDue()) await pacer.pause()
     }
-    // Every unknown name that the listing lacks has become absent.
+    // After the first listing, every unknown name that it lacks counts as absent. Those names
+    // cannot be enumerated, so readers must check all of theirs again.
     if (!this.isValid(this.listedAtMs)) this.dropLog()
     this.listedAtMs = this.scope.clock.monotonic()
   }

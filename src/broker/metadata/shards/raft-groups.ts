@@ -250,7 +250,10 @@ export class RaftGroups {
     this.checkpoints.tick()
   }
 
-  /** A leader sends a removed member nothing more, so only the applied membership tells it. */
+  /**
+   * Whether the replica still has log entries of a shard from which this broker was removed. A
+   * leader sends a removed member nothing more, so only the applied membership shows the removal.
+   */
   private hasObsoleteEntries({ busy, raft, shard }: RaftReplica, now: number): boolean {
     if (busy || raft.leader !== undefined || raft.log.firstIndex > raft.appliedIndex) return false
     const { current, replicatedMs } = this.host.copyOf(shard)
@@ -287,7 +290,7 @@ export class RaftGroups {
     if (raft.leader !== undefined) this.host.onLeader(shard, raft.leader, raft.term)
   }
 
-  // As a leader.
+  // Requests that a leader serves.
 
   /** Appends a proposal. Returns the refusal, or undefined if it was accepted. */
   acceptProposal(from: NodeId, offer: Propose): Refusal | undefined {

@@ -31,10 +31,13 @@ export class RaftScheduler {
   private readonly marked = new Set<RaftReplica>()
   private readonly outgoing = new Map<NodeId, PeerMessage[]>()
   private readonly lingering = new Map<NodeId, PeerMessage[]>()
-  /** The peers whose lingering messages the timer sends. */
+  /** The peers whose held messages are sent when `lingerTimer` fires. */
   private readonly dueLater = new Set<NodeId>()
   private lingerTimer: Timer | undefined
-  /** The batches that wait for the journal, and when it last began or finished one. */
+  /**
+   * `syncs` counts the batches that wait for the journal. `progressedAtMs` is when that wait began,
+   * or when the journal last finished a batch.
+   */
   private syncs = 0
   private progressedAtMs = 0
   private scheduled = false

@@ -163,7 +163,10 @@ export class ShardCopies {
     this.viewSources.tick(now)
   }
 
-  /** A replica that was removed while offline learns of it only from the applied membership. */
+  /**
+   * Whether this broker is a member of the shard or may be joining it. The applied membership is
+   * checked too, because Raft never tells a replica that it was removed while offline.
+   */
   private mayBeMember({ current, replicatedMs }: ShardCopy, now: number): boolean {
     const { shard, members } = current
     const { groups } = this.host

@@ -24,9 +24,15 @@ import type { Shards } from './shards.ts'
 
 /** Steps per tick; each may cause a snapshot or an election. Promotions are not counted. */
 const STEPS_MAX = 32
-/** A shard without topics has little to copy and no leases to interrupt. */
+/**
+ * A step for a shard without topics counts as this fraction of a step, because such a shard has
+ * little to copy and no leases to interrupt.
+ */
 const EMPTY_STEP_COST = 1 / 32
-/** Leadership transfers per pass, if there are topics. Elections share an event loop with writes. */
+/**
+ * The limit on leadership transfers per pass if this broker has topics, because elections compete
+ * with writes for the event loop.
+ */
 const TRANSFERS_MAX = 2
 /** The share of `stableMs` that applies to a new cluster. */
 const NEW_CLUSTER_STABLE_SHARE = 1 / 8
@@ -59,7 +65,7 @@ export interface ShardRebalancerOptions extends ShardPlannerOptions {
 }
 
 export class ShardRebalancer {
-  /** Asks which brokers answer now. None does until this broker has started. */
+  /** Asks which brokers answer now. It returns none until start-up replaces this function. */
   responders: () => Promise<ReadonlySet<NodeId>> = async () => new Set()
   private readonly options: ShardRebalancerOptions
   private readonly planner: ShardPlanner
@@ -103,7 +109,10 @@ export class ShardRebalancer {
     return this.planner.plan(this.wantedVoters ?? this.voters)
   }
 
-  /** A slow or partly reachable coordinator delays rolls, so this does not wait for a stable view or a budget. */
+  /**
+   * Transfers shard leaderships away if this broker is degraded. A slow or partly reachable
+   * coordinator delays rolls, so this waits neither for a stable view nor for the step budget.
+   */
   private handOverIfDegraded(): void {
     const { shards, degraded, nodeId: self } = this.options
     if (this.options.scope.stopped || degraded.penaltyOf(self) === 0) return
@@ -144,8 +153,9 @@ export class ShardRebalancer {
   }
 
   /**
-   * Waiting lets the views of all shard leaders converge. A founder that is still the only voter
-   * has no other leader to disagree with, and tolerates no failure until it has acted.
+   * How long the membership view must be stable, so that the views of all shard leaders converge. A
+   * founder that is still the only voter waits less: no other leader can disagree with it, and the
+   * cluster survives no failure until it has added voters.
    */
   private stableMsFor(stableSince: number | undefined): number {
     const { shards, stableMs } = this.options
@@ -196,7 +206,10 @@ export class ShardRebalancer {
       })
   }
 
-  /** For some seconds, gossip lists a broker as alive beside its replacement. */
+  /**
+   * Stores the number of voters. If that depends on which brokers are alive, they are asked first,
+   * because gossip lists a replaced broker as alive beside its replacement for some seconds.
+   */
   private async setConfirmedVoters(voters: number): Promise<void> {
     const { registry } = this.options
     if (voters !== wantedVoters(registry, () => false)) {

@@ -203,7 +203,10 @@ export class Shards {
     return this.copies.of(shard).view !== undefined
   }
 
-  /** The full copy. It is current only without a partial view, as on the shard's leader. */
+  /**
+   * The shard's full copy. It is current only if this broker has no partial view of the shard,
+   * which always holds on the shard's leader.
+   */
   stateMachineOf(shard: number): ShardStateMachine {
     return this.copies.of(shard).full
   }
@@ -219,7 +222,11 @@ export class Shards {
     return this.proposals.propose(shard, command, term)
   }
 
-  /** The clients of a single broker have no other, so their requests stay in order. */
+  /**
+   * Throws if this broker has just been stalled, because a client may have sent newer changes to
+   * another broker meanwhile. A single broker skips the check, since its clients' requests stay in
+   * order.
+   */
   refuseAfterStall(): void {
     if (this.options.others().length > 0) this.stalls.check()
   }
@@ -395,7 +402,8 @@ export class Shards {
         return this.groups.raftMessage(shard, message.message)
       case 'propose': {
         const answer = this.proposed(from, message)
-        // An acceptance only saves a resend, so it can go with the entry.
+        // An acceptance only keeps the proposer from resending, so it can wait for the next message
+        // to that broker.
         if (answer.refusal === undefined) return scheduler.sendWithNext(from, answer)
         return scheduler.send(from, answer)
       }

@@ -99,7 +99,8 @@ export async function takeBackup(
     if (stored !== undefined) return report(job, stored)
     if (!(await hasRival(store, job)))
       throw new EastGuardError('TIMEOUT', 'the backup stalled for so long that it was given up')
-    // Rivals that end at the same moment abandon each other. A random pause separates them.
+    // Two backups of one token that finish at the same moment mark each other as abandoned
+    // (rivals.ts). A random pause keeps that from recurring.
     await job.pause(RIVAL_PAUSE_MS_MAX * deps.ports.random.float())
     job.warnings = []
   }
@@ -224,7 +225,8 @@ class Backup {
     )
     const pauseRetention = (topics: readonly TopicSummary[]): void =>
       this.retention.pause(topics.filter(({ topicId }) => (unread.get(topicId)?.length ?? 0) > 0))
-    // With many topics, a topic's turn to be rolled can come after several retention checks.
+    // Retention is paused before any topic is rolled, because with many topics, several retention
+    // checks can run before a topic's turn comes.
     pauseRetention(listed)
     const attempt = { cut, unread, topics: [], gaps: [] }
     const targets = Array.from(

@@ -28,7 +28,10 @@ import { readGroups } from './groups.ts'
 import { leaderNotReady, type RangeEnds, type TopicEnds } from './range-ends.ts'
 
 const TOPICS_AT_ONCE = 16
-/** More than the longest chain of pipelines needs in practice. */
+/**
+ * The limit on the rounds of `extendInputs`. It exceeds what the longest chain of pipelines needs
+ * in practice.
+ */
 const EXTENSIONS_MAX = 20
 
 export interface CutDeps {
@@ -41,7 +44,10 @@ export interface CutDeps {
 }
 
 export interface Cut {
-  /** If not, a topic may go on past its ends, and ends at another moment than the others. */
+  /**
+   * Whether all topics end at one moment. Otherwise the backup of a topic may also have records
+   * beyond its `ends`.
+   */
   readonly isConsistent: boolean
   readonly groups: readonly ResetRequest[]
   readonly progress: readonly ProgressPage[]
@@ -52,7 +58,7 @@ type Ends = Map<TopicId, TopicEnds>
 
 /** The cut cannot be used. */
 export class FailedCut extends Error {
-  /** Whether another would fail too. */
+  /** Whether another cut would fail too, so that the backup does not try one. */
   isFinal = false
 }
 
@@ -78,7 +84,8 @@ export class CutChooser {
   /** Rejects with FailedCut. Needs feature level 3. */
   async consistent(topics: readonly TopicSummary[]): Promise<Cut> {
     const { coordinators, ports } = this.deps
-    // Producers wait during the hold, so it begins only when everything answers.
+    // Transaction commits wait during the hold, so it begins only after the leaders and
+    // coordinators have been checked.
     await this.availableEnds(topics)
     await this.job.retry(() => coordinators.readOffsets())
     await this.job
@@ -106,7 +113,10 @@ export class CutChooser {
     throw new FailedCut('the transaction coordinators changed, or could not wait long enough')
   }
 
-  /** Each topic has what it had at the call, and the markers of the transactions that were open. */
+  /**
+   * Chooses a cut without holding back commits. Each topic includes the records that it had at the
+   * call, and the markers of the transactions that were open then.
+   */
   async inconsistent(): Promise<Cut> {
     const { job } = this
     const groups = await readGroups(this.deps.offsets, job)
@@ -129,8 +139,9 @@ export class CutChooser {
   }
 
   /**
-   * Pipelines ignore the hold. An output that was read after its input can have the results of
-   * records beyond that input's end, so the input is read again.
+   * Moves the ends of the pipelines' input topics forward. Pipelines keep writing while commits are
+   * held, so an output whose end was read later than its input's can have the results of records
+   * beyond that input's end.
    */
   private async extendInputs(ends: Ends): Promise<void> {
     let outputs = new Set(ends.keys())

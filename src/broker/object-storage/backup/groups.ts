@@ -70,8 +70,9 @@ export async function restoredOffsets(
 ): Promise<ResetRequest> {
   const topicId = await newIdOf(saved.topicId)
   const commits = new Map<number, OffsetCommit>()
-  // A native group reads a partition without an offset from its start. After a restore, it would
-  // apply `from` instead, which could skip records.
+  // A partition without a committed offset gets one at its log start. The native group would have
+  // read it from there, but after a restore it would apply the consumer's `from` option, which
+  // could skip records.
   for (const [partition, offset] of kind === 'native' ? saved.logStartOffsets.entries() : [])
     commits.set(partition, { topicId, partition, offset, metadata: '' })
   for (const { partition, offset, metadata } of offsets) {
@@ -86,7 +87,10 @@ export async function restoredOffsets(
   return { group, kind, offsets: [...commits.values()] }
 }
 
-/** For a topic that exists. Offsets that the group already has in it stay. Rejects with GROUP_ACTIVE. */
+/**
+ * Restores a group's offsets in a topic that already exists, unless the group has offsets in it.
+ * Rejects with GROUP_ACTIVE.
+ */
 export async function resetUnlessPresent(api: OffsetsApi, request: ResetRequest): Promise<void> {
   const context = requestContext()
   const present = (await api.fetch(context, request.group))?.offsets ?? []

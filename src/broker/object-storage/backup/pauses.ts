@@ -14,7 +14,10 @@ type Send = (node: NodeId, topicIds: readonly TopicId[], timeoutMs: number) => P
 export class Pauses {
   private readonly renewal: PeriodicTask
   private readonly send: Send
-  /** All replicas of the open segments, because a roll or a fail-over can make any of them the leader. */
+  /**
+   * The brokers that are told of each topic's pause. They are all replicas of its open segments,
+   * because a roll or a fail-over can make any of them the leader.
+   */
   private readonly paused = new Map<TopicId, ReadonlySet<NodeId>>()
 
   constructor(scope: Scope, send: Send) {
@@ -54,7 +57,8 @@ export class Pauses {
       }
     }
     for (const [node, all] of byNode) {
-      // A lost pause costs only a repeated upload or cut.
+      // A failed call is ignored, because a missed pause only makes the backup repeat an upload or
+      // its cut.
       for (let at = 0; at < all.length; at += TOPICS_PER_CALL)
         this.send(node, all.slice(at, at + TOPICS_PER_CALL), PAUSE_RENEW_MS).catch(() => {})
     }

@@ -26,7 +26,7 @@ const ENDS = z.object({
   /** By partition of the range: the high watermark and the last stable offset. */
   committed: OFFSETS,
   stable: OFFSETS,
-  /** Release 0.2.0 does not send the rest. */
+  /** Release 0.2.0 does not send this field or the following ones. */
   firstPartition: z.int().optional(),
   logStarts: OFFSETS.default([]),
   positions: z.array(PIPELINE_POSITION).readonly().default([]),
@@ -34,7 +34,10 @@ const ENDS = z.object({
 type Ends = z.infer<typeof ENDS>
 
 const RANGE_ENDS = { name: 'backup.ends', request: json(PARTITION), response: json(ENDS) }
-/** Needs feature level 3. A text is the reason why a range has no answer. */
+/**
+ * Asks for the ends of several ranges, and needs feature level 3. A string in the response says why
+ * that range has no answer.
+ */
 const MANY_RANGE_ENDS = {
   name: 'backup.manyEnds',
   bulk: true as const,
@@ -47,7 +50,7 @@ const ROLL = {
   response: json(z.null()),
 }
 
-/** The lists are by partition. */
+/** Where a topic ends in a backup. `ends`, `stable` and `logStarts` are indexed by partition. */
 export interface TopicEnds {
   readonly name: string
   readonly ends: number[]
@@ -192,7 +195,10 @@ function leaderOf({ segments }: RangeSummary): NodeId {
   return segments.at(-1)?.replicas[0] as NodeId
 }
 
-/** The leader may lag, stop or be replaced, whatever its error. */
+/**
+ * Every error from a leader becomes retriable, because the leader may be lagging, stopping or being
+ * replaced.
+ */
 export function leaderNotReady(topic: string, why: string): EastGuardError {
   return new EastGuardError('NOT_READY', `a leader of topic ${topic} is not ready: ${why}`)
 }

@@ -31,7 +31,9 @@ export class Schedule {
   private readonly deps: ScheduleDeps
   /** The scheduled backups as last listed, oldest first. */
   private known: readonly Scheduled[] = []
-  /** It is set after a failed backup. Attempts grow rarer, because each rolls all open segments. */
+  /**
+   * Set after a failed backup. The retries back off, because each attempt rolls all open segments.
+   */
   private retry: { failures: number; error: unknown; atMs: number } | undefined
   /** The latest backup that this broker began at feature level 3. */
   private ownId: string | undefined
@@ -45,8 +47,9 @@ export class Schedule {
   }
 
   /**
-   * Rejects for as long as the latest backup has failed or is flawed. A flawed one is not repeated
-   * early, because its repetitions would prune the older backups.
+   * Takes a backup if one is due. Rejects for as long as the latest backup has failed, has gaps or
+   * is inconsistent. One that was stored is not repeated early, because its repetitions would prune
+   * the older backups.
    */
   async run(): Promise<void> {
     const { options, ports, settings } = this.deps

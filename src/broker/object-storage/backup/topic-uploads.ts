@@ -55,7 +55,7 @@ export interface TopicUploadsDeps extends UploadCalls {
 
 export interface Target {
   readonly topicId: TopicId
-  /** The backup must have each partition up to here. */
+  /** For each partition, the offset up to which the backup must have the records. */
   readonly ends: readonly number[]
   /** Gets each newer state of the topic. */
   onTopic(topic: Topic): void
@@ -188,7 +188,10 @@ export class TopicUploads {
     }
   }
 
-  /** Its replicas can change between attempts, and it can be dropped or compacted. */
+  /**
+   * Each attempt looks the segment up again, because its replicas may have changed, or it may have
+   * been dropped or compacted.
+   */
   private async uploadSegment(before: Topic, of: SegmentOfRange): Promise<void> {
     const { deps, job } = this
     const key = keyOf(before, of)
@@ -214,7 +217,10 @@ export class TopicUploads {
       .catch((error: unknown) => this.giveUp(before, [of], error))
   }
 
-  /** Throws the error unless it concerns only these segments. */
+  /**
+   * Leaves the segments out of the backup as gaps. Throws the error instead if gaps are not
+   * allowed, or if it concerns more than these segments.
+   */
   private giveUp(topic: Topic, segments: readonly SegmentOfRange[], error: unknown): void {
     this.job.throwIfInterrupted()
     if (!this.allowsGaps || !hasCode(error, 'DAMAGED', 'DISK_FAILED', 'NOT_READY', 'NOT_REPLICA'))

@@ -9,14 +9,17 @@ import { type BackupDir, isUnreadable, REQUESTS_AT_ONCE } from '../format/catalo
 import { ABANDONED, findObject, MANIFEST, pinsPage, readObject } from '../format/manifest.ts'
 
 export class BackupReferences {
-  /** A backup that needs the upload, for the upload directories of the last call. */
+  /**
+   * For the upload directories of the last call to `exclude`, the id of a finished backup that
+   * needs each.
+   */
   private neededBy = new Map<string, string>()
   /** None of these backups needs any of these uploads. */
   private unrelated = { ids: new Set<string>(), dirs: new Set<string>() }
 
   /**
-   * Removes from `unused`, which is by upload directory, what a backup needs. Rejects if that is not
-   * known, so that nothing is deleted.
+   * Removes the upload directories that a backup needs from `unused`. Rejects if a backup cannot be
+   * read, so that nothing is deleted.
    */
   async exclude(
     store: ObjectReader,
@@ -69,7 +72,10 @@ class TopicCounts extends Map<TopicId, number> {
   }
 }
 
-/** The pins pages that can name the topics that matter. */
+/**
+ * Yields the upload directories that a backup pins, a page at a time. If the backup has a manifest,
+ * only the pages of the topics that `matters` accepts are read.
+ */
 async function* pinsOf(
   store: ObjectReader,
   id: string,

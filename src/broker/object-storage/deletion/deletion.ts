@@ -26,7 +26,10 @@ interface Dependencies {
   readonly abandonedMs: number
 }
 
-/** Also deletes a damaged backup. Its segments go later, unless something else needs them. */
+/**
+ * Deletes a backup, even a damaged one. The collector deletes its segments later, unless something
+ * else needs them.
+ */
 export async function deleteBackup(
   { wallClocks, abandonedMs }: Dependencies,
   store: ObjectStore,
@@ -50,7 +53,8 @@ export async function deleteBackup(
     if (state === 'running')
       throw new EastGuardError('BACKUP_IN_USE', `a restore is reading the backup ${id}`)
     if (state !== 'unknown') ended.add(key)
-    // Wrong clocks cost no data here, because this pin still keeps the pages.
+    // A wrong wall clock cannot lose data here, because the restore's pin keeps the backup's pages
+    // even if the deletion goes ahead.
     else if (wallClocks.latest() - (writtenMs.get(key) ?? 0) < abandonedMs) {
       const message = `a restore may be reading the backup ${id}: its broker ${broker} does not answer`
       const hint = `start that broker, or try again in ${Math.ceil(abandonedMs / 60_000)} minutes`
@@ -77,7 +81,8 @@ export async function removeBackups(
   ids: readonly string[],
   ended: ReadonlySet<string> = new Set(),
 ): Promise<void> {
-  // First, so that an interruption leaves no backup that lacks objects.
+  // The manifests are removed first, so that an interruption leaves no listed backup that lacks
+  // objects.
   await removeAll(
     store,
     ids.map((id) => backupKey(id, MANIFEST)),

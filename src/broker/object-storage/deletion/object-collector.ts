@@ -35,7 +35,10 @@ import { Waits } from './waits.ts'
 const RESTORES_DIR = 'restores/'
 /** The mark of an abandoned backup fits in this size, and every real manifest is larger. */
 const ABANDONED_BYTES_MAX = 64
-/** How long one pass goes on having replicas read their copies. */
+/**
+ * How long one pass may spend on spare uploads, for each of which the replicas must verify their
+ * copies (spare-uploads.ts).
+ */
 const FORGET_MS = 10 * 60_000
 const STEPS_PER_CANDIDATE = 4
 
@@ -66,7 +69,8 @@ export class ObjectCollector {
     if (metadata.isCollectionSuspended) return 0
     const { pins, restoring } = await this.tidyJobs(store)
     await this.tidyBackups(store, backups, pins)
-    // A description that was written late would have arrived by now.
+    // A topic's `deleted` mark overrides descriptions that arrive late. It is removed after
+    // `abandonedMs`, when no such write can still be under way.
     for (const topicId of deleted) {
       if (waits.hasWaited(`deleted ${topicId}`, 0, settings.abandonedMs))
         await removeDescriptions(store, topicId, [DELETED])
@@ -88,7 +92,10 @@ export class ObjectCollector {
     return dirs.length
   }
 
-  /** Removes old pins, and the records that no pin names. What it removes still counts in this pass. */
+  /**
+   * Removes expired job pins, and the restore progress records that no pin names. The result still
+   * includes them, so their uploads are kept during this pass.
+   */
   private async tidyJobs(
     store: ObjectStore,
   ): Promise<{ pins: readonly Pin[]; restoring: ReadonlySet<string> }> {
@@ -128,7 +135,8 @@ export class ObjectCollector {
     if (manifestBytes === undefined) {
       if (pages.includes(DELETED_MARK)) return true
       if (!this.waits.hasWaited(id, pages.length, this.deps.settings.abandonedMs)) return false
-      // Some servers ignore the condition of the write.
+      // The manifest is looked for first, because some servers ignore the condition of the write
+      // and would overwrite it.
       if ((await findObject(store, id, MANIFEST)) === undefined)
         await putUnlessPresent(store, backupKey(id, MANIFEST), encodeObject(MANIFEST, ABANDONED))
     } else if (manifestBytes > ABANDONED_BYTES_MAX) return false
@@ -157,8 +165,9 @@ export class ObjectCollector {
 }
 
 /**
- * Lists only what follows the known backups. Wrong clocks can hide a new one, which costs no data: its
- * pins keep the objects of a forgotten upload.
+ * Whether a backup has begun since `known` was listed. Only later ids are listed, so a wrong clock
+ * can hide a new backup. That loses no data, because its pins keep the objects of an upload that
+ * the metadata has forgotten.
  */
 async function hasLaterBackup(
   store: ObjectStore,

@@ -19,7 +19,7 @@ import { isAlive, keyOf } from '../tiering/request-upload.ts'
 
 const SEGMENTS_PER_COMMAND = 32
 const CALL_MS_MIN = 30_000
-/** The slowest reading that a call waits for. */
+/** The lowest read rate that the time-out for verifying a copy allows for. */
 const BYTES_PER_SECOND_MIN = MIB / 4
 
 const KEY = z.object({ topicId: JSON_TOPIC_ID, range: z.int(), segment: z.int() })
@@ -73,7 +73,10 @@ export class SpareUploads {
     )
   }
 
-  /** `spare` is in the order of the ranges. Nothing is started after `endMs`, or once `mayGoOn` fails. */
+  /**
+   * Removes uploads from the metadata once their replicas are verified. `spare` must be grouped by
+   * range. No check starts after `endMs`, or once `mayGoOn` has returned false.
+   */
   async forget(
     spare: readonly SpareUpload[],
     endMs: number,
@@ -92,7 +95,7 @@ export class SpareUploads {
         uploadId,
         replicas,
       }))
-      // After a refusal, the next pass sees what has changed.
+      // A refusal is ignored, because the next pass looks at the changed metadata again.
       await metadata.propose({ kind: 'ForgetUploads', topicId, range, segments })
     }
   }

@@ -80,7 +80,7 @@ export async function surveyUploads(store: ObjectStore, metadata: MetadataLog): 
   return survey
 }
 
-/** Returns whether it has changed anything. */
+/** Removes the stored descriptions that the metadata contradicts. Returns whether there were any. */
 async function correct(
   store: ObjectStore,
   topicId: TopicId,
@@ -91,7 +91,8 @@ async function correct(
     await describeAsDeleted(store, topicId, stored)
     return stored.versions.length > 0
   }
-  // These come from a later state of the cluster, which a recovery or a restore has given up.
+  // Versions above the topic's come from a later state of the cluster, which a recovery or a
+  // restore has discarded.
   const later = stored.versions.filter((version) => version > topic.version)
   await removeDescriptions(store, topicId, stored.isDeleted ? [...later, DELETED] : later)
   return stored.isDeleted || later.length > 0
@@ -126,7 +127,8 @@ async function excludeDescribed(
     if (described !== undefined) for (const { dir } of uploadsOf(described.topic)) found.delete(dir)
   } catch (error) {
     if (!isUnreadable(error)) throw error
-    // It is out of date too, so it is about to be replaced.
+    // The unreadable description may need any of these uploads, so all are kept for now. It is also
+    // outdated, and will soon be replaced.
     found.clear()
   }
 }

@@ -1,5 +1,5 @@
-// How long the collector has seen something unused and unchanged. Only monotonic time counts. The
-// store keeps what has been waited so far, and the next leader goes on from there.
+// Tracks how long the collector has seen each object unused and unchanged, on the monotonic clock.
+// The elapsed times are saved in the store, so that the next leader of shard 0 continues from them.
 
 import * as z from 'zod'
 import { assert } from '../../../base/assert.ts'
@@ -11,7 +11,7 @@ import { encodeObject, findObjectAt, jsonObject } from '../format/manifest.ts'
 const KEY = 'collector/waits'
 /** Each item is a name, its state and the milliseconds waited. */
 const WAITS = jsonObject('waits', z.array(z.tuple([z.string(), z.number(), z.number()])))
-/** The oldest are stored. The others are stored once those have gone. */
+/** Only this many waits are saved, oldest first. The others are saved once those have ended. */
 const STORED_MAX = 20_000
 
 interface Wait {
@@ -43,7 +43,10 @@ export class Waits {
     this.passStartMs = this.clock.monotonic()
   }
 
-  /** Whether it had been in this state for `ms` when the pass began. Starts the wait if there is none. */
+  /**
+   * Whether the named item had been in `state` for `ms` when the pass began. A new item or a
+   * changed state starts the wait.
+   */
   hasWaited(name: string, state: number, ms: number): boolean {
     assert(this.pass > 0, 'a wait is counted within a pass')
     const known = this.waits.get(name)

@@ -27,7 +27,10 @@ export interface BackupDir {
 
 type OnDamaged = (id: string, error: EastGuardError) => void
 
-/** Of one backup, or of all, oldest first. Unfinished ones are included. */
+/**
+ * Lists the objects of the backup `only`, or of all backups, oldest first. Unfinished backups are
+ * included.
+ */
 export async function backupDirs(
   store: ObjectReader,
   only?: string,
@@ -92,7 +95,10 @@ export async function findBackup(store: ObjectReader, id: string): Promise<Manif
   return manifest
 }
 
-/** An id has its backup's start to the second, so only the manifests of the last second are read. */
+/**
+ * A backup's id has its start time in whole seconds, so only the manifests of the latest second are
+ * read and compared.
+ */
 async function findLatest(store: ObjectReader): Promise<Manifest> {
   const ids = await finishedIds(store)
   const secondOf = (id: string): string => id.slice(0, id.indexOf('-'))
@@ -122,7 +128,10 @@ export function unknownBackup({ url }: ObjectReader, id: string): EastGuardError
   return new EastGuardError('UNKNOWN_BACKUP', `there is no backup '${id}' in ${url}`)
 }
 
-/** Whether reading the object again would fail again. A flipped bit can look like a later format. */
+/**
+ * Whether reading the object again would fail again. UNSUPPORTED_VERSION counts too, because a
+ * flipped bit can look like a later format.
+ */
 export function isUnreadable(error: unknown): error is EastGuardError {
   return error instanceof EastGuardError && ['DAMAGED', 'UNSUPPORTED_VERSION'].includes(error.code)
 }

@@ -25,7 +25,10 @@ const STEP_BYTES = 64 * 1024
 
 export interface Description {
   readonly topic: Topic
-  /** The position in the shard's log. Topics of one name have one shard, so it orders them. */
+  /**
+   * The position in the shard's log. Topics of the same name share a shard, so the index tells
+   * which of them is the newest.
+   */
   readonly index: number
 }
 

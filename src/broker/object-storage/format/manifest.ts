@@ -70,7 +70,9 @@ const MANIFEST_FIELDS = z.object({
 })
 export type Manifest = z.infer<typeof MANIFEST_FIELDS>
 
-/** Takes the manifest's key, so that a backup that was given up can never be completed. */
+/**
+ * This mark is stored in place of the manifest, so that an abandoned backup can never be completed.
+ */
 export const ABANDONED = 'abandoned'
 
 export interface BackupObject<T> {
@@ -215,7 +217,10 @@ export async function findObjectAt<T>(
   }
 }
 
-/** For an object that a manifest names. */
+/**
+ * Like `findObject`, for an object that a manifest names. It rejects with DAMAGED if the object is
+ * missing.
+ */
 export async function readObject<T>(
   store: ObjectReader,
   id: string,

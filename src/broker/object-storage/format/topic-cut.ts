@@ -22,8 +22,9 @@ export function sealedEnd(topic: Topic, partition: number): number {
 }
 
 /**
- * The segments without an upload that hold offsets below `ends`, open ones included. A topic can
- * only be cut in its active ranges and after its compacted segments, so those before count too.
+ * The segments without an upload that hold offsets below `ends`, including open ones. Compacted
+ * segments and those of sealed ranges count whatever their offsets, because a topic can be cut only
+ * after them.
  */
 export function missingSegments(topic: Topic, ends: readonly number[]): readonly SegmentOfRange[] {
   return topic.ranges.flatMap((range) => {
@@ -41,7 +42,10 @@ function isInStore(segment: Segment): boolean {
   return segment.state === 'sealed' && !needsUpload(segment)
 }
 
-/** Without `missingSegments`. In each active range, the first segment that the store lacks is open and empty. */
+/**
+ * The topic as a backup stores it. Each active range ends at the first segment that the store
+ * lacks, which becomes an empty open segment. The topic must have no `missingSegments`.
+ */
 export function cutTopic(topic: Topic): Topic {
   const logStartOffsets = [...topic.logStartOffsets]
   const ranges = topic.ranges.map((range): Range => {
@@ -62,7 +66,10 @@ export function cutTopic(topic: Topic): Topic {
   return { ...topic, ...compaction, ranges, active: activeOf(ranges), logStartOffsets }
 }
 
-/** An empty segment is not waited for, and may not be settled. */
+/**
+ * A backup does not wait for an empty segment to be verified, so such a segment may need a
+ * placeholder digest.
+ */
 function withoutReplicas(segment: Segment): Segment {
   const digest = segment.digest === '' ? EMPTY_DIGEST : segment.digest
   return { ...segment, digest, replicas: [], token: '', stateDigest: '', tail: undefined }
@@ -123,13 +130,17 @@ export function trimTopic(
   return { ...topic, ranges, active: activeOf(ranges), logStartOffsets }
 }
 
-/** Why a trimmed topic is not what it was at the cut. `unread` are committed offsets of that moment. */
+/**
+ * Says why a trimmed topic no longer has its contents from the moment of the cut, or returns
+ * undefined if it does. `unread` are the groups' committed offsets at that moment.
+ */
 export function crossingOf(
   { name, compaction, logStartOffsets }: Topic,
   stable: readonly number[],
   unread: readonly { readonly partition: number; readonly offset: number }[],
 ): string | undefined {
-  // A job may have kept a later value, or a record of a transaction that committed later.
+  // Compaction beyond the cut may have kept only a key's later value, or a record of a transaction
+  // that committed later.
   if (compaction?.checkpoints.some(({ cleanOffset }, at) => cleanOffset > (stable[at] ?? 0)))
     return `topic ${name} was compacted during the upload`
   if (unread.some(({ partition, offset }) => offset < (logStartOffsets[partition] ?? 0)))
@@ -138,8 +149,9 @@ export function crossingOf(
 }
 
 /**
- * Adds a lost segment for the offsets below `ends` that the topic lacks, so that a restored topic never
- * uses them again. If a leader has not answered, they skip as far as after a lost open segment.
+ * Adds a lost segment for the offsets below `ends` that the topic lacks, so that a restored topic
+ * never uses them again. If a partition's leader has not answered, its end is unknown, and
+ * OFFSET_GAP offsets are skipped.
  */
 export function withLostEnds(
   topic: Topic,

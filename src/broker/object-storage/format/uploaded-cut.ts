@@ -20,7 +20,7 @@ export function lacksCompacted({ ranges }: Topic): boolean {
   )
 }
 
-/** In the form that `cutTopic` gives. */
+/** The uploaded part of the topic, in the same form as the result of `cutTopic`. */
 export function uploadedCut(topic: Topic): Topic {
   const unfinished = new Set<number>()
   const dropped = new Set<number>()
@@ -39,7 +39,8 @@ export function uploadedCut(topic: Topic): Topic {
   const left = topic.ranges.filter(({ range }) => dropped.has(range))
   const added = emptyRanges(topic, activeOf(ranges), left)
   const all = [...ranges, ...added]
-  // A checkpoint beyond the cut would pass new records off as compacted.
+  // The compaction checkpoints are dropped if they may lie beyond the cut, because new records
+  // below them would count as compacted.
   const isAhead = lacksCompacted(topic) || dropped.size > 0
   return cutTopic({
     ...topic,
@@ -63,7 +64,10 @@ function reopened(topic: Topic, range: Range): Range {
   return { ...range, state: 'active', children: [], segments: [...kept, openAt(topic, next)] }
 }
 
-/** For the partitions of a dropped merge whose own parent retention has removed. */
+/**
+ * Creates empty ranges for the partitions that no active range covers. That happens when the cut
+ * drops a merged range, and retention has already removed one of its parents.
+ */
 function emptyRanges(topic: Topic, active: readonly Range[], dropped: readonly Range[]): Range[] {
   const isCovered = new Uint8Array(topic.policy.partitions)
   for (const range of active) isCovered.fill(1, range.firstPartition, range.endPartition)

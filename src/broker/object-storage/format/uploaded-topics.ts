@@ -49,7 +49,7 @@ export async function readUploadedTopics(
   return { topics: topics.sort((a, b) => (a.name < b.name ? -1 : 1)), damaged: damaged.sort() }
 }
 
-/** Of one topic, or of all. */
+/** Lists the stored descriptions of the topic `only`, or of all topics. */
 export async function listDescriptions(
   store: ObjectReader,
   only?: TopicId,

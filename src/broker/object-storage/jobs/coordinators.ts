@@ -31,7 +31,7 @@ const READ_OFFSETS = {
   response: s.list(GROUP),
 }
 const RESTORE_OFFSETS = { name: 'backup.restoreOffsets', request: GROUP, response: s.empty }
-/** These two need feature level 4. */
+/** READ_PROGRESS and RESTORE_PROGRESS need feature level 4. */
 const READ_PROGRESS = {
   name: 'backup.readProgress',
   bulk: true as const,
@@ -44,7 +44,10 @@ const RESTORE_PROGRESS = {
   response: s.empty,
 }
 
-/** A group with offsets of a deleted topic waits for a read barrier, which concurrent reads share. */
+/**
+ * Many groups are read at once, because each that has offsets of a deleted topic waits for a read
+ * barrier, and concurrent reads share one.
+ */
 const GROUPS_AT_ONCE = 256
 const PARTITIONS = Array.from({ length: SYSTEM_PARTITIONS }, (_, partition) => partition)
 
@@ -54,7 +57,7 @@ export interface CoordinatorsDeps extends LeaderCallDeps {
 }
 
 export interface Coordinators {
-  /** Rejects unless every coordinator of transactions answers. It holds nothing. */
+  /** Rejects unless every transaction coordinator answers. It holds back no commits. */
   checkReady(): Promise<void>
   /**
    * Runs `read` while no transaction commits, after all that have committed have stored their markers.
@@ -63,7 +66,7 @@ export interface Coordinators {
   withoutCommits<T>(token: string, read: () => Promise<T>): Promise<T | undefined>
   /** The committed offsets of all groups, without the producer names. */
   readOffsets(): Promise<readonly ResetRequest[]>
-  /** The pages that are not empty. */
+  /** The stored progress of all groups, as one page for each offsets partition that has any. */
   readProgress(): Promise<readonly ProgressPage[]>
   /** Adds the offsets that the group lacks, each with its progress, also for topics that do not exist yet. */
   restoreOffsets(group: ResetRequest, progress: readonly Uint8Array[]): Promise<unknown>
@@ -104,7 +107,8 @@ export function coordinators(deps: CoordinatorsDeps): Coordinators {
         partitions.map((partition) => release(partition, { token, partition }).catch(() => false)),
       )
       if (outcome.status === 'rejected') throw outcome.reason
-      // The first transaction of the cluster creates the log.
+      // The cluster's first transaction creates the transaction log. If that has happened
+      // meanwhile, no hold has covered its commits.
       const isCovered = (await partitionsOf(TRANSACTIONS_TOPIC)).length === partitions.length
       return isCovered && !released.includes(false) ? outcome.value : undefined
     },

@@ -93,7 +93,10 @@ export class JobPin {
     return this.writing
   }
 
-  /** Call it just before relying on what the pin has kept. */
+  /**
+   * Throws if the pin was not renewed in time, so that the collector may remove it. Call it just
+   * before relying on the pinned objects.
+   */
   check(): void {
     if (this.scope.clock.monotonic() <= this.validUntilMs) return
     throw new EastGuardError(

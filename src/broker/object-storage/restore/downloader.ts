@@ -59,7 +59,10 @@ export type DownloadRequest = z.infer<typeof REQUEST>
 export const DOWNLOAD_SEGMENTS = {
   name: 'tiering.download',
   request: json(REQUEST),
-  /** `held` has the segments of which the broker has a verified, durable copy. Absent until it is done. */
+  /**
+   * `held` has the segments of which the broker has a verified, durable copy. It is absent until
+   * the download is done.
+   */
   response: json(z.object({ held: z.array(z.number()).readonly().optional() })),
 }
 
@@ -123,7 +126,8 @@ export class Downloader {
       const log = await this.once({ topicId, range, segment })
       if (log !== undefined) logs.push(log)
     })
-    // Recovery ignores the WAL entries of a segment that has no file and is not assigned here.
+    // The copies are flushed to files, because recovery ignores the WAL entries of a segment that
+    // has no file and is not assigned here.
     if (!logs.every((log) => this.flushed.has(log))) await store.flush()
     for (const log of logs) {
       assert(this.verified.has(log), 'only a verified copy becomes a replica')
@@ -163,7 +167,8 @@ export class Downloader {
     const { key } = at
     const found = store.find(key)
     if (found?.damage !== undefined) {
-      // Once the copy is a replica, its repair replaces it.
+      // A damaged copy is dropped only while its segment awaits replicas. After that, segment
+      // repair replaces it.
       if (this.awaiting(key) === undefined) return undefined
       await store.dropSegments([key])
     } else if (found !== undefined && this.verified.has(found)) return found
@@ -198,7 +203,10 @@ export class Downloader {
     return log
   }
 
-  /** The entries from the number `from` on. A restart keeps those before it. */
+  /**
+   * Yields chunks of the entries numbered `from` or higher. An interrupted download has already
+   * stored the earlier ones.
+   */
   private async *chunks(
     pieces: AsyncIterable<{ readonly entries: readonly Entry[]; readonly bytes: number }>,
     from: number,
@@ -206,7 +214,8 @@ export class Downloader {
     let chunk: Entry[] = []
     let chunkBytes = 0
     for await (const { entries, bytes } of pieces) {
-      // The high watermark is the original segment's, and the batch is a view of a large buffer.
+      // The high watermark is reset, because it is the original segment's. The batch is copied,
+      // because it is a view of a large buffer.
       for (const entry of entries.filter(({ entryNumber }) => entryNumber >= from))
         chunk.push({ ...entry, highWatermark: 0, batch: new Uint8Array(entry.batch) })
       chunkBytes += bytes

@@ -17,7 +17,10 @@ import type { PeerCalls } from '../../rpc/peer-calls.ts'
 import { type SnapshotStoreDeps, storeSnapshot } from '../../staging/stager.ts'
 import type { PipelinePosition } from '../format/manifest.ts'
 
-/** The SDK writes both: see client/pipeline/pipeline.ts. */
+/**
+ * These patterns find the topic ids in a pipeline's source name and commit metadata, as
+ * client/pipeline/pipeline.ts writes them.
+ */
 const SOURCE = /^([0-9a-f]{32})\/(\d+)\//
 const COMMIT_METADATA = /(?<=^output )[0-9a-f]{32}(?= \d+$)/
 const TOKEN_BYTES = 16
@@ -57,7 +60,10 @@ export async function withNewInputs(
   return renamed
 }
 
-/** A pipeline's commits name its output, whose partition count they keep. */
+/**
+ * Replaces the output topic's id in a pipeline's commit metadata, which records that topic's
+ * partition count.
+ */
 export async function withNewOutput(metadata: string, newIdOf: NewIdOf): Promise<string> {
   const [savedId] = COMMIT_METADATA.exec(metadata) ?? []
   return savedId === undefined
@@ -67,7 +73,8 @@ export async function withNewOutput(metadata: string, newIdOf: NewIdOf): Promise
 
 export function serveStaging(calls: PeerCalls, context: SnapshotStoreDeps): void {
   calls.register(STAGE, async (staged) => {
-    // The log store needs the name from the reservation.
+    // The topic does not exist yet, so the log store takes its name from the reservation, which
+    // this broker must have applied.
     await context.metadata.readBarrier({ topicId: staged.key.topicId })
     await storeSnapshot(context, { ...staged, tailFrom: 0, tail: [] })
     return {}
@@ -87,7 +94,7 @@ export async function stagePositions(
     ({ partition }) => partition >= firstPartition && partition < endPartition,
   )
   if (positions.length === 0) return { replicas, token: '', stateDigest: '' }
-  // The expiry concerns only producers, and is not part of the encoded state.
+  // Any producer expiry will do here, because it is not part of the encoded state.
   const state = new RangeState(firstPartition, firstOffsets, Infinity, sectionTypesOf(topic))
   for (const { partition, source, offset, index } of positions) {
     const section = state.sections.get(SOURCES_SECTION, partition)

@@ -17,7 +17,10 @@ export class SavedProgress {
       this.byGroup.set(group, new Map(partitions.map((each) => [positionKey(each), each.progress])))
   }
 
-  /** The progress for a partition in which new records get the offsets from `end` on, or no bytes. */
+  /**
+   * A group's encoded progress in a partition, without the offsets from `end` on, which new records
+   * will reuse. It is empty if the backup has none.
+   */
   cutAt(group: string, saved: TopicPartition, end: number): Uint8Array {
     const progress = decodeProgress(
       this.byGroup.get(group)?.get(positionKey(saved)) ?? EMPTY,
@@ -28,7 +31,8 @@ export class SavedProgress {
         .filter(({ offset }) => offset < end)
         .map((span) => ({ ...span, lastOffset: Math.min(span.lastOffset, end - 1) }))
     return encodeProgress({
-      // The restored group may count its epochs and request ids from the start.
+      // The counters are reset, because the restored group may count its epochs and request ids
+      // from the start.
       epoch: 0,
       sequence: 0,
       appliedRequest: 0,

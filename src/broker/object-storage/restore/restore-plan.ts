@@ -9,10 +9,10 @@ import { isLost } from '../../../model/segment/lost.ts'
 import { MIB } from '../../../model/topic/policy.ts'
 import { segmentTimes } from '../../maintenance/segment-times.ts'
 
-/** One metadata command carries the whole topic. */
+/** The limit on a restored topic's metadata, all of which must fit in one metadata command. */
 const TOPIC_BYTES_MAX = 12 * MIB
 const TOPIC_BYTES_TARGET = 4 * MIB
-/** An encoded segment without its offsets. */
+/** The estimated size of a segment's encoded metadata, without its offsets. */
 const SEGMENT_BYTES = 200
 
 /** One restored segment, and the indexes [from, to) of those in the backup that it holds. */
@@ -68,7 +68,10 @@ export function planRestore(saved: Topic, bytesTarget: number = TOPIC_BYTES_TARG
   }
 }
 
-/** No entries cover the offsets of these segments. */
+/**
+ * Lost and boundary segments are never combined with others, because no entries cover their
+ * offsets.
+ */
 function staysAlone(segment: Partial<Segment>): boolean {
   return isLost(segment) || isBoundary(segment)
 }

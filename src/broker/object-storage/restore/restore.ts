@@ -181,7 +181,11 @@ export class Restore {
     )
   }
 
-  /** A restore that is run again without an id would otherwise go on with a newer backup, which may lack its topics. */
+  /**
+   * Refuses a restore without a backup id while another backup's restore of the same topics is
+   * unfinished. The repeated command would otherwise continue with a newer backup, which may lack
+   * those topics.
+   */
   private async checkNoOtherIsMeant(others: readonly Pin[]): Promise<void> {
     const { job, request, copyJob } = this
     const wanted = request.newName === '' ? request.topics : [request.newName]
@@ -332,7 +336,10 @@ export class Restore {
     deps.ports.log.info('restored a topic', { topic: name, backup: job.backupId })
   }
 
-  /** Before the topic exists, no member can have an offset in it, so members are no obstacle. */
+  /**
+   * Restores the groups' offsets, before or after the topic is created. Before that, groups with
+   * members can be restored too, because no member can have an offset in the topic yet.
+   */
   private restoreOffsets(saved: Topic, when: 'before' | 'after'): Promise<void> {
     const { deps, job } = this
     const groups = this.groups.get(saved.topicId) ?? []
@@ -369,7 +376,10 @@ export class Restore {
     }
   }
 
-  /** Also those of earlier attempts whose topics all exist now. The collector removes what remains. */
+  /**
+   * Removes this job's pin, and the pins of earlier attempts whose topics all exist now. The
+   * collector removes any that remain.
+   */
   private async removePins(): Promise<void> {
     const { target } = this.copyJob
     const restored = new Set(this.names.ids.values())
@@ -428,7 +438,11 @@ export function checkRestoreRequest({ topics, newName }: RestoreJobRequest): voi
     )
 }
 
-/** A chosen replication factor no longer rises, and a minimum that was only lowered follows it. */
+/**
+ * The saved policy with the replication factor that the operator has chosen, which then no longer
+ * rises as the cluster grows. A minimum of in-sync replicas that was only a lowered default becomes
+ * the default for that factor.
+ */
 function withReplicas(saved: StoredPolicy, replicationFactor: number): StoredPolicy {
   if (replicationFactor === saved.replicationFactor)
     return alteredPolicy(saved, { replicationFactor, minInsyncReplicas: saved.minInsyncReplicas })

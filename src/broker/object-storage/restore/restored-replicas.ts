@@ -74,7 +74,10 @@ export class RestoredReplicas {
     return awaits ? topic : undefined
   }
 
-  /** After failures, other segments get a turn. */
+  /**
+   * Gives replicas to one batch of segments. Each failure moves on to the next batch, so that one
+   * batch cannot block the others.
+   */
   private async turn(topic: Topic, failures: number): Promise<void> {
     const { metadata, ports } = this.deps
     if (clusterLevel(metadata) < FEATURE_LEVEL_3) return
@@ -83,7 +86,8 @@ export class RestoredReplicas {
     if (request === undefined) return
     const copies = await this.place(request, topic.policy.replicationFactor)
     const replicas = [...copies.keys()]
-    // The first broker to finish may have waited long, and may have lost its copies or begun to drain.
+    // All brokers are asked again, because the first to finish may since have lost its copies or
+    // begun to drain.
     const downloaded = { ...request, segments: heldByAll(request, copies.values()) }
     const held = await Promise.all(replicas.map((node) => this.download(node, downloaded)))
     const segments = heldByAll(downloaded, held)
@@ -100,7 +104,10 @@ export class RestoredReplicas {
     if (replicated > 0) ports.log.info(what, { topic: topic.name, segments: replicated })
   }
 
-  /** Newest first, because those are read most and expire last. */
+  /**
+   * Groups the segments that await replicas into requests. The newest come first, because they are
+   * read most and expire last.
+   */
   private requestsOf(topic: Topic): readonly DownloadRequest[] {
     const { topicId } = topic
     const requests: { topicId: TopicId; range: number; segments: number[] }[] = []
@@ -125,8 +132,9 @@ export class RestoredReplicas {
   }
 
   /**
-   * Returns the segments that each chosen broker holds. It does not make do with fewer brokers because
-   * some lack space, since the coordinator would then fill those.
+   * Has brokers download the segments, and returns those that each holds. It fails instead of using
+   * fewer brokers when some lack space, because the coordinator would then add replicas on those
+   * and fill their disks.
    */
   private async place(
     request: DownloadRequest,
@@ -156,7 +164,8 @@ export class RestoredReplicas {
         }
         failure = answer
         brokers = brokers.filter((broker) => broker.node !== node)
-        // Such a broker can still copy the segments from their replicas.
+        // A broker that cannot use the object store is not waited for, because it can later copy
+        // the segments from their replicas.
         if (answer.code === 'OBJECT_STORE_MISCONFIGURED')
           able = able.filter((broker) => broker.node !== node)
       }

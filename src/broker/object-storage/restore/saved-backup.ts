@@ -43,13 +43,16 @@ export interface SavedBackup {
   readonly entries: readonly SavedEntry[]
   /** Why topics may be missing from `entries`. */
   readonly damage: readonly string[]
-  /** These reject with DAMAGED. */
+  /** `groups`, `progress` and `users` reject with DAMAGED if their objects cannot be read. */
   groups(): Promise<Groups>
   progress(): Promise<SavedProgress>
   users(): Promise<readonly User[]>
 }
 
-/** Finds and pins the backup. A store without any stands for its uploads, unless it is this cluster's. */
+/**
+ * Finds and pins the backup. If another cluster's store has no backup, the uploads of its tiered
+ * topics are used instead.
+ */
 export async function openBackup(
   source: ObjectReader,
   { backupId, from }: RestoreJobRequest,
@@ -71,7 +74,8 @@ export async function openBackup(
   }
   job.backupId ||= UPLOADS
   await pin()
-  // A deletion that has not seen the pin has removed the manifest by now.
+  // The manifest is read again after the pin is written, because a deletion that has not seen the
+  // pin has removed the manifest by now.
   if (job.backupId !== UPLOADS)
     return ofManifest(source, await findBackup(source, job.backupId), job)
   const uploaded = await readUploadedTopics(source)
@@ -160,7 +164,10 @@ function ofManifest(source: ObjectReader, manifest: Manifest, job: Job): SavedBa
   }
 }
 
-/** No names stand for all topics. A `*` in a name stands for any characters. */
+/**
+ * The entries that match `names`, or all entries if the list is empty. A `*` in a name matches any
+ * characters.
+ */
 export function selectEntries(
   { entries, damage }: SavedBackup,
   names: readonly string[],

@@ -57,7 +57,10 @@ interface PlannedSpan {
 interface Observer {
   /** Gets the size of each piece, and may wait. */
   onRead(bytes: number): Promise<void>
-  /** The offsets become a hole, unless it throws. It can get the same ones twice. */
+  /**
+   * Reports offsets that cannot be read. They become a hole, unless this callback throws. The same
+   * offsets may be reported twice.
+   */
   onDamage(gap: BackupGap, error: EastGuardError): void
   warn(text: string): void
 }
@@ -104,7 +107,10 @@ export class SavedTopic {
     }
   }
 
-  /** The lost records may have held a marker. */
+  /**
+   * Treats the partition's open transactions as aborted, because their markers may be among the
+   * lost records.
+   */
   private onLoss(partition: number, offset: number): void {
     const known = this.partitions.get(partition)
     if (known === undefined || known.open.size === 0) return
@@ -150,7 +156,7 @@ export class SavedTopic {
           pieces instanceof Error
             ? Promise.resolve(pieces)
             : source.loadSpan(pieces).catch(asDamage)
-        // The failure is reported when its turn comes.
+        // A failed read-ahead is reported later, when this loop awaits its span.
         load.catch(() => {})
         loads.push(load)
       }

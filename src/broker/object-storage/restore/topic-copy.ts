@@ -143,13 +143,17 @@ export class TopicCopy {
       return earlier
     }
     const contents = await this.soundCopy(planned, key)
-    // A later attempt may find the damaged objects repaired.
+    // A copy with gaps is not recorded as finished, because a later attempt may find the damaged
+    // objects repaired.
     if (isResumable && this.gaps.length === 0)
       await job.writer(target).put(progressKey, encodeObject(PROGRESS, contents))
     return contents
   }
 
-  /** The copy is the only one until brokers download it, and for a tiered topic for good. */
+  /**
+   * Copies a segment and reads it back, because that copy is the cluster's only one until brokers
+   * download it, which they never do for a tiered topic.
+   */
   private async soundCopy(planned: PlannedSegment, key: SegmentKey): Promise<Contents> {
     for (let attempt = 1; ; attempt++) {
       const contents = await this.copy(planned, key)

@@ -13,7 +13,7 @@ import type { Job } from '../jobs/job.ts'
 import { listOf, NAMED_MAX, type SavedEntry } from './saved-backup.ts'
 
 const TOPICS_AT_ONCE = 16
-/** Ends the creation token of a topic that was restored in part. */
+/** The suffix of the creation token of a topic that was restored with gaps. */
 export const WITH_GAPS = ' with gaps'
 const POLL_MS = 1000
 
@@ -26,14 +26,14 @@ export interface TopicNamesDeps {
 
 export interface Wanted {
   readonly entry: SavedEntry
-  /** In this cluster. */
+  /** The name that the topic gets in this cluster. */
   readonly name: string
 }
 
 export class TopicNames {
-  /** The wanted topics, by their ids in the backup. */
+  /** Maps the id of each wanted topic in the backup to its id in this cluster. */
   readonly ids: Map<TopicId, TopicId> = new Map()
-  /** Those that an earlier attempt has restored in part. */
+  /** The wanted topics that an earlier attempt has restored with gaps. */
   readonly incomplete: Set<Wanted> = new Set()
   private readonly deps: TopicNamesDeps
   private readonly job: Job
@@ -58,7 +58,8 @@ export class TopicNames {
       const { left, holders } = await this.survey(wanted)
       const running = await this.firstRunning(holders)
       if (running === undefined && (await this.reserveAll(left, holders))) return left
-      // Two restores that each kept some names would wait for each other.
+      // All names are released before the wait, because two restores that each kept some would wait
+      // for each other.
       await this.releaseAll()
       job.step = 'waiting for another restore of these topics'
       do await job.pause(POLL_MS * (0.5 + this.deps.ports.random.float()))
@@ -66,7 +67,7 @@ export class TopicNames {
     }
   }
 
-  /** The names of those of these ids that are still reserved. */
+  /** The names of the topics among `topicIds` that are still reserved. */
   async reservedAmong(topicIds: readonly TopicId[]): Promise<readonly string[]> {
     const { metadata } = this.deps
     const names: string[] = []
@@ -198,7 +199,8 @@ export class TopicNames {
         isComplete = false
       else throw refused(result)
     }
-    // The first name decides between two restores of the same topics.
+    // The first name is reserved alone, so that only one of two restores of the same topics goes on
+    // to the others.
     await forEachConcurrently(left.slice(0, 1), 1, reserve)
     await forEachConcurrently(left.slice(1), TOPICS_AT_ONCE, reserve)
     return isComplete

@@ -62,7 +62,7 @@ export class Verification {
   private async read(request: RestoreJobRequest): Promise<void> {
     const { job } = this
     const backup = await openBackup(this.source, request, job, () =>
-      // The store may be full.
+      // A failed pin is only a warning, so that a backup can be verified even if the store is full.
       this.pin
         .write()
         .catch((error: unknown) => job.warn(`the backup was not pinned: ${messageOf(error)}`)),

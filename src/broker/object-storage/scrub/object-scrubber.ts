@@ -58,7 +58,10 @@ const POSITION = jsonObject('position', FIELDS)
 type Position = z.infer<typeof FIELDS>
 const START: Position = { phase: 'topics', after: '', endedAtMs: 0, damagedBackups: [] }
 
-/** The least bytes that an upload, and a topic or a page, count against the rate. They bound the requests. */
+/**
+ * An upload counts as at least UPLOAD_BYTES_MIN against the scrub's rate, and a topic or a backup
+ * page as at least REQUEST_BYTES. That bounds the rate of requests.
+ */
 const UPLOAD_BYTES_MIN = MIB
 const REQUEST_BYTES = 64 * 1024
 const PINNED_AT_ONCE = 10_000
@@ -206,7 +209,10 @@ export class ObjectScrubber {
     }
   }
 
-  /** A pass can take weeks, and the alert should end soon after a damaged backup is deleted. */
+  /**
+   * Checks the damaged backups again during a pass. A pass can take weeks, and the alert should end
+   * soon after such a backup is deleted.
+   */
   private async recheckBackups(): Promise<void> {
     const { clock } = this.deps.ports
     if (clock.monotonic() < this.nextRecheckMs) return
@@ -310,7 +316,8 @@ async function checkBackup(
       if (!isUnreadable(cause)) throw cause
       return cause
     })
-    // A deletion removes the manifest first.
+    // A deletion removes the manifest first, so a missing object counts as damage only while the
+    // manifest exists.
     return typeof manifest === 'object' ? error : undefined
   }
 }

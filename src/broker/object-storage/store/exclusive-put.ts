@@ -33,7 +33,10 @@ export function withExclusivePuts(store: ObjectStore, ports: Ports): ObjectStore
   }
 }
 
-/** Returns whether it has stored the object. It is exclusive on the store of a StoreConnection. */
+/**
+ * Returns whether it has stored the object. On the store of a StoreConnection, the write is
+ * exclusive even if the server ignores conditions.
+ */
 export async function putUnlessPresent(
   store: Pick<ObjectStore, 'put'>,
   key: string,
@@ -61,7 +64,10 @@ export async function getIfPresent(
   }
 }
 
-/** Also creates the root of a file:// store. */
+/**
+ * Tests whether the server refuses a conditional write to an existing key. The test also creates
+ * the root directory of a file:// store.
+ */
 export async function honoursConditions(store: ObjectStore, ports: Ports): Promise<boolean> {
   const key = probeKey(ports)
   try {
@@ -72,7 +78,10 @@ export async function honoursConditions(store: ObjectStore, ports: Ports): Promi
   }
 }
 
-/** In the root, because an NFS client can remember for a minute that a directory was missing. */
+/**
+ * Probes are written to the store's root, because an NFS client can remember for a minute that a
+ * subdirectory was missing.
+ */
 export function probeKey({ random }: Pick<Ports, 'random'>): string {
   return `probe-${toHex(random.bytes(8))}`
 }
@@ -106,7 +115,8 @@ async function agree(
     const chosen = await propose(store, key, `${round}-${toHex(random.bytes(8))}`, own)
     if (chosen === undefined)
       await sleep(clock, random.float() * backoffMs(attempt, RETRY_MS_MIN, RETRY_MS_MAX))
-    // The claims are removed once the key exists, so the ballot counts only if it is still free.
+    // The claims are removed once the key exists, so this ballot's result is valid only if the key
+    // is still absent.
     const stored = await getIfPresent(store, key)
     if (stored !== undefined) return stored
     if (chosen !== undefined && (await putUnlessPresent(store, key, chosen))) return chosen

@@ -19,12 +19,13 @@ import { getIfPresent, probeKey } from './exclusive-put.ts'
 const CALL_MS = 5000
 const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 10_000
-/** A volume can be replaced under a running broker. */
+/** A proof expires after this long, because a volume can be replaced under a running broker. */
 const PROOF_MS = 3_600_000
 
 /**
- * A broker with a `copy` misses the object although its store has this cluster's `cluster.json`, so
- * it would write there. One with an `other` store refuses that store by itself.
+ * A peer's answer to a probe. `copy` means that its store lacks the probe but has this cluster's
+ * `cluster.json`, so the peer would write there. `other` means that its store is not this
+ * cluster's, which the peer detects and refuses by itself.
  */
 const ANSWER = z.enum(['seen', 'copy', 'other', 'no-store'])
 type Answer = z.infer<typeof ANSWER>
@@ -89,8 +90,9 @@ export class SharingProof {
   }
 
   /**
-   * Rejects with OBJECT_STORE_MISCONFIGURED if a broker has a copy, or if at least half of them have
-   * other stores. A broker that cannot answer counts only until some broker has seen a write.
+   * Rejects with OBJECT_STORE_MISCONFIGURED if a peer uses a copy of the store, or if at least half
+   * of the brokers use other stores. A peer that cannot answer fails the check only until some peer
+   * has seen a probe.
    */
   async check(store: ObjectStore, storeId: string): Promise<void> {
     const peers = storePeers(this.deps)
@@ -148,7 +150,8 @@ export class SharingProof {
 
 function answerTo(thrown: unknown): Answer | EastGuardError {
   const error = toEastGuardError(thrown)
-  // A broker that has been rolled back, before its record says so.
+  // A broker that was rolled back lacks this call, although the metadata may still record its newer
+  // feature level.
   return error.code === 'UNKNOWN_OPERATION' ? 'no-store' : error
 }
 

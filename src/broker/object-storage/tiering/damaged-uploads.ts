@@ -48,7 +48,10 @@ const RETRY_MS_MIN = 1000
 const RETRY_MS_MAX = 60_000
 /** The longest back-off is at least this much per damaged upload, which bounds the rate of requests. */
 const RETRY_MS_EACH = 5000
-/** An upload that only backups need is looked at less often, because each look reads their pins. */
+/**
+ * An upload that only backups need is checked less often, because each check reads the backups'
+ * pins.
+ */
 const PINNED_RETRY_MS_MAX = 600_000
 const LOGGED_KINDS_MAX = 16
 
@@ -62,9 +65,9 @@ interface Dependencies extends Uses<'options' | 'ports' | 'metadata' | 'calls'> 
 
 interface Followed {
   readonly at: UploadLocation
-  /** Undefined while only its mark is known. */
+  /** Undefined while this broker has only seen the upload's damage mark in the store. */
   damage: EastGuardError | undefined
-  /** Whether its topic had it at the last look. */
+  /** Whether the topic's metadata still had the upload at the last check. */
   isInTopic: boolean
   looks: number
   dueMs: number
@@ -110,7 +113,10 @@ export class DamagedUploads {
     return this.followed.has(dir)
   }
 
-  /** Returns the error for the reader. The objects of a segment that is gone are rightly missing. */
+  /**
+   * Reports the damage that a read has met, and returns the error for the reader. If the topic no
+   * longer has the upload, its objects were deleted on purpose, and the reader gets NOT_REPLICA.
+   */
   async confirm(topic: Topic, of: SegmentOfRange, error: EastGuardError): Promise<EastGuardError> {
     const at = recordedUpload(topic, of)?.at
     if (at === undefined || !(await this.reportIfInTopic(at, error)))

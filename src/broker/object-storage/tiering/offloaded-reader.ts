@@ -24,7 +24,10 @@ import type { DamagedUploads } from './damaged-uploads.ts'
 import { isAlive, keyOf } from './request-upload.ts'
 import { type CachedSpan, SpanCache } from './span-cache.ts'
 
-/** A response that uses less than half of a span would have to copy its part. */
+/**
+ * The most that one request reads from the store. It is kept small, because a response that uses
+ * less than half of a span must copy its part.
+ */
 const SPAN_BYTES_MAX = 2 * MIB
 const SPANS_AHEAD = 6
 const INDEX_OVERHEAD_BYTES = 512
@@ -52,7 +55,10 @@ export class OffloadedReader implements OffloadedReads {
   private readonly indexes: LruMap<string, RemoteIndex>
   private readonly loadingIndexes = new Map<string, Promise<RemoteIndex>>()
   private readonly spans: SpanCache
-  /** From a time-out or failure until the store answers again. Clients then do not wait at all. */
+  /**
+   * Set from a time-out or failure until the store answers again. Clients do not wait for the store
+   * meanwhile.
+   */
   private stall: { readonly why: string; readonly atMs: number } | undefined
   private probedMs = -Infinity
 
@@ -104,7 +110,10 @@ export class OffloadedReader implements OffloadedReads {
       : undefined
   }
 
-  /** A failure after the client's deadline does not show that the store is still down. */
+  /**
+   * Records that the store is stalled. The stall is dated no later than the client's deadline,
+   * because a request that fails after it does not show that the store is still down.
+   */
   private stalled(topic: Topic, why: string, deadline: Deadline): EastGuardError {
     const failedMs = Math.min(this.deps.scope.clock.monotonic(), deadline.atMs)
     this.stall = { why, atMs: Math.max(failedMs, this.stall?.atMs ?? failedMs) }
@@ -147,7 +156,7 @@ export class OffloadedReader implements OffloadedReads {
     offset: number,
     maxBytes: number,
     untilMs: number,
-    // Lookups ask for one batch, and do not go on.
+    // An offset lookup asks for a single batch and reads no further, so it needs no read-ahead.
     readsAhead: boolean = maxBytes > 1,
   ): Promise<readonly Entry[]> {
     if (offset >= (source.located.endOffset ?? 0)) return []
@@ -167,7 +176,8 @@ export class OffloadedReader implements OffloadedReads {
       cached.isConsumed = endOf(entries) === cached.nextOffset
       return entries
     } catch (error) {
-      // The bytes may have been corrupted on their way.
+      // The span is evicted so that a retry fetches it again, because it may have been corrupted in
+      // transit.
       this.spans.remove(cached)
       throw error
     }
@@ -205,7 +215,10 @@ export class OffloadedReader implements OffloadedReads {
     }
   }
 
-  /** Undefined if it is not cached and there is no room. */
+  /**
+   * Finds the span with `offset` in the cache, or starts to load it. Returns undefined if the cache
+   * has no room for it.
+   */
   private async spanAt(
     { partition }: Source,
     segment: RemoteSegment,
@@ -267,7 +280,7 @@ function entriesFrom(
   return entries
 }
 
-/** Released clients know that this code is retriable. */
+/** The error uses NOT_READY, because released clients know that this code is retriable. */
 function unavailable({ name }: Topic, why: string): EastGuardError {
   const message = `these records of topic ${name} are in the object store, which cannot be read now: ${why}`
   return new EastGuardError('NOT_READY', message, {

@@ -32,7 +32,10 @@ import { rangesLedBy, recordedUpload } from './uploads.ts'
 
 const UPLOADS_PER_TURN = 4
 const OFFLOADS_PER_TURN = 32
-/** A segment above this size is large. A turn reads back only as many large ones as it uploads. */
+/**
+ * A segment above this size counts as large. A turn reads back at most UPLOADS_PER_TURN large
+ * segments.
+ */
 const SMALL_BYTES_MAX = MIB
 /** The memory that reading back a large segment can need. */
 const LARGE_BYTES = 16 * MIB
@@ -110,7 +113,10 @@ export class Offloader {
     if (failed !== undefined) throw failed.reason
   }
 
-  /** Oldest first, but after failures the later ones get a turn too. */
+  /**
+   * The segments to upload in this turn, oldest first. Each failure moves on to later segments, so
+   * that one segment cannot block the others.
+   */
   private nextUploads(topic: Topic, failures: number): readonly SegmentOfRange[] {
     const pending = this.rangesOf(topic)
       .flatMap((range) =>
@@ -149,7 +155,10 @@ export class Offloader {
     }
   }
 
-  /** A damaged upload waits for its repair. */
+  /**
+   * The segments to offload in this turn. One whose upload is damaged keeps its local copies until
+   * that is repaired.
+   */
   private nextOffloads(topic: Topic, range: Range, due: readonly Segment[]): readonly Segment[] {
     const next: Segment[] = []
     let large = 0
@@ -179,7 +188,10 @@ export class Offloader {
     if (offloaded > 0) ports.log.info(what, { topic: topic.name, segments: offloaded })
   }
 
-  /** An empty segment has no upload, and needs none. */
+  /**
+   * Whether the segment's upload can be read back intact. An empty segment has no upload, and
+   * passes.
+   */
   private async isSound(topic: Topic, of: SegmentOfRange): Promise<boolean> {
     const { checker, damaged } = this.deps
     const at = recordedUpload(topic, of)?.at

@@ -9,7 +9,10 @@ import type { RemotePiece } from '../../../storage/remote/remote-index.ts'
 import { bytesOfPieces, type RemoteSpan } from '../../../storage/remote/remote-segment.ts'
 import { CACHE_IDLE_MS } from '../timings.ts'
 
-/** Read-ahead leaves the rest of the limit to the reads that a client waits for. */
+/**
+ * Read-ahead may fill this share of the cache. The rest is kept for the reads that a client waits
+ * for.
+ */
 const AHEAD_SHARE = 3 / 4
 
 export interface CachedSpan {
@@ -41,7 +44,7 @@ export class SpanCache {
     this.bytesMax = bytesMax
   }
 
-  /** The partitions that have bytes waiting for them. */
+  /** The number of readers that have a cached span which they have not finished. */
   get readers(): number {
     const waiting = new Set<string>()
     for (const { reader, isConsumed } of this.spans) if (!isConsumed) waiting.add(reader)
@@ -121,7 +124,7 @@ export class SpanCache {
       return this.bytes + bytes <= limit
     }
     if (evict(({ isConsumed }) => isConsumed)) return true
-    // A batch may be larger than the limit.
+    // An empty cache accepts a span of any size, because one batch may be larger than the limit.
     return isAwaited && (evict(({ isLoaded }) => isLoaded) || this.bytes === 0)
   }
 

@@ -73,7 +73,8 @@ export class TopicDescriber {
     const due = await this.dueTopics()
     if (due.length === 0) return
     const store = await connection.verify()
-    // A copy of the cluster would take the original's newer topics for deleted ones.
+    // `markCollection` must succeed before a topic is described as deleted, because a copy of the
+    // cluster would take the original's newer topics for deleted ones.
     let marking: Promise<void> | undefined
     const mark = (): Promise<void> => (marking ??= markCollection(store, metadata, ports.random))
     let failure: { readonly error: unknown } | undefined
@@ -159,7 +160,8 @@ export class TopicDescriber {
       const read = (): Promise<boolean> => hasDescription(counting, topicId)
       if (!(await read().catch(read))) this.changed.add(topicId)
     } catch (error) {
-      // Neither one failed request nor an outage is damage.
+      // The read has failed twice. The store is checked too, so that an outage does not count as
+      // damage.
       await connection.verify()
       const why = asBrokerError(error).message
       ports.log.warn("a topic's description cannot be read and will be written again", { why })
@@ -203,13 +205,15 @@ export class TopicDescriber {
     }
     const versions = stored?.versions ?? []
     const older = versions.filter((version) => version < topic.version)
-    // Until compaction's outputs are uploaded, the earlier description has more records.
+    // The earlier description stays until the compacted segments are uploaded, because it covers
+    // more records than a new one would.
     if (older.length > 0 && hasRemoteStorage(topic.policy) && lacksCompacted(topic)) return
     const isWanted = isTiered(topic)
     if (isWanted && (this.unreadable.has(topicId) || !versions.includes(topic.version))) {
       const index = metadata.appliedOf(metadata.shardOf(topicId))
       const bytes = await writeDescription(store, { topic, index }, ports.clock)
-      // If that has not helped, the failure raises an alert.
+      // A description that was unreadable is read back after the rewrite, so that a lasting failure
+      // raises an alert.
       if (this.unreadable.has(topicId)) await hasDescription(store, topicId)
       const pauseMs = (1000 * bytes) / BYTES_PER_SECOND_PER_TOPIC
       this.described.set(topicId, ports.clock.monotonic() + pauseMs)
@@ -220,7 +224,7 @@ export class TopicDescriber {
   }
 }
 
-/** Reads it, and rejects if it cannot. */
+/** Whether the store has a description of the topic. Rejects if it has one that cannot be read. */
 async function hasDescription(store: ObjectReader, topicId: TopicId): Promise<boolean> {
   const stored = (await listDescriptions(store, topicId)).get(topicId)
   return stored !== undefined && (await readDescription(store, topicId, stored)) !== undefined

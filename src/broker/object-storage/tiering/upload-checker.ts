@@ -54,7 +54,8 @@ export class UploadChecker {
         return undefined
       } catch (error) {
         if (!isDamage(error)) throw error
-        // An unmounted volume lacks every object, and bytes can be corrupted on their way.
+        // Damage counts only after a check of the store and another read, because an unmounted
+        // volume lacks every object, and bytes can be corrupted in transit.
         await this.deps.connection.verify()
         if (damagedKey(error) === suspect || reading === READINGS_MAX) return error
         suspect = damagedKey(error)

@@ -135,7 +135,11 @@ export class Uploader {
     }
   }
 
-  /** Returns false after a failure with progress, because another replica would start again. */
+  /**
+   * Makes one attempt, and returns whether the upload is done. A failure after some progress
+   * returns false instead of throwing, so that this broker continues; another replica would have to
+   * start from the beginning.
+   */
   private async attempt(request: UploadRequest, progress: Progress): Promise<boolean> {
     const { context, ports } = this.deps
     const copy = await this.localCopy(request)
@@ -252,7 +256,10 @@ export class Uploader {
     return true
   }
 
-  /** Whether the copy gives the upload's entries in the same places, so that their objects can mix. */
+  /**
+   * Whether uploading the local copy would put the same entries at the same positions as in
+   * `upload`, so that rewritten objects fit the remaining ones.
+   */
   private async isSourceOf(copy: LocalCopy, upload: Upload): Promise<boolean> {
     const { key } = copy.log
     const name = indexKey(uploadLocation(key, upload.id).dir)
@@ -283,10 +290,12 @@ export class Uploader {
   private async checkDigest({ log, segment }: LocalCopy, hasHoles: boolean): Promise<string> {
     const { context } = this.deps
     const throttle = (bytes: number): Promise<void> => pace(this.deps, 'digest', bytes)
-    // The upload has just verified the checksum of every entry that it read.
+    // The digest in memory is enough, because the upload has just verified the checksum of every
+    // entry that it read.
     const digest = (await log.knownDigest(throttle)) ?? (await log.digest(undefined, throttle))
-    // The only copy may have holes, because an operator has accepted that loss with a repair. An
-    // existing upload may be a better copy, even while it cannot be read.
+    // A sole copy with holes may differ from the digest, because an operator has accepted that loss
+    // with a repair. It must not replace an existing upload, which may be more complete even if it
+    // cannot be read now.
     const isRepaired = hasHoles && segment.replicas.length === 1 && segment.upload === undefined
     if (digest !== segment.digest && !isRepaired) this.differing.add(log)
     if (this.differing.has(log) || context.store.find(log.key) !== log) throw differs()
@@ -369,7 +378,8 @@ class UploadAttempt {
 
   async put(key: string, send: () => Promise<void>): Promise<void> {
     if (this.stored.has(key)) return
-    // A request that failed may have stored the object, so the collector may see no growth now.
+    // Only the first write of a key extends the deadline. A failed request may have stored the
+    // object, so the collector may see no progress in a repeat.
     const isFirst = !this.begun.has(key)
     this.begun.add(key)
     await (isFirst ? this.deadline.extendBy(send) : send())

@@ -31,7 +31,10 @@ interface KeyReloaderOptions {
 
 export class KeyReloader {
   state: KeyFileState = 'applied'
-  /** Until the broker can call its peers, the file applies as it does at a start. */
+  /**
+   * Asks the live peers for their keys. Until the broker can call them, it returns none, so that a
+   * changed file applies without waiting for peers.
+   */
   askPeers: () => Promise<PeerKeys> = async () => []
   private readonly options: KeyReloaderOptions
   /** The identities or the fault that the previous poll found. */

@@ -36,7 +36,7 @@ export class PartialView implements AppliedShard {
   readonly shard: number
   appliedTerm: number
   members: Members | undefined
-  /** Hashes that this broker has asked for and that are not covered yet. */
+  /** The topic name hashes that this broker has asked for and that the view does not cover yet. */
   readonly wanted: Set<number> = new Set()
   private readonly state = emptyState()
   /** The topics of each covered hash. */

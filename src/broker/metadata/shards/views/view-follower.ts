@@ -47,7 +47,7 @@ interface Feed {
   askedMs: number
   /** An index that a read barrier or a lease waits for. */
   needed: number
-  /** Wanted hashes that were not requested yet. */
+  /** The wanted topic name hashes that no request has included yet. */
   unsent: number[]
   avoided: { readonly node: NodeId; readonly untilMs: number } | undefined
   /** Counts the members that were tried in place of the leader. */
@@ -91,7 +91,10 @@ export class ViewFollower {
     this.feeds.delete(shard)
   }
 
-  /** The totals that the shard's source last sent, unless it may have been stale for `ageMs`. */
+  /**
+   * The totals that the shard's source last sent. Undefined if no source in contact with a leader
+   * has answered within `ageMs`.
+   */
   totalsOf(shard: number, ageMs: number): Uint8Array | undefined {
     const feed = this.feeds.get(shard)
     const isRecent = feed !== undefined && this.now - feed.confirmedMs <= ageMs
@@ -147,7 +150,10 @@ export class ViewFollower {
     return this.host.clock.monotonic()
   }
 
-  /** A new leader may still have its view. */
+  /**
+   * The shard's leader, unless it is this broker. A newly elected leader may still have its partial
+   * view, and must not subscribe to itself.
+   */
   private leaderOf(shard: number): NodeId | undefined {
     const node = this.host.leaderOf(shard)?.node
     return node === this.host.nodeId ? undefined : node
@@ -183,7 +189,10 @@ export class ViewFollower {
     else this.subscribe(feed, source)
   }
 
-  /** The members in turn, then any peer: they may all have been replaced. */
+  /**
+   * Tries the shard's known voters in turn and then any peer, because all of those voters may have
+   * been replaced.
+   */
   private nextSource(feed: Feed): NodeId | undefined {
     const { nodeId } = this.host
     const members = (feed.view.members?.voters ?? []).filter(
@@ -285,7 +294,8 @@ export class ViewFollower {
     const feed = this.feeds.get(shard)
     const subscription = feed?.subscription
     if (feed === undefined || subscription?.source !== from || subscription.id !== id) return
-    // The source has forgotten the subscription, or never got the request that started it.
+    // A source that refuses a later request has forgotten the subscription or never got its first
+    // request, so the view subscribes there again.
     if (subscription.requests > 1 || subscription.sequence > 0) return this.subscribe(feed, from)
     this.dropSource(feed)
     feed.dueMs = this.now + SUBSCRIPTION_RETRY_MS

@@ -1,5 +1,6 @@
-// The subscriptions to one shard. A subscriber gets a topic's whole value when it first watches or
-// holds the topic, and only its commands from then on. A command costs nothing for the others.
+// The subscriptions to one shard. A subscriber gets a topic's whole metadata when it first watches
+// or holds the topic, and only the topic's commands from then on. A command costs nothing for the
+// subscribers that do not cover its topic.
 
 import { EMPTY } from '../../../../base/bytes.ts'
 import { ByteWriter } from '../../../../base/cursor.ts'
@@ -25,13 +26,13 @@ export interface Subscriber {
   isWaiting: boolean
   /** The unsent part of a large change. */
   rest: Uint8Array
-  /** The hashes whose commands it gets. */
+  /** The topic name hashes whose commands the subscriber gets. */
   readonly covered: Set<number>
-  /** The contents of the next change. */
+  /** This field and the next two hold the contents of the subscriber's next change. */
   entries: Entry[]
   readonly added: Set<number>
   isReset: boolean
-  /** The values that were last sent to it. */
+  /** This field and the following ones hold the values that were last sent to the subscriber. */
   index: number
   members: Members | undefined
   totals: Uint8Array | undefined
@@ -114,7 +115,8 @@ export class ViewSource {
 
   onEntry(entry: Entry, topicId: TopicId | undefined, before: Topic | undefined): void {
     if (topicId === undefined) {
-      // A new term or new members.
+      // An entry without a topic starts a new term or changes the members, which concerns every
+      // subscriber.
       for (const subscriber of this.subscribers.values()) this.onNews(subscriber)
       return
     }
@@ -132,7 +134,10 @@ export class ViewSource {
     }
   }
 
-  /** A view cannot derive a new topic's epoch base, because it misses the deletions of others. */
+  /**
+   * Adds the epoch base to a command that creates a topic. A partial view cannot derive it, because
+   * it depends on deleted topics that the view does not cover.
+   */
   private withEpochBase(entry: Entry): Entry {
     const { payload } = entry
     if (payload.kind !== 'command' || this.machine.state.deletedEpoch === 0) return entry

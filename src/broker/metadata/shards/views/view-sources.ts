@@ -15,9 +15,15 @@ import type { ShardStateMachine } from '../shard-state-machine.ts'
 import { type Subscriber, ViewSource } from './view-source.ts'
 
 const CHUNK_BYTES = 256 * 1024
-/** A view that lags by more entries gets the values of its topics instead. */
+/**
+ * A view that lags by more than this many entries gets a snapshot of its topics instead of the
+ * entries.
+ */
 const REPLAYED_MAX = 4096
-/** Commands kept for a subscriber while it fetches a large change. */
+/**
+ * The most commands that are kept for a subscriber while it fetches a large change. Beyond that,
+ * its subscription ends.
+ */
 const QUEUED_MAX = 65_536
 
 export interface ViewSourcesHost {
@@ -29,7 +35,10 @@ export interface ViewSourcesHost {
   committed(shard: number, from: number): readonly Entry[]
   hasLeader(shard: number): boolean
   leaderOf(shard: number): ShardLeader | undefined
-  /** The same array for as long as the totals do not change. */
+  /**
+   * The shard's encoded totals. It must return the same array until they change, because they are
+   * compared by identity.
+   */
   totalsOf(shard: number): Uint8Array | undefined
   send(to: NodeId, messages: readonly PeerMessage[]): void
 }
@@ -133,7 +142,8 @@ export class ViewSources {
     if (source.subscribers.get(node) !== subscriber) return
     if (subscriber.entries.length > QUEUED_MAX) return this.end(subscriber)
     if (subscriber.rest.length === 0) {
-      // Totals cost too much to compute after every command.
+      // The shard's totals are computed only to answer a request, because they cost too much to
+      // compute after every command.
       const totals = subscriber.isWaiting ? this.host.totalsOf(shard) : subscriber.totals
       subscriber.rest = source.takeChange(subscriber, totals)
     } else if (!subscriber.isWaiting) return

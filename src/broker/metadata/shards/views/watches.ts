@@ -17,7 +17,10 @@ import type { ViewFollower } from './view-follower.ts'
 
 export const WATCH_LIMITS: WatchLimits = { watchesMax: 10_000, expiryMs: 60_000, minimumMs: 2000 }
 
-/** Watches that are too recent to end may exceed the limit by this many. */
+/**
+ * A watch lasts at least `minimumMs`, so the number of watches may exceed `watchesMax`, by up to
+ * this many.
+ */
 const EXCESS_MAX = 100_000
 /** Hashes examined per sweep. */
 const SWEPT_MAX = 5000
