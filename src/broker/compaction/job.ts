@@ -300,7 +300,10 @@ export class Job {
     const outcomes = await this.deps.outcomes.find({ runtime, partition }, from, to)
     const committed = committedEntries(entries, outcomes)
     if (endOf(committed) === to) return committed
-    throw new EastGuardError('NOT_READY', `partition ${partition} has an open transaction`)
+    throw new EastGuardError(
+      'NOT_READY',
+      `partition ${partition} has an open transaction, which must end before its records are compacted`,
+    )
   }
 
   private async read(at: InputPosition, replicas: readonly NodeId[]): Promise<readonly Entry[]> {
@@ -340,7 +343,10 @@ export class Job {
     const topic = ifPresent(metadata.topic(this.plan.topic.topicId))
     const isListed = topic?.compaction?.jobs.some((job) => job.generation === this.generation)
     if (scope.stopped || topic === undefined || isListed !== true || !isCompacted(topic.policy)) {
-      throw new EastGuardError('METADATA_CONFLICT', 'the job was cancelled')
+      throw new EastGuardError(
+        'METADATA_CONFLICT',
+        'the compaction job was cancelled, because the broker is stopping, another broker has aborted the job, or the topic was deleted or is no longer compacted',
+      )
     }
     if (!this.members.every((node) => this.isMember(node))) throw replicaLeft()
     return topic
@@ -357,9 +363,15 @@ export class Job {
 }
 
 function replicaLeft(): EastGuardError {
-  return new EastGuardError('METADATA_CONFLICT', 'a replica of the output is drained or replaced')
+  return new EastGuardError(
+    'METADATA_CONFLICT',
+    'a broker that was to store the compacted segments is being drained or was replaced; the compaction will be planned again',
+  )
 }
 
 function missing(partition: number, offset: number): EastGuardError {
-  return new EastGuardError('DAMAGED', `offset ${offset} of partition ${partition} is missing`)
+  return new EastGuardError(
+    'DAMAGED',
+    `offset ${offset} of partition ${partition} is missing from the segments that are being compacted`,
+  )
 }

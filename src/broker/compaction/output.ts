@@ -64,7 +64,10 @@ export class OutputWriter implements BatchSink {
   private async verify(node: NodeId, digest: string): Promise<void> {
     const timeoutMs = COMPACTION_CALL_MS + this.bytes / VERIFY_BYTES_PER_MS
     if ((await this.calls.call(node, SEAL_OUTPUT, this.key, timeoutMs)) === digest) return
-    throw new EastGuardError('DAMAGED', `the compacted copy on broker ${node} has a wrong digest`)
+    throw new EastGuardError(
+      'DAMAGED',
+      `the compacted copy on broker ${node} differs from what was sent to it`,
+    )
   }
 
   private async send(): Promise<void> {

@@ -205,7 +205,11 @@ export class BackupService {
     const source = await ports.openObjectStore?.(url).catch((error: unknown) => {
       throw new EastGuardError('INVALID_ARGUMENT', messageOf(error))
     })
-    if (source === undefined) throw new EastGuardError('INTERNAL', 'no object store can be opened')
+    if (source === undefined)
+      throw new EastGuardError(
+        'INTERNAL',
+        'this broker was started without the means to open another object store',
+      )
     const reading = this.scope.child()
     reading.onStop(() => source.close())
     try {

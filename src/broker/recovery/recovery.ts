@@ -50,7 +50,11 @@ export class Recovery {
   }
 
   async recover(names: readonly string[], dryRun: boolean): Promise<RecoveryReport> {
-    if (names.length === 0) throw new EastGuardError('INVALID_ARGUMENT', 'name the lost brokers')
+    if (names.length === 0)
+      throw new EastGuardError(
+        'INVALID_ARGUMENT',
+        'a recovery needs at least one lost broker; name the brokers whose disks are gone for good',
+      )
     return await this.runs.run(async () => {
       const census = await takeCensus(this.deps, names)
       const { report } = await planRecovery(this.deps, census, 'preview')

@@ -85,7 +85,10 @@ export class PeerCalls {
     this.throwIfStopped()
     const busy = this.targets.get(to)
     if (busy !== undefined && (busy.calls.size >= CALLS_MAX || busy.bytes >= CALL_BYTES_MAX)) {
-      throw new EastGuardError('TOO_MANY_REQUESTS', `too many calls to broker ${to}`)
+      throw new EastGuardError(
+        'TOO_MANY_REQUESTS',
+        `too many calls to broker ${to} are waiting for a response`,
+      )
     }
     const body = encodeBody(method.request, request)
     checkBodySize(method.name, body)

@@ -158,7 +158,8 @@ export class Resizer {
     const { resize } = job
     if (resize === undefined) return
     for (const parent of resize.plan.parents) {
-      if (!this.isUndisturbed(job, parent)) resize.fail(`range ${parent.range} had to roll`)
+      if (!this.isUndisturbed(job, parent))
+        resize.fail(`range ${parent.range} had to roll its open segment in the meantime`)
     }
     for (const effect of resize.tick(this.now)) this.perform(job, resize, effect)
   }

@@ -98,7 +98,10 @@ export async function takeBackup(
     const stored = await new Backup(deps, store, job).run(scheduled)
     if (stored !== undefined) return report(job, stored)
     if (!(await hasRival(store, job)))
-      throw new EastGuardError('TIMEOUT', 'the backup stalled for so long that it was given up')
+      throw new EastGuardError(
+        'TIMEOUT',
+        'the backup wrote nothing for so long that it was marked as abandoned',
+      )
     // Two backups of one token that finish at the same moment mark each other as abandoned
     // (rivals.ts). A random pause keeps that from recurring.
     await job.pause(RIVAL_PAUSE_MS_MAX * deps.ports.random.float())

@@ -110,7 +110,9 @@ export class CutChooser {
       throw isTransient ? new FailedCut(error.message) : error
     })
     if (cut !== undefined) return cut
-    throw new FailedCut('the transaction coordinators changed, or could not wait long enough')
+    throw new FailedCut(
+      'a transaction coordinator changed, or could not hold back commits until all end offsets were read',
+    )
   }
 
   /**
@@ -165,7 +167,9 @@ export class CutChooser {
       }
       if (outputs.size === 0) return
     }
-    throw new FailedCut('pipelines that write to each other did not pause')
+    throw new FailedCut(
+      'pipelines that write to each other did not pause, so their outputs stayed ahead of their inputs',
+    )
   }
 
   private async endsInHold(topics: readonly TopicSummary[]): Promise<Ends> {

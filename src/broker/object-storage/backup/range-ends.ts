@@ -144,7 +144,10 @@ export class RangeEnds {
     const replica = this.deps.runtimes.get(topicId)?.leaderOf(partition)?.replica
     const state = replica?.state
     if (replica === undefined || state === undefined)
-      throw new EastGuardError('NOT_READY', 'the leader has changed')
+      throw new EastGuardError(
+        'NOT_READY',
+        'the leader of the partition changed while the backup was reading its end offset',
+      )
     const { firstPartition, endPartition, sections } = state
     const committed = state.committedOffsets()
     return {
@@ -172,7 +175,8 @@ function record({ range, topic }: Question, answer: Ends | string): void {
   const { firstPartition, endPartition } = range
   if (typeof answer === 'string' || !isOf(range, answer)) {
     for (let at = firstPartition; at < endPartition; at++) topic.unanswered.push(at)
-    topic.why = typeof answer === 'string' ? answer : 'the ranges are changing'
+    topic.why =
+      typeof answer === 'string' ? answer : 'a range of the topic is being split or merged'
     return
   }
   for (const [i, end] of answer.committed.entries()) {

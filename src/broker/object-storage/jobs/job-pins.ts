@@ -101,7 +101,7 @@ export class JobPin {
     if (this.scope.clock.monotonic() <= this.validUntilMs) return
     throw new EastGuardError(
       'TIMEOUT',
-      'the job could not write to the object store for too long',
+      'the backup or restore could not write to the object store for so long that objects it needs may have been deleted',
       {
         retriable: false,
       },

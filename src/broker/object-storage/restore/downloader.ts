@@ -238,7 +238,10 @@ export class Downloader {
         throw new EastGuardError('NOT_READY', 'a segment changed while it was being downloaded')
       const capacity = store.capacity(bytes)
       if (capacity === 'full')
-        throw new EastGuardError('STORAGE_FULL', 'the disk of a broker is full')
+        throw new EastGuardError(
+          'STORAGE_FULL',
+          'a broker cannot download a restored segment, because its disk is full',
+        )
       if (capacity === 'ok') return await log.install(entries)
       await this.deps.scope.sleep(CAPACITY_POLL_MS)
     }

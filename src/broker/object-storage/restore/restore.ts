@@ -429,7 +429,10 @@ export class Restore {
 export function checkRestoreRequest({ topics, newName }: RestoreJobRequest): void {
   if (newName === '') return
   if (topics.length !== 1 || topics.some((name) => name.includes('*')))
-    throw new EastGuardError('INVALID_ARGUMENT', 'a new name needs one topic to restore')
+    throw new EastGuardError(
+      'INVALID_ARGUMENT',
+      'a restore under a new name needs exactly one topic; name that topic without a wildcard',
+    )
   checkTopicName(newName)
   if (isSystemTopic(newName))
     throw new EastGuardError(

@@ -108,7 +108,7 @@ async function checkIsStore(source: ObjectReader): Promise<void> {
     const hint = "give the other cluster's object_store_url exactly, without a directory below it"
     throw new EastGuardError(
       'UNKNOWN_BACKUP',
-      `${source.url} is no cluster's store: it has no ${OWNER_KEY}`,
+      `${source.url} is not the object store of a cluster: it has no ${OWNER_KEY}`,
       { hint },
     )
   })
@@ -185,7 +185,7 @@ export function selectEntries(
     if (found.length === 0) {
       const message =
         backupId === UPLOADS
-          ? `no tiered topic '${name}' has uploads there`
+          ? `the object store has no uploads of a tiered topic '${name}'`
           : `the backup ${backupId} has no topic '${name}'`
       throw new EastGuardError('UNKNOWN_TOPIC', message, { hint: 'check the name and the backup' })
     }

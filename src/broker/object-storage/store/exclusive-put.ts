@@ -121,7 +121,10 @@ async function agree(
     if (stored !== undefined) return stored
     if (chosen !== undefined && (await putUnlessPresent(store, key, chosen))) return chosen
   }
-  throw new ObjectStoreError('unavailable', `others keep competing for ${key} in ${store.url}`)
+  throw new ObjectStoreError(
+    'unavailable',
+    `${key} could not be written to ${store.url}, because other brokers keep trying to write it at the same time`,
+  )
 }
 
 /** Returns the chosen bytes, or undefined if another writer has interfered. */

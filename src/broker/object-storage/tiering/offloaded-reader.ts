@@ -166,7 +166,10 @@ export class OffloadedReader implements OffloadedReads {
     while (cached === undefined) {
       await this.spans.whenOneEnds()
       if (this.deps.scope.clock.monotonic() > untilMs)
-        throw new EastGuardError('TIMEOUT', 'other reads are waiting for it')
+        throw new EastGuardError(
+          'TIMEOUT',
+          'other reads that wait for the store are using all of the read cache',
+        )
       cached = await this.spanAt(source, segment, offset, bytes, true)
     }
     if (readsAhead) this.readAhead(source, cached.nextOffset).catch(() => {})
