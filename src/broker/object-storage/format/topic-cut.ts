@@ -68,7 +68,7 @@ export function cutTopic(topic: Topic): Topic {
 
 /**
  * A backup does not wait for an empty segment to be verified, so such a segment may need a
- * placeholder digest.
+ * substitute digest.
  */
 function withoutReplicas(segment: Segment): Segment {
   const digest = segment.digest === '' ? EMPTY_DIGEST : segment.digest

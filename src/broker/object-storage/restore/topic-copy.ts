@@ -152,7 +152,7 @@ export class TopicCopy {
 
   /**
    * Copies a segment and reads it back, because that copy is the cluster's only one until brokers
-   * download it, which they never do for a tiered topic.
+   * download it, which they may never do for a tiered topic.
    */
   private async soundCopy(planned: PlannedSegment, key: SegmentKey): Promise<Contents> {
     for (let attempt = 1; ; attempt++) {
