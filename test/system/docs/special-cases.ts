@@ -269,7 +269,7 @@ ${startBroker(4)}
   {
     page: 'docs/operate/sizing.md',
     containing: 'perf produce',
-    edits: [['210000', '3500']],
+    edits: [['1000 --records 60000', '3500 --records 3500']],
     prints: /│ +3500 │[^]*p99[^]*│ +80 │ +\d+ │ \d+% +│ \d+ µs/,
   },
   {
