@@ -326,7 +326,7 @@ const STORAGE: readonly Row[] = [
   [
     'a sync of the WAL or the metadata journal',
     `${key('lease_ttl_ms')}, and at least twice \`replica_ack_timeout_ms\``,
-    'the broker is [excluded](failures.md#slow-brokers)',
+    'the broker is [excluded](failures.md#slow-brokers), unless the other disks are as slow',
   ],
   [
     'entries to commit that keep WAL files from being deleted',
@@ -469,7 +469,7 @@ const GROUPS: readonly Row[] = [
   [
     'an open transaction to get its marker, on a partition',
     `${key('transaction_max_timeout_ms')} plus ${time(transactions.STALLED_TRANSACTION_GRACE_MS)}`,
-    '**the broker warns**',
+    `**${alert('TransactionStalled')} fires**`,
   ],
   [
     'a backup to release the commits that it holds',
@@ -520,13 +520,17 @@ const CLIENTS: readonly Row[] = [
     'the new leader serves the offset',
   ],
   ['a request on an idle Kafka connection', kafka.CONNECTION_IDLE_MS_MAX, CLOSED],
-  ['the rest of an HTTP request', httpServer.HTTP_REQUEST_TIMEOUT_MS, CLOSED],
+  [
+    'the rest of an HTTP request',
+    `${time(httpServer.HTTP_REQUEST_TIMEOUT_MS)}, which Node.js checks every 30 s`,
+    CLOSED,
+  ],
   ['any traffic until an HTTP response has been sent', httpServer.HTTP_IDLE_TIMEOUT_MS, CLOSED],
   ['a request on an idle HTTP connection', httpServer.HTTP_KEEP_ALIVE_MS, CLOSED],
   [
     'records that were sent over HTTP to be acknowledged',
     http.HTTP_PRODUCE_TIMEOUT_MS,
-    'the request fails',
+    'those records fail; the status is 207 if others were stored',
   ],
   [
     'a response from the schema registry',
@@ -587,7 +591,7 @@ const SDK: readonly Row[] = [
   ],
   [
     'an unavailable partition, in a consumer',
-    option('unavailableTimeoutMs', CONSUMER.unavailableTimeoutMs),
+    `${option('unavailableTimeoutMs', CONSUMER.unavailableTimeoutMs)}; by default none in a group`,
     'the read fails',
   ],
   [
