@@ -349,6 +349,7 @@ function newMember(profile: ConsumerProfile, subscription: SharedSubscription): 
     subscription,
     epoch: 0,
     previousEpoch: 0,
+    sentEpoch: 0,
     unstoredEpochMax: 0,
     assigned: new Map(),
     revoking: new Map(),

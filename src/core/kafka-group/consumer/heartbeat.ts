@@ -31,8 +31,15 @@ export function heartbeat(
   const owned = request.owned === null ? undefined : new Set(keysOf(request.owned))
   const existing = isJoin ? predecessorOf(group, request) : current(group, request, owned)
   if (existing !== undefined && 'status' in existing) return existing
+  // The member has sent a newer heartbeat, so it has abandoned this one and will not read the
+  // response. A new epoch that it never learns of would fence it at its next heartbeat.
+  if (!isJoin && existing !== undefined && memberEpoch < existing.sentEpoch) {
+    const assignment = listOf(existing.assigned.keys())
+    return { status: 'NONE', memberId, memberEpoch: existing.epoch, assignment, isWaiting: false }
+  }
   const member = group.update(existing, updateOf(group, existing, request), now)
   if ('status' in member) return member
+  member.sentEpoch = memberEpoch
   // A member that returns is stored again, even if nothing else about it changes.
   if (member.epoch === STATIC_LEAVE_EPOCH) group.revision++
   const { assigned, revoking } = member

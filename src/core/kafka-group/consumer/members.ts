@@ -15,6 +15,8 @@ export interface ConsumerMember {
   epoch: number
   /** The epoch that the member still has if the latest response was lost. */
   previousEpoch: number
+  /** The epoch in the member's latest heartbeat. It is not stored. */
+  sentEpoch: number
   /**
    * A new epoch alone is not stored. After a fail-over, a member's first request may therefore have
    * any epoch up to this one.

@@ -134,6 +134,24 @@ test('stale epochs are refused in heartbeats, commits and fetches, but a lost re
     }
   }))
 
+test('a heartbeat that arrives after a newer one does not get its member fenced', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await coordinatorFor(cluster)
+    const [a, b, c] = [
+      new RawConsumer(client, 'a'),
+      new RawConsumer(client, 'b'),
+      new RawConsumer(client, 'c'),
+    ]
+    await settle(a, b, c)
+    const delayed = { memberEpoch: a.memberEpoch, topicPartitions: a.assigned }
+    await b.beat({ memberEpoch: -1 })
+    await settle(a, c)
+    await c.beat({ memberEpoch: -1 })
+    assert.equal(errorName((await a.send(delayed)).errorCode), 'NONE')
+    assert.equal(await a.beat({ topicPartitions: null }), 'NONE')
+    assert.deepEqual(a.partitions, [0, 1, 2, 3])
+  }))
+
 test('a static member gets its partitions back after a restart, and its id cannot be shared', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
