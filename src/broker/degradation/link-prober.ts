@@ -64,7 +64,7 @@ export class LinkProber {
         this.waiting.delete(id)
         resolve(isAnswered)
       }
-      const timer = this.scope.after(LINK_PROBE_TIMEOUT_MS, () => settle(false))
+      const timer = this.scope.clock.after(LINK_PROBE_TIMEOUT_MS, () => settle(false))
       this.waiting.set(id, settle)
       this.send(node, { kind: 'link-probe', id, isAnswer: false })
     })
