@@ -20,6 +20,10 @@ import { COMMAND_CALL_TIMEOUT_MS } from '../timings.ts'
 import { translateHabits } from './habits.ts'
 import { buildProgram, DEFAULT_SEEDS } from './program.ts'
 
+const EXPLAIN_AFTER_MS = 1000
+const AWAITING_ATTEMPT =
+  'a broker did not answer an earlier attempt at this change; waiting until that attempt can no longer take effect'
+
 type Connect = (seeds: readonly string[], log: ClientLog) => Client
 
 export interface Shell {
@@ -121,7 +125,9 @@ export async function runCommand(
   )
   try {
     await program.parseAsync(translateHabits(program, words), { from: 'user' })
+    const explanation = setTimeout(() => out.note(AWAITING_ATTEMPT), EXPLAIN_AFTER_MS)
     await clients.changesSettled(options.signal)
+    clearTimeout(explanation)
     return EXIT_OK
   } catch (error) {
     if (error instanceof CommanderError && error.exitCode === 0) return EXIT_OK

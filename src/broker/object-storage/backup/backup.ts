@@ -101,6 +101,7 @@ export async function takeBackup(
       throw new EastGuardError(
         'TIMEOUT',
         'the backup wrote nothing for so long that it was marked as abandoned',
+        { hint: 'check that the brokers can reach the object store, and start the backup again' },
       )
     // Two backups of one token that finish at the same moment mark each other as abandoned
     // (rivals.ts). A random pause keeps that from recurring.

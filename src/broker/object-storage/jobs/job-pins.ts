@@ -104,6 +104,7 @@ export class JobPin {
       'the backup or restore could not write to the object store for so long that objects it needs may have been deleted',
       {
         retriable: false,
+        hint: 'check that the brokers can reach the object store, and start the job again',
       },
     )
   }
