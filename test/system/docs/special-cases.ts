@@ -269,7 +269,7 @@ ${startBroker(4)}
   {
     page: 'docs/operate/sizing.md',
     containing: 'perf produce',
-    edits: [['1000 --records 60000', '3500 --records 3500']],
+    edits: [['210000', '3500']],
     prints: /│ +3500 │[^]*p99[^]*│ +80 │ +\d+ │ \d+% +│ \d+ µs/,
   },
   {
@@ -335,7 +335,12 @@ ${startBroker(4)}
     reader: 'eg-cli --profile test list-topics',
   },
   { page: 'docs/reference/backups.md', containing: '$BACKUP', skip: 'cluster/deploy.soak runs it' },
-  { page: 'docs/reference/oidc.md', containing: 'serviceaccount/', skip: "it needs a pod's files" },
+  {
+    page: 'docs/reference/oidc.md',
+    containing: 'serviceaccount/',
+    before: 'node scripts/make-certs.mjs pod; echo token > pod/token',
+    edits: [[/\/var\/run\/\S*serviceaccount/g, 'pod']],
+  },
   { page: 'docs/operate/oidc.md', containing: 'kcadm.sh', skip: 'make test-keycloak runs it' },
   { page: 'docs/operate/oidc.md', containing: 'readFile', prints: /^\[ 'payments' \]/ },
 ]
