@@ -193,12 +193,17 @@ export class Broker {
     })
     const { collector, replicas } = this
     this.recovery = new Recovery({ ...shared, ...parts.recovery, calls, collector, replicas })
-    const services = this.makeServices(shared, creator, systemTopics)
+    this.api = this.makeApi(this.makeServices(shared, creator, systemTopics))
+    this.start()
+  }
+
+  /** Adds the measuring, authorisation and auditing of requests. */
+  private makeApi(services: Services): BrokerApi {
+    const { scope, parts, runtimes, config } = this
     const audit = new AuditLog(parts.auth?.auditLog ?? parts.ports.log, scope)
     const jwts = parts.auth?.oidc && new JwtVerifier(scope, parts.auth.oidc, parts.ports)
     const measured = this.monitor.requests.measure(services)
-    this.api = secureApi(scope, measured, parts, runtimes, audit, config, jwts)
-    this.start()
+    return secureApi(scope, measured, parts, runtimes, audit, config, jwts)
   }
 
   private makeContext(scope: Scope, replicators: Channels): RangeContext {
