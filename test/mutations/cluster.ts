@@ -66,6 +66,11 @@ export const CLUSTER_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
       find: 'onAdvanced(replica, raft.appliedIndex, affected, this.now)',
       replace: 'onAdvanced(replica, raft.log.lastIndex, affected, this.now)',
     },
+    // An entry that the feed has sent is lost afterwards in too few simulations.
+    judge: {
+      file: 'test/unit/broker/metadata/shards/feed.test.js',
+      test: 'before it is committed',
+    },
   },
   {
     name: 'apply metadata feed entries after a gap',

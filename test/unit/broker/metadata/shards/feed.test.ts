@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Scope } from '../../../../../src/base/scope.ts'
+import { sleep } from '../../../../../src/base/timing.ts'
 import { FeedFollower } from '../../../../../src/broker/metadata/shards/feed-follower.ts'
 import { FeedSource } from '../../../../../src/broker/metadata/shards/feed-source.ts'
 import { RaftReplica } from '../../../../../src/broker/metadata/shards/raft-replica.ts'
@@ -168,6 +169,32 @@ test('the metadata feed delays only topic creations, and not to their proposer o
     mock.calls.map((call) => call.arguments[0]),
     [other.id],
   )
+})
+
+test('the metadata feed does not send an entry before it is committed', async (t) => {
+  const world = await started(2, 3000)
+  const lastRequests = new Map<number, PeerMessage>()
+  world.filter = (message) => {
+    if (message.kind === 'feed-request') lastRequests.set(message.shard, message)
+    return true
+  }
+  await world.run(5000)
+  const [leader, follower] = world.brokers
+  assert.ok(leader?.log && leader.journal && follower?.log)
+  // The leader is the only voter, so an entry is committed once its journal has synced it.
+  const sync = leader.journal.sync.bind(leader.journal)
+  t.mock.method(leader.journal, 'sync', () => sleep(world.clock, 250).then(sync))
+  const topicId = newTopicId('t', new Uint8Array(TOPIC_ID_RANDOM_BYTES))
+  const created = leader.log.propose(
+    createTopic({ name: 't', topicId, placement: [placement('', [follower.id])] }),
+  )
+  await world.run(50)
+  const shard = leader.log.shardOf(topicId)
+  leader.log.shards.receive(follower.id, [lastRequests.get(shard) ?? assert.fail()])
+  await world.run(150)
+  assert.equal(follower.log.localTopics().size, 0)
+  await Promise.all([created, world.run(1000)])
+  assert.equal(follower.log.localTopics().size, 1)
 })
 
 test('delayed feed messages are sent in order, with the next message to the peer or after 20 ms', async () => {
