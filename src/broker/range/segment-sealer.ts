@@ -27,6 +27,7 @@ export class SegmentSealer {
   constructor(scope: Scope, log: Log) {
     this.scope = scope
     this.log = log
+    scope.onStop(() => this.waiting.clear())
   }
 
   /** True while a seal is being written or waits for a retry. */
@@ -75,6 +76,7 @@ export class SegmentSealer {
   }
 
   private scheduleRetry(text: string, ms: number, seal: () => void): void {
+    if (this.scope.stopped) return
     this.scope.after(ms, () => {
       this.waiting.delete(text)
       seal()

@@ -76,12 +76,22 @@ test('a failed seal is not retried after the broker stops', async () => {
   }
 })
 
-test('sealing a damaged segment is abandoned and reported', async () => {
+test('sealing a segment whose last kept block is damaged is abandoned and reported', async () => {
+  const s = await stage()
+  s.disk.flipBit(s.disk.paths().find((path) => path.endsWith('.log')) ?? '', 5700, 3)
+  s.seals.seal(KEY, s.segment, 5)
+  await eventually(() => s.sealed === 1)
+  assert.ok(s.segment.damage !== undefined)
+  assert.equal(s.seals.has(KEY), false)
+  await s.r.engine.close()
+})
+
+test('a segment is sealed although a block past its end is damaged', async () => {
   const s = await stage()
   s.disk.flipBit(s.disk.paths().find((path) => path.endsWith('.log')) ?? '', 7000, 3)
   s.seals.seal(KEY, s.segment, 5)
   await eventually(() => s.sealed === 1)
-  assert.ok(s.segment.damage !== undefined)
+  assert.deepEqual([s.segment.sealed, s.segment.end, s.segment.damage], [true, 5, undefined])
   assert.equal(s.seals.has(KEY), false)
   await s.r.engine.close()
 })
