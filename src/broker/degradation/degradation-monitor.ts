@@ -291,7 +291,7 @@ export class DegradationMonitor {
   }
 
   /**
-   * Tells the peers whether this broker is degraded. They are told before the local state changes,
+   * Announces whether this broker is degraded. The message is sent before the local state changes,
    * which transfers shard leaderships to them; otherwise they would transfer those back.
    */
   private announce(nowMs: number): void {

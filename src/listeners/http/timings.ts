@@ -15,5 +15,5 @@ export const EMPTY_PAGE_WAIT_MS = 1000
 export const TAIL_HEARTBEAT_MS = 15_000
 /** A tail at the end of the log collects records for this long, instead of one event per batch. */
 export const TAIL_LINGER_MS = 50
-/** A client is told to wait this long before it reopens a stream that has failed. */
+/** The delay that the broker asks of an HTTP client before it reopens a failed stream. */
 export const TAIL_RECONNECT_MS = 1000

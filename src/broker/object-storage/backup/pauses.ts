@@ -15,7 +15,7 @@ export class Pauses {
   private readonly renewal: PeriodicTask
   private readonly send: Send
   /**
-   * The brokers that are told of each topic's pause. They are all replicas of its open segments,
+   * The brokers that get each topic's pause request. They are all replicas of its open segments,
    * because a roll or a fail-over can make any of them the leader.
    */
   private readonly paused = new Map<TopicId, ReadonlySet<NodeId>>()

@@ -39,7 +39,7 @@ interface Dependencies extends PeerDependencies {
   readonly objectStore: ObjectStore | undefined
 }
 
-/** What the checks have shown so far. A check that fails because of an outage shows nothing. */
+/** The result of checking the object store. A check that fails in an outage does not change it. */
 type State =
   | { readonly kind: 'unchecked' }
   /** The store is this cluster's, which is enough for reading. Its sharing is not proven yet. */
