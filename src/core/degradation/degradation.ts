@@ -73,7 +73,6 @@ export class Degradation {
     if (rank < places && !hasRecovered) return
     if (hasRecovered) this.ignoresStallsUntilMs = this.slowAtMs + STALL_WINDOW_MS
     this.cause = undefined
-    this.returnAtMs = nowMs
   }
 
   private find(reports: Reports, nowMs: number): Slowness | undefined {
@@ -92,7 +91,9 @@ export class Degradation {
   }
 
   private degrade(cause: Slowness, nowMs: number): void {
-    this.quietMs = quietPeriodMs(this.quietMs, nowMs - this.returnAtMs, QUIET_MS_MIN)
+    // A broker that returned early, because too many were out, has not recovered and so cannot relapse.
+    if (nowMs >= this.returnAtMs)
+      this.quietMs = quietPeriodMs(this.quietMs, nowMs - this.returnAtMs, QUIET_MS_MIN)
     this.returnAtMs = nowMs + this.quietMs
     this.updatedAtMs = nowMs
     this.slowAtMs = nowMs

@@ -1,0 +1,54 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type ClusterFacts, Degradation } from '../../../../src/core/degradation/degradation.ts'
+import type { Reports } from '../../../../src/core/degradation/slowness.ts'
+import { QUIET_MS_MIN } from '../../../../src/core/degradation/timings.ts'
+import type { DelayReport } from '../../../../src/model/cluster/delays.ts'
+import { node } from '../../../support/metadata.ts'
+
+const STEP_MS = 100
+const OTHERS_HEALTHY = { members: 3, degraded: [], excluded: 0 }
+
+function reportOf(syncMs: number): DelayReport {
+  return {
+    disk: { meanMs: syncMs, slowMs: syncMs, stalledMs: 0 },
+    eventLoop: { meanMs: 0, slowMs: 0, stalledMs: 0 },
+    links: [],
+    cpuPercent: 0,
+    writtenBytesPerSecond: 0,
+    ledBytesPerSecond: 0,
+  }
+}
+
+function withSyncsOf(syncMs: number): Reports {
+  const peers = new Map([1, 3].map((peer) => [node(peer), reportOf(0)]))
+  return { self: node(2), own: reportOf(syncMs), peers }
+}
+
+for (const [other, cluster] of [
+  ['an excluded', { ...OTHERS_HEALTHY, excluded: 1 }],
+  ['another slow', { ...OTHERS_HEALTHY, degraded: [node(1)] }],
+] as const) {
+  test(`a slow broker's quiet period does not grow when it is used in place of ${other} broker`, () => {
+    const degradation = new Degradation(0)
+    let nowMs = 0
+    const isDegradedAfter = (syncMs: number, facts: ClusterFacts = OTHERS_HEALTHY): boolean => {
+      nowMs += STEP_MS
+      degradation.update(withSyncsOf(syncMs), facts, nowMs)
+      return degradation.cause !== undefined
+    }
+    const quietPeriodOfFault = (): number => {
+      assert.ok(isDegradedAfter(1000))
+      const startMs = nowMs
+      let isDegraded = true
+      while (isDegraded) isDegraded = isDegradedAfter(0)
+      return nowMs - startMs
+    }
+    for (let round = 0; round < 5; round++) {
+      assert.ok(isDegradedAfter(1000))
+      assert.ok(!isDegradedAfter(1000, cluster))
+    }
+    assert.equal(quietPeriodOfFault(), QUIET_MS_MIN)
+    assert.equal(quietPeriodOfFault(), 2 * QUIET_MS_MIN, 'a fault after a recovery is a relapse')
+  })
+}
