@@ -97,6 +97,8 @@ export const EXEMPTIONS = {
     'Faults can delay a transaction until the brokers abort it and fence its epoch (develop/transactions.md).',
   'replaced-process':
     'A process that was closed or has a successor may end with CLOSED or PRODUCER_FENCED.',
+  'init-of-suspended-process':
+    'As in Kafka, the last `init()` wins, so a process that was suspended before its `init()` fences its successor (develop/transactions.md).',
   'late-request-of-version-1':
     'As in Kafka, `transaction.version=1` cannot tell a delayed request from one of the next transaction.',
   'member-exits-on-time-out':

@@ -17,6 +17,8 @@ interface StageOptions {
   readonly client: Client
   /** Takes time, and sometimes throws a HandlerFailure. */
   readonly work: () => Promise<void>
+  /** Called once the process has taken its transactional id, if it has one. */
+  readonly onInitialised?: () => void
 }
 
 export interface Stage {
@@ -36,10 +38,11 @@ export const STAGES: readonly Stage[] = [
   { name: 'chain-pipeline', run: pipe },
 ]
 
-async function iterate({ client, work }: StageOptions): Promise<void> {
+async function iterate({ client, work, onInitialised }: StageOptions): Promise<void> {
   const [topic, output] = CHAIN_TOPICS
   const producer = client.producer({ transactionalId: 'chain-loop' })
   await producer.init()
+  onInitialised?.()
   const consumer = client.consumer({ group: 'chain-loop', topic, autoCommit: false })
   for await (const { records } of consumer.batches()) {
     try {
@@ -56,10 +59,11 @@ async function iterate({ client, work }: StageOptions): Promise<void> {
   }
 }
 
-async function handle({ client, work }: StageOptions): Promise<void> {
+async function handle({ client, work, onInitialised }: StageOptions): Promise<void> {
   const [, topic, output] = CHAIN_TOPICS
   const producer = client.producer({ transactionalId: 'chain-handler' })
   await producer.init()
+  onInitialised?.()
   const consumer = client.consumer({ group: 'chain-handler', topic, autoCommit: false })
   await consumer.run({
     concurrency: 2,

@@ -6,6 +6,7 @@ import { type Prng, prng } from '../../../base/prng.ts'
 import { sleep } from '../../../base/timing.ts'
 import type { Client } from '../../../client/api.ts'
 import { exempt } from '../../checkers/exemptions.ts'
+import type { SimProcess } from '../../process.ts'
 import { expected, retry } from '../client.ts'
 import { Resizer } from '../topics/resizer.ts'
 import type { CombinedContext } from '../workload.ts'
@@ -140,8 +141,11 @@ export class Chain implements Workload {
   /** Starts a successor when the process has ended. A suspended one wakes up beside its successor. */
   private async supervise(stage: Stage): Promise<never> {
     const { context, rng, applications } = this
+    const uninitialised = new Set<SimProcess>()
     for (;;) {
       const { client, life, hadLateCommit } = applications.start(stage.name)
+      const mayBeFenced = [...uninitialised].some(({ alive }) => alive)
+      uninitialised.add(life)
       let isReplaced = false
       const work = async (): Promise<void> => {
         if (applications.isPunctual) return
@@ -151,8 +155,8 @@ export class Chain implements Workload {
         context.count('chain steps')
       }
       const ended = stage
-        .run({ client, work })
-        .catch((error: unknown) => this.onExit(stage, error, isReplaced))
+        .run({ client, work, onInitialised: () => uninitialised.delete(life) })
+        .catch((error: unknown) => this.onExit(stage, error, isReplaced, mayBeFenced))
         .then(() => life.kill())
       await Promise.race([ended, context.sleep(rng.below(PROCESS_MS_MAX))])
       if (applications.isPunctual) await ended
@@ -171,7 +175,7 @@ export class Chain implements Workload {
     }
   }
 
-  private onExit({ name }: Stage, error: unknown, isReplaced: boolean): void {
+  private onExit({ name }: Stage, error: unknown, isReplaced: boolean, mayBeFenced: boolean): void {
     const isUnknown =
       error instanceof EastGuardError &&
       error.detail['maybeCommitted'] === true &&
@@ -183,6 +187,7 @@ export class Chain implements Workload {
           ...(isReplaced && exempt('replaced-process')
             ? (['PRODUCER_FENCED', 'CLOSED'] as const)
             : []),
+          ...(mayBeFenced ? [exempt('init-of-suspended-process', 'PRODUCER_FENCED')] : []),
         )
     this.context.trace(`${name}: exits with ${code}`)
   }
