@@ -1,11 +1,15 @@
 // Bugs in how retention, compaction and groups interact, and in transactions. Four of them were in release 0.1.0.
 
 import { EARLY_GRANT, STALE_COMMIT } from './consumer-protocol.ts'
-import type { Mutation } from './mutate.ts'
+import type { JudgedMutation, Mutation } from './mutate.ts'
 
-export const COMBINED_MUTATIONS: readonly Mutation[] = [
+export const COMBINED_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
   {
     name: 'size retention drops segments until the topic is below its limit',
+    judge: {
+      file: 'test/integration/broker/maintenance/retention.test.js',
+      test: 'newer segments reach the limit',
+    },
     file: 'src/broker/maintenance/retention.js',
     find: 'newerBytes(range, index) >= ',
     replace: 'newerBytes(range, index - 1) > ',
@@ -116,12 +120,14 @@ export const COMBINED_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'SDK: a late answer to a commit lowers the committed offset',
+    judge: { file: 'test/integration/groups/transaction-loops.test.js', test: 'a late answer' },
     file: 'src/client/group/owned-partition.js',
     find: 'Math.max(this.committed, offset)',
     replace: 'offset',
   },
   {
     name: 'SDK: a read to the end stops at an open transaction',
+    judge: { file: 'test/integration/reads/waiting.test.js', test: 'a read to the end says once' },
     file: 'src/client/consumer/end-offsets.js',
     find: "onOpenTransaction === 'stop'",
     replace: 'true',

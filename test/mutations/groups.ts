@@ -1,8 +1,8 @@
 // Bugs that the consumer group scenario must find.
 
-import type { Mutation } from './mutate.ts'
+import type { JudgedMutation, Mutation } from './mutate.ts'
 
-export const GROUP_MUTATIONS: readonly Mutation[] = [
+export const GROUP_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
   {
     name: 'read the committed offset before the partition claim commits',
     file: 'src/broker/groups/offset-coordinator.js',
@@ -38,6 +38,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "let each member resolve 'latest' for itself",
+    judge: { file: 'test/integration/groups/start-offsets.test.js', test: 'new pattern match' },
     file: 'src/client/group/group-start.js',
     find: '!started || metadata === NOT_STARTED',
     replace: 'true',

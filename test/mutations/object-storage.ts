@@ -1,8 +1,8 @@
-// Bugs in tiering and backups. The combined scenario finds them in its runs with an object store.
+// Bugs in tiering and backups. The combined scenario finds most in its runs with an object store.
 
-import type { Mutation } from './mutate.ts'
+import type { JudgedMutation, Mutation } from './mutate.ts'
 
-export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
+export const OBJECT_STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
   {
     name: 'local copies are deleted before the upload is recorded',
     file: 'src/broker/object-storage/tiering/offloader.js',
@@ -82,6 +82,10 @@ export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'backup: the positions of pipelines are not restored',
+    judge: {
+      file: 'test/integration/object-storage/backup-cut.test.js',
+      test: 'chained pipelines',
+    },
     file: 'src/broker/object-storage/restore/pipelines.js',
     find: 'if (positions.length === 0)',
     replace: 'if (true)',

@@ -28,7 +28,10 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   // Kafka producers.
   {
     name: 'forward a batch without a sequence again when its outcome is unknown',
-    judge: REPLICATION,
+    judge: {
+      file: 'test/integration/listeners/kafka/former-leaders.test.js',
+      test: 'when its answer is lost',
+    },
     file: 'src/broker/forwarding/ordered/partition-queue.js',
     find: 'isSequenced(queued) && ',
     replace: '',

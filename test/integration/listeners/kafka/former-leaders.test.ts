@@ -10,6 +10,7 @@ import { numbers } from '../../../support/groups/records.ts'
 import {
   batchAt,
   first,
+  locate,
   poll,
   send,
   splitOrMerge,
@@ -158,6 +159,23 @@ test('forwarded idempotent batches are stored once through a fail-over of the le
       (await Promise.all(sends)).map(({ baseOffset }) => baseOffset - 1),
       [...sends.keys()],
     )
+  }))
+
+test('a forwarded batch without a sequence is not sent again when its answer is lost', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { former, formerHost, leaderHost } = await afterMove(cluster)
+    const { network } = cluster.world
+    await send(former, batchAt([1]))
+    network.cut(leaderHost, formerHost)
+    const sent = send(former, batchAt([2]))
+    await cluster.sleep(50)
+    network.resetConnections(leaderHost)
+    network.heal(leaderHost, formerHost)
+    const { errorCode } = await sent
+    await cluster.sleep(5000)
+    const { leader } = await locate(cluster)
+    assert.deepEqual(timestampsIn(await poll(leader, 1)), [1, 2])
+    assert.notEqual(errorCode, KAFKA_ERROR.NONE)
   }))
 
 test('every broker serves a topic that was created again', () =>
