@@ -1,4 +1,4 @@
-// Bugs that the consumer group scenario must find.
+// Bugs that the consumer group scenario or a test must find.
 
 import type { JudgedMutation, Mutation } from './mutate.ts'
 
