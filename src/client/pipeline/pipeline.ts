@@ -36,6 +36,7 @@ import {
   retrySettings,
 } from '../run/settings.ts'
 import { batchTask } from '../run/tasks.ts'
+import { withTopicRole } from '../run/topic-role.ts'
 import { withRunningTime } from '../suspension.ts'
 import { tracedOutputs } from '../telemetry/traced-producer.ts'
 import { invalidArgument, isOmitted, objectArgument } from '../validation/arguments.ts'
@@ -135,12 +136,16 @@ export class ExactlyOncePipeline implements Pipeline {
 
   private async findTopics(): Promise<void> {
     const { cluster } = this
-    this.route ??= await withRunningTime(
-      cluster.ports.clock,
-      cluster.settings.requestTimeoutMs,
-      undefined,
-      (deadline) => cluster.freshRoute(this.output.topic, deadline),
-    )
+    try {
+      this.route ??= await withRunningTime(
+        cluster.ports.clock,
+        cluster.settings.requestTimeoutMs,
+        undefined,
+        (deadline) => cluster.freshRoute(this.output.topic, deadline),
+      )
+    } catch (error) {
+      throw withTopicRole("the pipeline's output topic", error)
+    }
     await this.failures.check()
   }
 

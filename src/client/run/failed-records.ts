@@ -13,6 +13,9 @@ import { withRunningTime } from '../suspension.ts'
 import { deadLetters, type FailedRecord } from './dead-letter.ts'
 import { inOwnScope } from './handler-call.ts'
 import type { FailureSettings } from './settings.ts'
+import { withTopicRole } from './topic-role.ts'
+
+const ROLE = 'the dead-letter topic'
 
 export class FailedRecords {
   private readonly cluster: Cluster
@@ -38,7 +41,11 @@ export class FailedRecords {
   /** Rejects if the dead-letter topic is missing, which would otherwise show at the first failure. */
   async check(): Promise<void> {
     const { deadLetterTopic } = this.settings
-    if (deadLetterTopic !== undefined) await this.routeOf(deadLetterTopic)
+    try {
+      if (deadLetterTopic !== undefined) await this.routeOf(deadLetterTopic)
+    } catch (error) {
+      throw withTopicRole(ROLE, error)
+    }
   }
 
   /** Resolves when the group may move past the record. */
@@ -67,11 +74,15 @@ export class FailedRecords {
       const { telemetry } = this.cluster.settings
       const write = (trace: FailedRecord['trace']): Promise<readonly RecordPlace[]> =>
         this.writeDeadLetter(deadLetterTopic, { record, error: err, group: this.group, trace })
-      if (telemetry === undefined) await write([])
-      else
-        await telemetry.send([{ topic: deadLetterTopic, headers: [] }], false, (context) =>
-          write(telemetry.headers.inject([], context)),
-        )
+      try {
+        if (telemetry === undefined) await write([])
+        else
+          await telemetry.send([{ topic: deadLetterTopic, headers: [] }], false, (context) =>
+            write(telemetry.headers.inject([], context)),
+          )
+      } catch (error) {
+        throw withTopicRole(ROLE, error)
+      }
       log.warn('wrote a record to the dead-letter topic', { ...origin, deadLetterTopic })
     } else if (typeof onFailure === 'function') await inOwnScope(onFailure, record, err)
     else log.warn('skipped a record that failed', origin)

@@ -156,7 +156,25 @@ test('a pipeline refuses bad failure options before it joins', () =>
       { deadLetterTopic: 'dead', onFailure: 'skip' as const },
     ])
       assert.throws(() => runPipeline(c, options), { code: 'INVALID_ARGUMENT' })
-    await assert.rejects(runPipeline(c, { deadLetterTopic: 'no' }), { code: 'UNKNOWN_TOPIC' })
+    await assert.rejects(runPipeline(c, { deadLetterTopic: 'no' }), {
+      code: 'UNKNOWN_TOPIC',
+      message: /^cannot use the dead-letter topic: .*'no'/,
+    })
+  }))
+
+test('the error for a deleted dead-letter or output topic says which it is', () =>
+  simulate(ONE_BROKER, async (c) => {
+    await setUp(c, ['1'])
+    const eachRecord = (): Promise<void> => c.admin.deleteTopic('dead').then(FAIL.eachRecord)
+    await assert.rejects(c.client.consumer(GROUP).run({ ...FAIL, eachRecord }), {
+      code: 'UNKNOWN_TOPIC',
+      message: /^cannot use the dead-letter topic: /,
+    })
+    await c.admin.deleteTopic('out')
+    await assert.rejects(runPipeline(c), {
+      code: 'UNKNOWN_TOPIC',
+      message: /^cannot use the pipeline's output topic: .*'out'/,
+    })
   }))
 
 for (const handler of ['eachRecord', 'eachBatch']) {

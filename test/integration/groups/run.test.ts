@@ -119,6 +119,7 @@ test('run() refuses bad options before it joins the group', () =>
       await assert.rejects(consumer.run(options), { code: 'INVALID_ARGUMENT' })
     await assert.rejects(consumer.run({ eachRecord, deadLetterTopic: 'missing' }), {
       code: 'UNKNOWN_TOPIC',
+      message: /^cannot use the dead-letter topic: .*'missing'/,
     })
   }))
 
