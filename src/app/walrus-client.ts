@@ -39,7 +39,7 @@ export class WalrusClient {
       onClose: () => {
         const hint = answered
           ? ''
-          : '; it may be stopping, or need TLS or a valid client certificate'
+          : '; it may be starting or stopping, or need TLS or a valid client certificate'
         this.close(`the node closed the connection${hint}`)
       },
     })

@@ -16,6 +16,8 @@ interface ClientCertificate {
 export interface TlsSession {
   /** Set on the server side only, if the client presented a certificate. */
   readonly clientCertificate?: ClientCertificate | undefined
+  /** Set on the client side only: whether the client has a certificate to present. */
+  readonly hasOwnCertificate?: boolean
   /** Set on the server side only: names the pre-shared key that the client proved. */
   readonly pskIdentity?: string | undefined
 }

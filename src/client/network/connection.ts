@@ -523,7 +523,7 @@ export class BrokerConnection {
     const wasReady = this.state === 'ready'
     const message = wasReady
       ? `the connection to ${this.name} was lost: ${reason}`
-      : closedBeforeHandshake(this.name, reason, this.stream?.tls !== undefined)
+      : closedBeforeHandshake(this.name, reason, this.stream?.tls?.hasOwnCertificate === true)
     const code = wasReady ? 'CONNECTION_LOST' : 'CONNECTION_FAILED'
     this.resetAfterFailure(new EastGuardError(code, message, { cause }))
   }
@@ -575,9 +575,9 @@ function tlsRequired(broker: string, reply: Uint8Array): EastGuardError | undefi
 }
 
 /** In TLS 1.3 the server checks the client's certificate after the client has finished. */
-function closedBeforeHandshake(broker: string, reason: string, tls: boolean): string {
-  const causes = tls
-    ? 'it may have rejected the client certificate (see its log), be starting or stopping, or serve Kafka clients on this port'
+function closedBeforeHandshake(broker: string, reason: string, hasCertificate: boolean): string {
+  const causes = hasCertificate
+    ? 'it may be starting or stopping, have rejected the client certificate (see its log), or serve Kafka clients on this port'
     : 'it may be starting or stopping, or the port is not its client_port (2921 by default; 9092 is for Kafka clients)'
   return `no connection to ${broker}: ${reason} before the handshake; ${causes}`
 }

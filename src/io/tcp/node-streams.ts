@@ -180,16 +180,18 @@ function connect(
         return resolve(new TcpConnection(socket, sink, address, flushLater))
       }
       const plainSocket = socket
-      socket = startTls(socket.off('error', fail), address.host, clientTls).once('error', fail)
+      const secure = startTls(socket.off('error', fail), address.host, clientTls)
+      socket = secure.once('error', fail)
       socket.once('secureConnect', () => {
         settle()
-        resolve(Object.assign(tlsConnection(socket, address, {}), { plainSocket }))
+        const session = { hasOwnCertificate: 'raw' in (secure.getCertificate() ?? {}) }
+        resolve(Object.assign(tlsConnection(socket, address, session), { plainSocket }))
       })
     })
   })
 }
 
-function startTls(socket: net.Socket, host: string, options: tls.ConnectionOptions): net.Socket {
+function startTls(socket: net.Socket, host: string, options: tls.ConnectionOptions): tls.TLSSocket {
   // The certificate is checked against `name`. Server name indication allows no IP addresses.
   const name = options.host ?? host
   const servername = net.isIP(name) === 0 ? name : undefined

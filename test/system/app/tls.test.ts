@@ -2,11 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, readFileSync, statSync } from 'node:fs'
 import { get } from 'node:https'
+import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
+import { createServer } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { configOf, loadConfig } from '../../../src/app/config/load.ts'
@@ -90,6 +93,16 @@ test('a broker with mutual TLS serves the SDK, HTTP and eg-cli, and explains ref
   assert.match(await firstFailure(address, { ca }), /requires a client certificate/)
   const untrusted = await issue({ name: 'billing', issuer: otherCa })
   assert.match(await firstFailure(address, { ca, ...untrusted }), /rejected the client certificate/)
+})
+
+test('a connection that a starting broker closes is blamed on a certificate only if the client has one', async (t) => {
+  const certificate = { cert: read('broker.crt'), key: read('broker.key') }
+  const server = createServer(certificate, (socket) => socket.destroy()).listen(0, '127.0.0.1')
+  t.after(() => server.close())
+  await once(server, 'listening')
+  const address = `127.0.0.1:${(server.address() as AddressInfo).port}`
+  assert.match(await firstFailure(address, { ca }), /it may be starting(?!.*certificate)/)
+  assert.match(await firstFailure(address, { ca, ...billing }), /it may be starting.*certificate/)
 })
 
 test('a TLS client reports that the broker does not use TLS', async (t) => {
