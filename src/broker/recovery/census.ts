@@ -70,7 +70,7 @@ export async function takeCensus(deps: Dependencies, names: readonly string[]): 
     serverOf,
     shards,
     lost: silent.map(({ nodeId }) => nodeId),
-    named: silent.filter((broker) => named.includes(broker) || voters.has(broker.nodeId)),
+    named: byNumber(silent).filter((broker) => named.includes(broker) || voters.has(broker.nodeId)),
   }
 }
 
@@ -137,8 +137,12 @@ function brokerNamed(text: string, brokers: readonly Broker[], alive: ReadonlySe
   })
 }
 
+function byNumber(brokers: readonly Broker[]): readonly Broker[] {
+  return brokers.toSorted((a, b) => a.nodeNumber - b.nodeNumber)
+}
+
 function show(brokers: readonly Broker[]): string {
-  return brokers
+  return byNumber(brokers)
     .map(({ nodeId, nodeNumber, name }) =>
       nodeNumber === 0 ? nodeId : `${nodeNumber} (${name || nodeId})`,
     )

@@ -75,9 +75,9 @@ export function processApi(deps: ServiceDeps): Pick<ClusterApi, 'processes'> {
     }
   }
   return {
-    processes() {
+    async processes() {
       const { alive } = livenessOf(options, metadata.state)
-      return Promise.all(
+      const listed = await Promise.all(
         Array.from(metadata.state.nodes, async ([nodeId, { number, role, profile }]) => ({
           nodeId,
           nodeNumber: number,
@@ -86,6 +86,7 @@ export function processApi(deps: ServiceDeps): Pick<ClusterApi, 'processes'> {
           process: alive.has(nodeId) ? withFingerprints(await ask(nodeId)) : undefined,
         })),
       )
+      return listed.sort((a, b) => a.nodeNumber - b.nodeNumber)
     },
   }
 }

@@ -15,7 +15,7 @@ import { listAll, topicDir } from '../../../src/storage/remote/keys.ts'
 import { OPERATION } from '../../../src/wire/native/operations.ts'
 import { readAll } from '../../support/client/read.ts'
 import { atLevel } from '../../support/setups.ts'
-import { alertOf } from '../../support/simulate.ts'
+import { alertOf, simulate } from '../../support/simulate.ts'
 import { cutOff } from '../links.ts'
 import {
   type Adjust,
@@ -45,6 +45,31 @@ test('refusals, previews and needless recoveries ban nobody', () =>
     await untilCaughtUp(cluster)
     assert.equal(await alertOf(cluster, 'CollectionSuspended'), undefined)
   }))
+
+test('reports and refusals list the brokers by number, whatever order they registered in', () =>
+  simulate(
+    {
+      brokers: 1,
+      settings: (broker) => ({ metadataShards: 2, displayName: `broker-${[1, 3, 2][broker]}` }),
+    },
+    async (cluster) => {
+      const { admin } = cluster
+      for (const broker of [1, 2]) await cluster.start(broker)
+      await untilCaughtUp(cluster)
+      await assert.rejects(admin.recoverMetadata([9]), { hint: /are 1 .*, 2 .*, 3 / })
+      await assert.rejects(admin.recoverMetadata([3, 2]), /dead yet: 2 .*, 3 /)
+      assert.deepEqual(
+        (await admin.describeProcesses()).map(({ nodeNumber }) => nodeNumber),
+        [1, 2, 3],
+      )
+      await lose(cluster, 1, 2)
+      const { brokers } = await admin.recoverMetadata([2, 3], { dryRun: true })
+      assert.deepEqual(
+        brokers.map(({ nodeNumber }) => nodeNumber),
+        [2, 3],
+      )
+    },
+  ))
 
 test('the SDK falls back to the report of release 0.3.0, which has no times', (t) =>
   simulateZones({}, async (cluster) => {
