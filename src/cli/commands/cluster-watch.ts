@@ -21,6 +21,8 @@ export interface View {
 export type Processes = ReadonlyMap<NodeId, ProcessReport> | undefined
 
 export interface Wait {
+  /** Follows "waiting until" in the progress lines. */
+  readonly goal: string
   /** The start of the TIMEOUT error's message, which names the condition that was not met. */
   readonly failure: string
   readonly timeoutS: number
@@ -70,7 +72,7 @@ export class ClusterWatch {
   /** Polls until there is no obstacle, and prints those that remain. Rejects with TIMEOUT. */
   async until(wait: Wait): Promise<void> {
     const { time, signal, out } = this.context
-    const { failure, timeoutS, stableMs = CLUSTER_STABLE_MS } = wait
+    const { goal, failure, timeoutS, stableMs = CLUSTER_STABLE_MS } = wait
     const deadline = time.now() + 1000 * timeoutS
     let clearSince: number | undefined
     let shown = { text: '', atMs: time.now() }
@@ -86,7 +88,7 @@ export class ClusterWatch {
         })
       } else if (text !== shown.text && now - shown.atMs >= WAIT_PROGRESS_MS) {
         shown = { text, atMs: now }
-        out.note(`  waiting: ${text}`)
+        out.note(`  waiting until ${goal}: ${text}`)
       }
       await time.sleep(PROCEDURE_POLL_MS, signal)
     }

@@ -26,7 +26,7 @@ import { addRoleCommands } from './roles.ts'
 import { addRollingRestartCommand } from './rolling-restart.ts'
 import { SegmentCopies } from './segment-copies.ts'
 import { type Core, withServers } from './servers.ts'
-import { issueWarnings, leaderless, unsettled } from './settled.ts'
+import { awaitedChange, issueWarnings, leaderless, unsettled } from './settled.ts'
 
 export function addClusterCommands(program: Command, context: () => CommandContext): void {
   program
@@ -67,6 +67,9 @@ async function describeCluster(context: CommandContext, waitS: number = 0): Prom
     throw new EastGuardError(
       'TIMEOUT',
       `the cluster has not settled within ${waitS} s: ${reasons.join('; ')}`,
+      {
+        hint: 'start any broker that is down and remove other causes, or allow more time with --wait',
+      },
     )
   }
 }
@@ -125,7 +128,7 @@ async function settledWithin(context: CommandContext, withinMs: number): Promise
     }
     if (reasons.length > 0 && now >= reportAt) {
       reportAt = now + WAIT_PROGRESS_MS
-      out.note(`waiting: ${reasons.join('; ')}`)
+      out.note(`waiting for ${awaitedChange(info)}: ${reasons.join('; ')}`)
     }
     await sleepUnlessInterrupted(CLUSTER_WAIT_POLL_MS, signal)
   }
@@ -142,7 +145,7 @@ async function describeWhenReachable(
     } catch (error) {
       const isRetriable = error instanceof EastGuardError && error.retriable
       if (!isRetriable || performance.now() >= deadline) throw error
-      out.note(`waiting: ${error.message}`)
+      out.note(`waiting for a broker to become ready: ${error.message}`)
       await sleepUnlessInterrupted(CLUSTER_WAIT_POLL_MS, signal)
     }
   }

@@ -179,6 +179,7 @@ async function risksWithout(view: View, target: Target): Promise<readonly Risk[]
 async function drain(watch: ClusterWatch, target: Target, flags: Flags): Promise<void> {
   const { subject } = target
   await watch.until({
+    goal: `${subject} is drained`,
     failure: `${subject} was not drained`,
     timeoutS: flags.timeout,
     async obstacles(view) {
@@ -231,6 +232,7 @@ async function awaitHandOver(watch: ClusterWatch, leaving: Leaving, flags: Flags
   // A supervisor may start it again and again.
   let hasStopped = false
   const wait: Wait = {
+    goal: `the other brokers have taken over from ${leaving.subject}`,
     failure: `the other brokers have not taken over from ${leaving.subject}`,
     timeoutS: flags.timeout,
     async obstacles(view) {

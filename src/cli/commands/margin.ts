@@ -70,7 +70,8 @@ async function canStop(
     )
   let risks = await currentRisks()
   for (let shown = ''; risks.length > 0 && performance.now() < deadline; ) {
-    if (shown !== showRisks(risks)) out.note(`waiting: ${showRisks(risks)}`)
+    if (shown !== showRisks(risks))
+      out.note(`waiting until ${subject} can be stopped: ${showRisks(risks)}`)
     shown = showRisks(risks)
     await sleepUnlessInterrupted(POLL_MS, signal)
     risks = await currentRisks()

@@ -48,6 +48,7 @@ export async function restartServer(context: CommandContext, restart: Restart): 
       return now.status?.obstacle ? `${subject} is stopping` : unchanged
     }
     await watch.until({
+      goal: `${subject} has restarted`,
       failure: `${subject} has not returned`,
       timeoutS,
       stableMs: 0,

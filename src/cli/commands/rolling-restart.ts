@@ -15,6 +15,7 @@ import { UsageError, withContext } from '../failure.ts'
 import { type Json, plural } from '../output.ts'
 import { duration, timeoutOption } from './arguments.ts'
 import { brokerNamed } from './broker-names.ts'
+import { ifAvailable } from './broker-survey.ts'
 import { ClusterWatch, type Processes } from './cluster-watch.ts'
 import { type AcceptedRisks, isExpected, notCaughtUp, risksOfStopping } from './restart-checks.ts'
 import { restartServer } from './restart-server.ts'
@@ -85,8 +86,8 @@ class RollingRestart {
     if (out.json) {
       await out.document({
         dry_run: dryRun,
-        servers: planned.map((server) => this.fieldsOf(server)),
-        skipped: skipped.map((server) => this.fieldsOf(server)),
+        servers: await Promise.all(planned.map((server) => this.fieldsOf(server))),
+        skipped: await Promise.all(skipped.map((server) => this.fieldsOf(server))),
       })
     } else if (dryRun) {
       for (const server of planned) await out.line(`would restart ${this.show(server)}`)
@@ -129,7 +130,7 @@ class RollingRestart {
     this.restarted.push(server)
     await this.awaitSafety(`${subject} has restarted, but the cluster has not caught up`, [])
     this.checkOthersKeptRunning(server, before)
-    const version = this.processes?.get(server.nodeId)?.version
+    const version = await this.versionOf(server)
     context.out.note(`${step} ${subject} has caught up${version ? ` and runs ${version}` : ''}`)
   }
 
@@ -153,7 +154,10 @@ class RollingRestart {
     stableMs?: number,
   ): Promise<void> {
     const copies = new SegmentCopies(this.context)
+    const servers = stopping.map((server) => this.show(server)).join(' or ')
     return this.watch.until({
+      goal:
+        servers === '' ? 'all brokers are up and have caught up' : `it is safe to stop ${servers}`,
       failure,
       timeoutS: this.flags.timeout,
       ...(stableMs !== undefined && { stableMs }),
@@ -172,17 +176,28 @@ class RollingRestart {
     return uptimeMs
   }
 
+  /** When all brokers run 0.3.0, as after a rollback, none of them reports the processes. */
+  private async versionOf(server: Core): Promise<string | undefined> {
+    if (this.processes !== undefined) return this.processes.get(server.nodeId)?.version
+    const { info, context } = this.watch.latest
+    const own =
+      info.nodeId === server.nodeId
+        ? info
+        : await ifAvailable(this.watch.clientOf(server).admin().describeCluster(context.call))
+    return own?.nodeId === server.nodeId ? own.brokerVersion : undefined
+  }
+
   private show(server: Core): string {
     return showNamedServer(server, this.watch.latest.brokers)
   }
 
-  private fieldsOf(server: Core): Json {
+  private async fieldsOf(server: Core): Promise<Json> {
     return {
       node_id: server.nodeId,
       node_number: server.nodeNumber,
       display_name: server.displayName,
       brokers: coresBeside(server, this.watch.latest.brokers).map(({ nodeNumber }) => nodeNumber),
-      version: this.processes?.get(server.nodeId)?.version ?? null,
+      version: (await this.versionOf(server)) ?? null,
     }
   }
 }

@@ -12,6 +12,7 @@ import {
 } from '../../model/cluster/servers.ts'
 import type { RangeIssue } from '../../model/topic/metadata.ts'
 import { plural } from '../output.ts'
+import { isLive } from './broker-survey.ts'
 import type { Core } from './servers.ts'
 
 /** Allowed deviation as a fraction of the mean. Generous, because few shards hash unevenly. */
@@ -40,6 +41,17 @@ export function unsettled(info: Described, margin?: Margin): readonly string[] {
   }
   const placement = placementProblem(info, margin)
   return placement === undefined ? reasons : [...reasons, placement]
+}
+
+/** What an unsettled cluster needs next. Time alone does not settle one in which a member is down. */
+export function awaitedChange({ brokers }: ClusterInfo): string {
+  const down = brokers
+    .filter((broker) => broker.role === 'member' && !isLive(broker))
+    .map(({ nodeNumber }) => nodeNumber)
+  if (down.length === 0) return 'the cluster to settle'
+  // The loss of several brokers may need a recovery instead of a decommission.
+  if (down.length > 1) return `brokers ${list(down)} to return`
+  return `broker ${list(down)} to return or be decommissioned`
 }
 
 /** Clients can reach only one of the brokers that advertise the same address. */

@@ -97,6 +97,7 @@ test('no broker is stopped just after another has crashed', () =>
       onNote: (line) => line.includes('has caught up') && cluster.kill(2),
     })
     assertEnded(ran, 1, /did not become safe to stop broker 2.*broker 3 is dead/)
+    assert.match(ran.err, /waiting until it is safe to stop broker 2 \(broker-2\): /)
     assert.deepEqual(operator.names, ['broker-1'])
   }))
 

@@ -19,7 +19,19 @@ test('describe-cluster --wait waits for brokers that do not accept clients yet',
   )
   t.mock.method(rig.client, 'admin', () => ({ ...admin, describeCluster }))
   const { code, err } = await rig.run(['describe-cluster', '--wait', '1'])
-  assert.deepEqual([code, err], [0, 'waiting: refused\n'])
+  assert.deepEqual([code, err], [0, 'waiting for a broker to become ready: refused\n'])
+})
+
+test('describe-cluster --wait says what would end its wait for a dead broker', async (t) => {
+  const rig = new Rig()
+  const admin = rig.client.admin()
+  const brokers = [brokerInfo(1), brokerInfo(2, { state: 'dead' })]
+  const info = { ...(await admin.describeCluster()), brokers }
+  t.mock.method(rig.client, 'admin', () => ({ ...admin, describeCluster: async () => info }))
+  const { code, err } = await rig.run(['describe-cluster', '--wait', '1'])
+  assert.equal(code, 1)
+  assert.match(err, /^waiting for broker 2 to return or be decommissioned: broker 2 is dead/)
+  assert.match(err, /^TIMEOUT: .*\n.*start any broker that is down/m)
 })
 
 test('describe-cluster prints the segment and reason of each listed issue, and counts the rest', async () => {
