@@ -64,7 +64,7 @@ async function forceEnd(
   const { brokers } = await admin.describeCluster(call)
   const what = `segment ${segment} of topic ${topic}, range ${number}`
   if (known.answers.length === 0) {
-    const missing = known.silent.map((node) => nameOf(node, brokers)).join(', ')
+    const missing = namesOf(known.silent, brokers)
     throw new Error(`${what} cannot be ended: start one of its replicas: ${missing}`)
   }
   const max = Math.max(...known.answers.map((answer) => answer.end))
@@ -151,7 +151,7 @@ async function mayBeStuck(
 }
 
 function adviceOf(silent: readonly NodeId[], brokers: readonly BrokerView[]): string {
-  const missing = silent.map((node) => nameOf(node, brokers)).join(', ')
+  const missing = namesOf(silent, brokers)
   return `first start ${missing}: if a complete replica returns, the range recovers automatically without data loss`
 }
 
@@ -185,7 +185,7 @@ function lossesOf(
     losses.push(`${entriesFrom(from, held)}, which ${nameOf(node, brokers)} has`)
   }
   const unsure = answers.filter((answer) => answer.unsure !== undefined).map(({ node }) => node)
-  const others = [...silent, ...unsure].map((node) => nameOf(node, brokers)).join(', ')
+  const others = namesOf([...silent, ...unsure], brokers)
   if (others !== '') {
     losses.push(
       `whatever else ${others} had from entry ${Math.max(end, highWatermark)} on, acknowledged or not: the amount is unknown`,
@@ -284,6 +284,15 @@ async function rangeOf(
   const range = ranges.find((other) => other.range === number)
   if (range === undefined) throw new UsageError(`topic ${topic} has no range ${number}`)
   return range
+}
+
+function namesOf(nodes: readonly NodeId[], brokers: readonly BrokerView[]): string {
+  const numberOf = (node: NodeId): number =>
+    brokers.find(({ nodeId }) => nodeId === node)?.nodeNumber ?? 0
+  return nodes
+    .toSorted((a, b) => numberOf(a) - numberOf(b))
+    .map((node) => nameOf(node, brokers))
+    .join(', ')
 }
 
 function nameOf(node: NodeId, brokers: readonly BrokerView[]): string {
