@@ -8,6 +8,7 @@ import { Kafka, logLevel } from 'kafkajs'
 import { EastGuard } from '../../../src/index.ts'
 import { issue } from '../../support/certificates.ts'
 import { retry } from '../clients/matrix/recipes/kafkajs.ts'
+import { assertShown } from '../docs/shown-output.ts'
 import { ControlPlane, ISSUER, PASSWORD, ZONE_LABEL } from './control-plane.ts'
 import { Kubelet } from './kubelet.ts'
 import { Load } from './load.ts'
@@ -67,10 +68,16 @@ test('a cluster with every feature', async (t) => {
     const { cert, key } = await issue({ name, issuer: plane.authority, hosts, days })
     await plane.addSecret(NAMESPACE, name, { 'tls.crt': cert, 'tls.key': key, 'ca.crt': ca })
   }
-  await plane.install(NAMESPACE, VALUES)
+  const installed = await plane.install(NAMESPACE, VALUES)
   await release.rolledOut()
   const prometheus = await startPrometheus(plane, NAMESPACE)
   await using _stop = { [Symbol.asyncDispose]: () => prometheus.kill() }
+
+  await t.test('the installation prints what the guide shows', async () => {
+    const rollout = await release.kubectl('rollout status statefulset/eastguard')
+    const described = await release.cli('describe-cluster --wait 120')
+    assertShown('docs/operate/kubernetes.md', 'Install', installed + rollout + described)
+  })
 
   await t.test('each broker has the zone of its node', () => release.checkZones())
 

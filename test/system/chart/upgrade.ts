@@ -7,12 +7,14 @@ import { Kafka, logLevel } from 'kafkajs'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { retry } from '../clients/matrix/recipes/kafkajs.ts'
+import { assertShown } from '../docs/shown-output.ts'
 import { ControlPlane, PASSWORD } from './control-plane.ts'
 import { Kubelet } from './kubelet.ts'
 import { Load } from './load.ts'
 import { releasedManifest, send } from './programs.ts'
 import { Release } from './release.ts'
 
+const GUIDE = 'docs/operate/kubernetes.md'
 const NAMESPACE = 'shop'
 const HOSTS = [0, 1, 2].map((n) => `eastguard-${n}.eastguard-brokers.${NAMESPACE}.svc`)
 const tagged = (tag: string) => ({ image: { tag, legacyTag: 'previous' } })
@@ -70,7 +72,7 @@ test('an upgrade, a rollback, a node replacement and scaling keep every record',
   await finish('the second upgrade', 2)
 
   const { featureLevel } = CAPABILITIES
-  await release.cli('finalize-upgrade --yes')
+  const finalized = await release.cli('finalize-upgrade --yes')
   await kubelet.until('the level rises', () => hasLevel(featureLevel))
   await finish('the finalization', featureLevel)
   await release.checkZones()
@@ -121,17 +123,18 @@ test('an upgrade, a rollback, a node replacement and scaling keep every record',
     async () => (await evict('eastguard-2')).status === 201,
   )
   await release.cli('can-stop eastguard-2')
-  await release.cli(`remove-broker ${lost.node_number} --yes`)
+  // It exits with 1 once the alert fires, and the error has its output.
+  const alerts = await release.cli('health').catch(String)
+  const replaced = await release.cli(`decommission-broker ${lost.node_number} --yes`)
   await finish('the replacement', featureLevel)
   await release.checkZones()
 
   const before = kubelet.running
   await plane.install(NAMESPACE, { ...ZONED, replicas: 4 })
   await finish('scaling up', featureLevel)
+  const grown = await release.cli('describe-cluster --wait 120')
   await assert.rejects(plane.install(NAMESPACE, ZONED), /would remove eastguard-3/)
-  await release.cli('drain-broker eastguard-3')
-  await release.cli('describe-cluster --wait 120')
-  await release.cli('remove-broker eastguard-3 --yes')
+  const shrunk = await release.cli('decommission-broker eastguard-3 --yes')
   await release.exited('eastguard-3', 6)
   await plane.install(NAMESPACE, ZONED)
   await release.kubectl('delete pvc data-eastguard-3')
@@ -142,4 +145,7 @@ test('an upgrade, a rollback, a node replacement and scaling keep every record',
   )
 
   await load.stopAndVerify()
+  assertShown(GUIDE, 'Upgrade and roll back', finalized)
+  assertShown(GUIDE, 'Replace a node', alerts + replaced)
+  assertShown(GUIDE, 'Scale', grown + shrunk)
 })

@@ -1,7 +1,8 @@
 // Runs the shell commands of docs/kafka/migration.md as they are written there.
 
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { type Block, blocksOf } from '../docs/blocks.ts'
+import { assertPrinted } from '../docs/shown-output.ts'
 import type { Harness, Program } from './harness.ts'
 import type { CommandLine } from './install.ts'
 import { writeKafkaScripts } from './kafka-scripts.ts'
@@ -20,14 +21,15 @@ type Step = (typeof STEPS)[number]
 
 export class Manual {
   private readonly harness: Harness
-  private readonly blocks: readonly string[]
+  private readonly blocks: readonly Block[]
+  /** What each step printed when it last ran. */
+  private readonly printed = new Map<Step, string>()
   private readonly variables: readonly string[]
 
   /** `variables` replace the examples in the first block. */
   constructor(harness: Harness, variables: Record<'KAFKA' | 'EASTGUARD' | 'TOPICS', string>) {
-    const page = readFileSync('docs/kafka/migration.md', 'utf8')
     this.harness = harness
-    this.blocks = Array.from(page.matchAll(/```sh\n([^]*?)\s*```/g), ([, block = '']) => block)
+    this.blocks = blocksOf('docs/kafka/migration.md').filter(({ language }) => language === 'sh')
     assert.equal(this.blocks.length, STEPS.length)
     const all = { ...variables, PATH: `${harness.dir}:${process.env['PATH']}` }
     this.variables = Object.entries(all).map(([name, value]) => `${name}=${value}`)
@@ -37,7 +39,13 @@ export class Manual {
   async run(step: Step): Promise<string> {
     const output = await this.harness.output(step, this.shell(this.block(step)))
     console.log(`${step}: ${output}`)
+    this.printed.set(step, output)
     return output
+  }
+
+  compareOutput(): void {
+    for (const [i, step] of STEPS.entries())
+      assertPrinted(this.blocks[i]?.output ?? '', this.printed.get(step) ?? '')
   }
 
   /** The step's last command replaces the shell, so that it gets the signals. */
@@ -47,7 +55,7 @@ export class Manual {
   }
 
   private block(step: Step): string {
-    return this.blocks[STEPS.indexOf(step)] ?? ''
+    return this.blocks[STEPS.indexOf(step)]?.text.trimEnd() ?? ''
   }
 
   private shell(script: string): CommandLine {

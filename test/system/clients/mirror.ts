@@ -84,6 +84,7 @@ export async function mirror(harness: Harness): Promise<void> {
   await migration.cutOver(eastguard, kafka, backward, () => manual.run('check copy back'))
   await migration.compare(kafka)
   await migration.compare(eastguard)
+  manual.compareOutput()
   // The manual names the topics that the mirrors leave behind.
   const expected = /^(orders|accounts|__.*|mm2-.*|.*\.checkpoints\.internal|heartbeats)$/
   for (const site of [kafka, eastguard])

@@ -3,11 +3,14 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 
-const BLOCK = /^ *```(\w*)\n([^]*?)^ *```(?:\n\n```text\n([^]*?)^```)?/gm
+const BLOCK = /^ *```(\w*)\n([^]*?)^ *```(?:\n\n *```text\n([^]*?)^ *```)?/gm
+const HEADING = /(?<=^#+ ).*/gm
 
 export interface Block {
   readonly page: string
   readonly line: number
+  /** The nearest heading above it. */
+  readonly heading: string
   readonly language: string
   readonly text: string
   /** What the page says that it prints: a `text` block that follows with no prose in between. */
@@ -29,12 +32,21 @@ export function manualPages(): string[] {
 }
 
 export function blocksOf(page: string): Block[] {
-  const text = readFileSync(page, 'utf8')
+  return parseBlocks(page, readFileSync(page, 'utf8'))
+}
+
+export function parseBlocks(page: string, text: string): Block[] {
   return Array.from(text.matchAll(BLOCK), (match) => ({
     page,
     line: text.slice(0, match.index).split('\n').length,
+    heading: text.slice(0, match.index).replace(BLOCK, '').match(HEADING)?.at(-1) ?? '',
     language: match[1] ?? '',
     text: match[2] ?? '',
     output: match[3] ?? '',
   }))
+}
+
+/** A `text` block that stands alone is the output of a command that the prose names. */
+export function outputOf({ language, text, output }: Block): string {
+  return language === 'text' ? text + output : output
 }

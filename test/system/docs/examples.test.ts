@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { blocksOf, manualPages } from './blocks.ts'
-import { matches, testPages } from './run-pages.ts'
+import { blocksOf, manualPages, parseBlocks } from './blocks.ts'
+import { matches, specialCaseOf, testPages } from './run-pages.ts'
 import { missingLine } from './shown-output.ts'
 import { SEPARATE_PAGES, SPECIAL_CASES } from './special-cases.ts'
 
@@ -18,6 +18,24 @@ test('shown output may differ from a run in its numbers, but not in its words or
   assert.equal(missingLine('stored 3 B\n...\nsettled\n', printed), undefined)
   assert.equal(missingLine('saved 12 KiB\n', printed), 'saved 12 KiB')
   assert.equal(missingLine('settled\nwaiting\n', printed), 'waiting')
+})
+
+test('output inside a list item belongs to its command, and may leave out lines and columns', () => {
+  const item = ['```sh', 'list', '```', '', '```text', '...', '│ a │ ... │ (c) │', '```']
+  const page = `## Steps\n\n1. Run:\n\n${item.join('\n').replace(/^(?=.)/gm, '   ')}\n`
+  const [{ heading, output } = assert.fail(), ...others] = parseBlocks('page.md', page)
+  assert.deepEqual([heading, others], ['Steps', []])
+  assert.equal(missingLine(output, '│ a │ b │ (c) │\n'), undefined)
+  assert.equal(missingLine(output, '│ a │ b │ c │\n'), '│ a │ ... │ (c) │')
+})
+
+test('output that stands alone in a guide has a command, or a reason to have none', () => {
+  const guides = manualPages().filter((page) => !/^(docs\/reference|examples)\//.test(page))
+  const unchecked = guides.flatMap(blocksOf).filter((block) => {
+    const { command, skip } = specialCaseOf(block) ?? {}
+    return block.language === 'text' && (command ?? skip) === undefined
+  })
+  assert.deepEqual(unchecked, [])
 })
 
 const pages = manualPages().filter(

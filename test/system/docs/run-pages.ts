@@ -6,8 +6,8 @@ import { resolve } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { transformSync } from 'esbuild'
 import * as sdk from '../../../src/index.ts'
-import { type Block, blocksOf } from './blocks.ts'
-import { missingLine } from './shown-output.ts'
+import { type Block, blocksOf, outputOf } from './blocks.ts'
+import { assertPrinted } from './shown-output.ts'
 import { SPECIAL_CASES, type SpecialCase } from './special-cases.ts'
 import { Terminal } from './terminal.ts'
 
@@ -18,6 +18,10 @@ const TYPE_CHECK = `node ${resolve('node_modules/typescript/bin/tsc')} --noEmit 
 
 export function matches({ page, containing }: SpecialCase, block: Block): boolean {
   return page === block.page && block.text.includes(containing)
+}
+
+export function specialCaseOf(block: Block): SpecialCase | undefined {
+  return SPECIAL_CASES.find((each) => matches(each, block))
 }
 
 /** Adds what the SDK's page says that other examples leave out. */
@@ -61,11 +65,11 @@ function scriptOf(
 }
 
 async function runBlock(t: TestContext, terminal: Terminal, block: Block): Promise<void> {
-  const special = SPECIAL_CASES.find((each) => matches(each, block))
+  const special = specialCaseOf(block)
   const { skip, before = '', edits = [], until, prints = /^/ } = special ?? {}
   if (skip !== undefined) return t.diagnostic(`not run here: ${skip}`)
   const text = edits.reduce((edited, [from, to]) => edited.replace(from, to), block.text)
-  const script = scriptOf(terminal, block, text, special?.reader)
+  const script = special?.command ?? scriptOf(terminal, block, text, special?.reader)
   const missingTool = script
     .match(OPTIONAL_TOOLS)
     ?.find((tool) => spawnSync('sh', ['-c', `command -v ${tool}`]).status !== 0)
@@ -79,8 +83,7 @@ async function runBlock(t: TestContext, terminal: Terminal, block: Block): Promi
     )
   const printed = await terminal.run(script, typeof until === 'string' ? succeeds(until) : until)
   assert.match(printed, prints)
-  const missing = missingLine(block.output, printed)
-  assert.equal(missing, undefined, `the page shows "${missing}", but the output is:\n${printed}`)
+  assertPrinted(outputOf(block), printed)
 }
 
 export function testPages(title: string, pages: readonly string[], before = ''): void {
@@ -90,7 +93,10 @@ export function testPages(title: string, pages: readonly string[], before = ''):
     await terminal.run(before)
     const blocks = pages
       .flatMap(blocksOf)
-      .filter(({ language }) => !NOT_COMMANDS.includes(language))
+      .filter(
+        (block) =>
+          !NOT_COMMANDS.includes(block.language) || specialCaseOf(block)?.command !== undefined,
+      )
     for (const block of blocks)
       await t.test(`${block.page}:${block.line}`, (each) => runBlock(each, terminal, block))
     if (blocks.some(({ language }) => language === 'ts')) await terminal.run(`${TYPE_CHECK} *.mts`)

@@ -72,6 +72,8 @@ export interface SpecialCase extends Page {
   readonly containing: string
   /** Why the block does not run here. */
   readonly skip?: string
+  /** For output that stands alone: the command that the prose names. */
+  readonly command?: string
   /** Replaces what a reader would adapt, or type at a prompt. */
   readonly edits?: readonly (readonly [string | RegExp, string])[]
   /** For a block that runs until it is interrupted: its output by then, or a command that succeeds by then. */
@@ -89,7 +91,7 @@ function identity(n: number): string {
 }
 
 /** A broker of the cluster in docs/operate/maintain.md. */
-function startBroker(n: number): string {
+export function startBroker(n: number): string {
   const seeds = [1, 2, 3].map((seed) => `127.0.1.${seed}:2922`).join()
   return `eastguard server --host 127.0.1.${n} --join-seed-nodes ${seeds} ${identity(n)}`
 }
@@ -98,6 +100,19 @@ function endBroker(n: number, signal: string): string {
   const pid = `$(cat data-${n}.pid)`
   return `kill -${signal} ${pid}; while kill -0 ${pid}; do sleep 0.2; done 2>/dev/null`
 }
+
+export const RESTART_BROKER =
+  'touch data-$BROKER_NUMBER.restart; kill $(cat data-$BROKER_NUMBER.pid)'
+
+const SINGLE_BROKER = 'eastguard server --host 127.0.1.9 --data-dir data-9'
+
+/** The second start discards the write-ahead log's copy of the record. */
+const DAMAGE_RECORD = `${SINGLE_BROKER}
+  printf '%s\\n' 'create-topic orders -p 1' 'publish orders a intact' 'publish orders b last' | eg-cli --seeds 127.0.1.9:2921
+  ${endBroker(9, 'TERM')}
+${SINGLE_BROKER}
+  ${endBroker(9, 'TERM')}
+  mv data-9 data; sed -i s/intact/broken/ $(grep -rl intact data/topics)`
 
 export const SPECIAL_CASES: readonly SpecialCase[] = [
   { page: 'docs/develop/processing.md', containing: 'shipping', until: /shipped two lemons/ },
@@ -208,21 +223,36 @@ eastguard server --auth required --admin-password-file admin.password --kafka-po
   {
     page: 'docs/operate/maintain.md',
     containing: 'systemctl',
-    edits: [
-      [/ssh [^']*/, 'touch data-$BROKER_NUMBER.restart; kill $(cat data-$BROKER_NUMBER.pid)'],
-    ],
+    edits: [[/ssh [^']*/, RESTART_BROKER]],
   },
   {
     page: 'docs/operate/maintain.md',
     containing: 'decommission-broker 3',
     before: `${endBroker(3, 'KILL')}
-${startBroker(4)}
+${startBroker(5)}
       until eg-cli describe-cluster | grep dead; do sleep 1; done`,
   },
   {
     page: 'docs/operate/maintain.md',
-    containing: 'decommission-broker 4',
-    before: startBroker(5),
+    containing: '│ broker-4 │',
+    before: startBroker(4),
+    command: 'eg-cli describe-cluster --wait 120',
+  },
+  {
+    page: 'docs/operate/disaster.md',
+    containing: 'loss to accept',
+    before: DAMAGE_RECORD,
+    command: 'eastguard repair data 2>&1 || test $? = 1',
+  },
+  {
+    page: 'docs/operate/disaster.md',
+    containing: 'repaired: start',
+    command: 'eastguard repair data --accept-loss',
+  },
+  {
+    page: 'docs/operate/disaster.md',
+    containing: 'has ended after',
+    skip: 'force-end.test.ts compares it',
   },
   {
     page: 'docs/operate/disaster.md',
@@ -245,12 +275,12 @@ ${startBroker(4)}
           `eastguard server --data-dir new-${n} --join-seed-nodes 127.0.0.1:2922 --client-port ${n}1 --cluster-port ${n}2 --data-port ${n}3 --http-port ${n}4`,
       )
       .join('\n'),
-    edits: [
-      [
-        /$/,
-        'eg-cli export-orphans; eg-cli resume-collection --yes; eg-cli consume orders --skip-unreadable',
-      ],
-    ],
+  },
+  { page: 'docs/operate/disaster.md', containing: 'exported', command: 'eg-cli export-orphans' },
+  {
+    page: 'docs/operate/disaster.md',
+    containing: 'has resumed',
+    command: 'eg-cli resume-collection --yes; eg-cli consume orders --skip-unreadable',
   },
   {
     page: 'docs/operate/backup.md',
@@ -323,9 +353,26 @@ ${startBroker(4)}
     before: 'node scripts/make-certs.mjs certs; cp billing.password admin-password',
   },
   {
+    page: 'docs/operate/security.md',
+    containing: 'cluster keys',
+    before: `printf '\\nthe new key of this cluster\\n' >> .test_cluster/secrets/cluster.key
+      until [ $(eg-cli describe-cluster | grep -cE '│ [0-9a-f]{6}, ') = 3 ]; do sleep 1; done`,
+    command: 'eg-cli describe-cluster',
+  },
+  ...['eastguard_listener_connections', 'settled'].map((containing) => ({
+    page: 'docs/operate/security.md',
+    containing,
+    skip: 'move-to-tls.soak compares it',
+  })),
+  ...['systemctl', 'supported level'].map((containing) => ({
     page: 'docs/operate/upgrade.md',
-    containing: 'systemctl',
-    skip: 'procedures.soak upgrades with rolling-restart, without ssh and systemd',
+    containing,
+    skip: 'docs/upgrade.soak runs it, without ssh and systemd',
+  })),
+  {
+    page: 'docs/operate/oidc.md',
+    containing: 'projected:',
+    skip: "it is part of a pod's manifest",
   },
   { page: 'docs/reference/chart.md', containing: '', skip: 'make test-chart covers it' },
   { page: 'docs/operate/kubernetes.md', containing: '', skip: 'make test-chart covers it' },

@@ -6,6 +6,7 @@ import { EastGuardError } from '../../../src/base/errors.ts'
 import { nodeId } from '../../../src/model/ids.ts'
 import { Rig } from '../../support/cli/rig.ts'
 import { brokerInfo } from '../../support/cli/samples.ts'
+import { assertShown } from '../../system/docs/shown-output.ts'
 
 const [ONE, TWO, THREE] = ['11', '22', '33'].map((byte) => nodeId(byte.repeat(16)))
 
@@ -52,7 +53,10 @@ test('force-end shows the expected loss, and changes nothing without confirmatio
     /lost: 2 entries, 10 to 11: committed, visible to consumers and possibly acknowledged/,
   )
   assert.match(err, /lost: 2 entries, 12 to 13, which broker 2 \(b2\) has/)
-  assert.match(err, /lost: whatever else broker 3 \(b3\), .* had from entry 12 on/)
+  assert.match(
+    err,
+    /lost: whatever else broker 1 \(b1\), broker 2 \(b2\), broker 3 \(b3\) had from entry 12 on/,
+  )
   assert.match(
     err,
     /^warning: first start broker 3 \(b3\): if a complete replica returns, .* without data loss\n/,
@@ -62,6 +66,16 @@ test('force-end shows the expected loss, and changes nothing without confirmatio
     /kept: 10 entries \(0 to 9\): records from offset 30 of partition 6, 50 of partition 7 on, and all earlier segments/,
   )
   assert.match(err, /add --yes/)
+})
+
+test('force-end prints what the disaster guide shows', async () => {
+  const { out, err } = await (await stuck()).run(['force-end', 't', '2', '--end', '10', '--yes'])
+  const screen = out.replace('topic t', 'topic orders').replace(/^(?=segment 4 has ended)/m, err)
+  assertShown(
+    'docs/operate/disaster.md',
+    'Forcing a segment to end',
+    Buffer.from(screen, 'latin1').toString(),
+  )
 })
 
 test('force-end rejects an end that no replica has reached before it shows losses', async () => {

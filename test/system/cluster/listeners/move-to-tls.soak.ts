@@ -10,9 +10,11 @@ import { nodeStreams } from '../../../../src/io/tcp/node-streams.ts'
 import { freePort } from '../../../support/broker-process.ts'
 import { issue, writeCertificate } from '../../../support/certificates.ts'
 import { LocalCluster, SMALL_WAL } from '../../../support/local-cluster.ts'
+import { runBin } from '../../../support/programs.ts'
 import { PASSWORD } from '../../../support/secure-config.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { within } from '../../../support/time.ts'
+import { assertShown } from '../../docs/shown-output.ts'
 import { PARTITIONS, Service } from './service.ts'
 
 const HOSTS = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
@@ -60,12 +62,15 @@ test('a cluster moves to TLS and logins one service at a time, and loses no reco
       await progress(`${broker.name} has restarted`)
     }
   }
-  const plaintextClients = async (): Promise<number[]> => {
+  const metrics = async (): Promise<string> => {
     const pages = brokers.map(async ({ place, httpPort }) =>
       (await fetch(`http://${place.host}:${httpPort}/metrics`)).text(),
     )
+    return (await Promise.all(pages)).join('')
+  }
+  const plaintextClients = async (): Promise<number[]> => {
     const series = /^eastguard_listener_connections\{listener="default".* (\d+)$/gm
-    return Array.from((await Promise.all(pages)).join('').matchAll(series), ([, n]) => Number(n))
+    return Array.from((await metrics()).matchAll(series), ([, n]) => Number(n))
   }
 
   for (const { protocol, service } of services) {
@@ -112,8 +117,17 @@ test('a cluster moves to TLS and logins one service at a time, and loses no reco
   await within(SETTLE_MS, 'no client uses a default listener', async () => {
     return (await plaintextClients()).join('') === '000000'
   })
+  const connections = (await metrics()).match(/^eastguard_listener_connections\{.*\n/gm) ?? []
 
   await restartAll('--auth=required', '--client-port=off', '--kafka-port=off')
   for (const address of [...plaintext.native, ...plaintext.kafka])
     await assert.rejects(nodeStreams.connect(address, { timeoutMs: 10_000 }), /refused/i)
+
+  const caFile = join(dir, 'ca.crt')
+  writeFileSync(caFile, issuer.cert)
+  const login = [`--tls-ca-file=${caFile}`, '--user=admin', `--password-file=${passwordFile}`]
+  const seeds = `--seeds=${secureAddresses(ports.native).join()}`
+  const { out, err } = await runBin('eg-cli', [seeds, ...login, 'describe-cluster', '--wait=120'])
+  const heading = 'Move a running cluster to TLS and logins'
+  assertShown('docs/operate/security.md', heading, connections.join('') + err + out)
 })
