@@ -62,7 +62,10 @@ export class Degradation {
     const places = Math.floor((cluster.members - 1) / 2) - cluster.excluded
     if (this.cause === undefined) {
       const found = this.find(reports, nowMs)
-      if (found !== undefined && cluster.degraded.length < places) this.degrade(found, nowMs)
+      if (found === undefined) return
+      if (cluster.degraded.length < places) this.degrade(found, nowMs)
+      // This broker had to return early and is still slow, so its fault has not ended.
+      else if (nowMs < this.returnAtMs) this.returnAtMs = nowMs + this.quietMs
       return
     }
     // Brokers may decide at the same moment, so all use the same order.

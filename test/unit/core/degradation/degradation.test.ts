@@ -44,9 +44,9 @@ for (const [other, cluster] of [
       while (isDegraded) isDegraded = isDegradedAfter(0)
       return nowMs - startMs
     }
-    for (let round = 0; round < 5; round++) {
+    for (const outageMs of [STEP_MS, STEP_MS, 2 * QUIET_MS_MIN, 10 * QUIET_MS_MIN]) {
       assert.ok(isDegradedAfter(1000))
-      assert.ok(!isDegradedAfter(1000, cluster))
+      for (let ms = 0; ms < outageMs; ms += STEP_MS) assert.ok(!isDegradedAfter(1000, cluster))
     }
     assert.equal(quietPeriodOfFault(), QUIET_MS_MIN)
     assert.equal(quietPeriodOfFault(), 2 * QUIET_MS_MIN, 'a fault after a recovery is a relapse')
