@@ -27,7 +27,8 @@ const UNDOES = new Map<Action, readonly Action[]>([
   [CREATE_TOPIC, [DELETE_TOPIC]],
   [DELETE_TOPIC, [CREATE_TOPIC]],
   [ALTER_TOPIC, [ALTER_TOPIC, CREATE_TOPIC]],
-  ['createUser', ['deleteUser']],
+  // An unlock deletes an OIDC user that has no grants or quota.
+  ['createUser', ['deleteUser', 'unlockUser']],
   ['grant', ['revoke', 'deleteUser', 'createUser']],
   ['revoke', ['grant']],
   // The removal of a broker is permanent, so no other role undoes it.

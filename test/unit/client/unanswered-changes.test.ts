@@ -35,6 +35,7 @@ for (const [what, unanswered, later] of [
 
 for (const [what, unanswered, later] of [
   ['creation of a user holds back its deletion', access('createUser'), access('deleteUser')],
+  ['creation of a user holds back an unlock', access('createUser'), access('unlockUser')],
   ['deletion of a user holds back its creation', access('deleteUser'), access('createUser')],
   ['grant holds back a revocation', access('grant'), access('revoke')],
   ['grant holds back the deletion of its role', access('grant'), access('deleteUser')],
