@@ -180,10 +180,10 @@ class RollingRestart {
   private async versionOf(server: Core): Promise<string | undefined> {
     if (this.processes !== undefined) return this.processes.get(server.nodeId)?.version
     const { info, context } = this.watch.latest
-    const own =
-      info.nodeId === server.nodeId
-        ? info
-        : await ifAvailable(this.watch.clientOf(server).admin().describeCluster(context.call))
+    if (info.nodeId === server.nodeId) return info.brokerVersion
+    // A broker that lacks this client's listener has no address.
+    if (server.host === '') return undefined
+    const own = await ifAvailable(this.watch.clientOf(server).admin().describeCluster(context.call))
     return own?.nodeId === server.nodeId ? own.brokerVersion : undefined
   }
 
