@@ -26,7 +26,7 @@ export const EXEMPTIONS = {
   'copies-after-undone-drain':
     'The caught-up probe covers only a start, so the operator asks for the margin after an undone drain (reference/failures.md#the-margin).',
   'move-between-cores':
-    'A sealed replica or a vote that moves between the cores of a server is on both until the move is done (internals/servers.md).',
+    'A sealed replica or a vote that moves between the cores of a server is on both until the move is done.',
 
   // Lost records.
   'acks-below-all':

@@ -17,7 +17,7 @@ interface StageOptions {
   readonly client: Client
   /** Takes time, and sometimes throws a HandlerFailure. */
   readonly work: () => Promise<void>
-  /** Called once the process has taken its transactional id, if it has one. */
+  /** Called once the process has taken its transactional id, or at once if it has none. */
   readonly onInitialised?: () => void
 }
 
@@ -81,7 +81,8 @@ async function handle({ client, work, onInitialised }: StageOptions): Promise<vo
   })
 }
 
-function pipe({ client, work }: StageOptions): Promise<void> {
+function pipe({ client, work, onInitialised }: StageOptions): Promise<void> {
+  onInitialised?.()
   const [, , topic, output] = CHAIN_TOPICS
   const valueDeserializer = { deserialize: (bytes: Bytes) => Promise.resolve(Number(bytes)) }
   const valueSerializer = { serialize: (number: number) => Promise.resolve(`${number}`) }
