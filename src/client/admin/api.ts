@@ -78,6 +78,7 @@ export interface TrimmedPartition extends PartitionOffset {
   readonly deletedUnstable?: number
 }
 
+/** Only the responding broker has a version and disk sizes. The others have `''` and 0. */
 export interface BrokerInfo extends BrokerView {
   readonly version: string
   readonly diskTotalBytes: number

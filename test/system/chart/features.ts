@@ -5,9 +5,11 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Kafka, logLevel } from 'kafkajs'
+import { parse } from 'yaml'
 import { EastGuard } from '../../../src/index.ts'
 import { issue } from '../../support/certificates.ts'
 import { retry } from '../clients/matrix/recipes/kafkajs.ts'
+import { blocksOf } from '../docs/blocks.ts'
 import { assertShown } from '../docs/shown-output.ts'
 import { ControlPlane, ISSUER, PASSWORD, ZONE_LABEL } from './control-plane.ts'
 import { Kubelet } from './kubelet.ts'
@@ -90,7 +92,20 @@ test('a cluster with every feature', async (t) => {
 
   await t.test('a service account logs in with its token', async () => {
     await release.kubectl('create serviceaccount billing')
-    const token = (await release.kubectl('create token billing --audience eastguard')).trim()
+    const volumes = blocksOf('docs/operate/oidc.md').find(({ text }) => text.includes('projected:'))
+    const containers = [{ name: 'billing', image: 'billing' }]
+    const spec = { serviceAccountName: 'billing', containers, ...parse(volumes?.text ?? '') }
+    const pod = JSON.stringify({
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { name: 'billing' },
+      spec,
+    })
+    const accepted = JSON.parse(await release.kubectl('create --dry-run=server -o json -f -', pod))
+    const { audience, expirationSeconds } =
+      accepted.spec.volumes[0].projected.sources[0].serviceAccountToken
+    const flags = `--audience ${audience} --duration ${expirationSeconds}s`
+    const token = (await release.kubectl(`create token billing ${flags}`)).trim()
     await release.cli('create-topic invoices -p 1')
     const user = `oidc:system:serviceaccount:${NAMESPACE}:billing`
     await release.cli(`create-user ${user}`)

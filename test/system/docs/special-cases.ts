@@ -372,7 +372,7 @@ ${startBroker(5)}
   {
     page: 'docs/operate/oidc.md',
     containing: 'projected:',
-    skip: "it is part of a pod's manifest",
+    skip: 'make test-chart covers it',
   },
   { page: 'docs/reference/chart.md', containing: '', skip: 'make test-chart covers it' },
   { page: 'docs/operate/kubernetes.md', containing: '', skip: 'make test-chart covers it' },
