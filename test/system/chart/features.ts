@@ -93,7 +93,13 @@ test('a cluster with every feature', async (t) => {
   await t.test('a service account logs in with its token', async () => {
     await release.kubectl('create serviceaccount billing')
     const volumes = blocksOf('docs/operate/oidc.md').find(({ text }) => text.includes('projected:'))
-    const containers = [{ name: 'billing', image: 'billing' }]
+    const securityContext = {
+      allowPrivilegeEscalation: false,
+      capabilities: { drop: ['ALL'] },
+      runAsNonRoot: true,
+      seccompProfile: { type: 'RuntimeDefault' },
+    }
+    const containers = [{ name: 'billing', image: 'billing', securityContext }]
     const spec = { serviceAccountName: 'billing', containers, ...parse(volumes?.text ?? '') }
     const pod = JSON.stringify({
       apiVersion: 'v1',
