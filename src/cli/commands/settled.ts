@@ -43,7 +43,7 @@ export function unsettled(info: Described, margin?: Margin): readonly string[] {
   return placement === undefined ? reasons : [...reasons, placement]
 }
 
-/** What an unsettled cluster needs next. Time alone does not settle one in which a member is down. */
+/** Names what `describe-cluster --wait` waits for. A cluster cannot settle while a broker is down. */
 export function awaitedChange({ brokers }: ClusterInfo): string {
   const down = brokers
     .filter((broker) => broker.role === 'member' && !isLive(broker))
