@@ -14,6 +14,7 @@ export const ROLLING_RELEASES = [
   { version: '0.1.0', commit: '8a8702ba', level: 1 },
   { version: '0.2.0', commit: '8f802ab1', level: 2 },
   { version: '0.3.0', commit: 'ef389704', level: 3 },
+  { version: '0.4.0', commit: 'fadab097', level: 4 },
 ] as const
 
 export interface Output {

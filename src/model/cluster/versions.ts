@@ -8,6 +8,8 @@ export const FEATURE_LEVEL_2 = 2
 export const FEATURE_LEVEL_3 = 3
 /** The same for release 0.3.0. */
 export const FEATURE_LEVEL_4 = 4
+/** The same for release 0.4.0. */
+export const FEATURE_LEVEL_5 = 5
 
 /** The feature level that something needs, with its name for error messages. */
 export interface Requirement {

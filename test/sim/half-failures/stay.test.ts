@@ -145,7 +145,7 @@ test('beside release 0.3.0 no fault is reported, and a closed port stops no topi
     reopen()
     run.settings.delete(0)
     await run.start(0)
-    await run.cluster.until('the level rises', () => run.featureLevel === 4)
+    await run.cluster.until('the level rises', () => run.featureLevel === CAPABILITIES.featureLevel)
     inject(run, CLUSTER_PORT_CLOSED)
     await run.cluster.sleep(10_000)
     await staysQuick(run)
