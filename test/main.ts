@@ -4,7 +4,7 @@
 import { availableParallelism } from 'node:os'
 import { Command, Option } from 'commander'
 import { wholeNumber } from '../src/cli/commands/arguments.ts'
-import { NODE_FLAGS, printResult, type RunResult, runNode } from './support/run-node.ts'
+import { NODE_FLAGS, printResult, type RunResult, runNode, skippedIn } from './support/run-node.ts'
 import { SOAK } from './support/seed-count.ts'
 import {
   batchesOf,
@@ -134,8 +134,11 @@ if (files.length > SLOWEST_SHOWN) {
   for (const [name, seconds] of slowest)
     console.log(`${seconds.toFixed(1).padStart(11)} s  ${name}`)
 }
-const tests = ['pass', 'fail', 'cancelled', 'skipped'].map((kind) => `${total(kind)} ${kind}`)
-console.log(`\nTests: ${tests.join(', ')}`)
+const tests = ['pass', 'fail', 'cancelled'].map((kind) => `${total(kind)} ${kind}`)
+const skipped = results.flatMap(({ output }) => skippedIn(output))
+console.log(
+  `\nTests on Node ${process.versions.node}: ${tests.join(', ')}, ${skipped.length} skipped`,
+)
 console.log(`Files: ${files.length} in ${secondsSince(began)} s, ${failed.length} failed`)
 if (failed.length > 0) {
   console.log(`Run them again: ${SOAK ? 'EASTGUARD_SOAK=1 ' : ''}npm test -- ${failed.join(' ')}`)

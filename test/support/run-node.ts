@@ -21,13 +21,17 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
   process.once(signal, () => process.exit(128 + constants.signals[signal]))
 }
 
-export function runNode(args: readonly string[], timeoutMs: number): Promise<RunResult> {
+export function runNode(
+  args: readonly string[],
+  timeoutMs: number,
+  env: NodeJS.ProcessEnv = {},
+): Promise<RunResult> {
   const began = performance.now()
   const child = spawn(process.execPath, args, {
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
     // With extra certificates, each of several hundred processes loads the whole trust store.
-    env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined, NODE_TEST_CONTEXT: undefined },
+    env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined, NODE_TEST_CONTEXT: undefined, ...env },
   })
   running.add(child)
   let output = ''
@@ -56,11 +60,16 @@ export function runNode(args: readonly string[], timeoutMs: number): Promise<Run
   })
 }
 
+/** The skipped tests with their reasons. Node 20 also reports those that a name pattern leaves out. */
+export function skippedIn(output: string): string[] {
+  return output.match(/﹣ (?!.*test name does not match pattern).*/g) ?? []
+}
+
 /** Prints one line, followed by the whole output of a failure or the skipped tests of a pass. */
 export function printResult(name: string, { failure, output, seconds }: RunResult): void {
   const line = `${seconds.toFixed(1).padStart(6)} s  ${name}`
-  const skipped = output.match(/^ *﹣ (?!.*test name does not match pattern).*/gm) ?? []
-  if (failure === undefined) console.log([`ok   ${line}`, ...skipped].join('\n  skipped: '))
+  if (failure === undefined)
+    console.log([`ok   ${line}`, ...skippedIn(output)].join('\n  skipped: '))
   else console.log(`FAIL ${line}: ${failure}\n${output}`)
 }
 

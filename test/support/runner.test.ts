@@ -97,3 +97,16 @@ test('the quick suite excludes real-process tests and simulations', () => {
   const names = ['unit/base/bytes.test.ts', 'system/cli/end-to-end.test.ts', 'sim/storage.test.ts']
   assert.deepEqual(names.filter(isQuick), ['unit/base/bytes.test.ts'])
 })
+
+test('property tests take fast-check from the module that seeds it', async () => {
+  const direct = filesEndingIn('.ts').filter((name) =>
+    /^import (?!type).*'fast-check'/m.test(readFileSync(`test/${name}`, 'utf8')),
+  )
+  assert.deepEqual(direct, ['support/fast-check.ts'])
+  const program = `import('./${compiled('support/fast-check.js')}').then(({ fc }) => console.log(fc.sample(fc.nat(), 9)))`
+  const draw = async (EASTGUARD_SEED?: string): Promise<string> =>
+    (await runNode(['-e', program], 60_000, { EASTGUARD_SEED })).output
+  const fixed = await draw()
+  assert.equal(await draw(), fixed)
+  assert.notEqual(await draw('2'), fixed)
+})

@@ -43,14 +43,17 @@ export function hasTestsIn(part: Part, name: string): boolean {
 export function flagsFor(part: Part, name: string): string[] {
   if (part === 'all' || LONG_FILES.includes(name)) return []
   const long = String.raw`.* \[long\]$`
+  // Later versions match the name pattern against more than a test's own title.
+  if (part === 'short' && !process.version.startsWith('v20.'))
+    return [`--test-skip-pattern=${long}`]
   // A test also runs if its suite or the root matches.
   const pattern = part === 'long' ? `^(${long}|${END_OF_FILE} \\S+$)` : `^(?!<root>$|${long})`
   return [`--test-name-pattern=${pattern}`]
 }
 
-/** Whether `make test` runs only a part of the file, or none of it. */
+/** Whether `make test` runs only a part of the file, none of it, or only fixed seeds. */
 export function isShortened(name: string): boolean {
-  return hasTestsIn('long', name) || source(name).includes("/seed-count.ts'")
+  return hasTestsIn('long', name) || /\/(seed-count|fast-check)\.ts'/.test(source(name))
 }
 
 /**

@@ -3,7 +3,6 @@
 // indexes.
 
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { toHex } from '../../../src/base/bytes.ts'
 import { type Prng, prng } from '../../../src/base/prng.ts'
 import { encodeCommand } from '../../../src/core/metadata/command-codec.ts'
@@ -13,6 +12,7 @@ import type { RunningBroker } from '../../../src/server/types.ts'
 import { DATA_MAGIC } from '../../../src/wire/data/frame.ts'
 import { messageFrames } from '../../../src/wire/peer/frame.ts'
 import { helloFrame, PEER_MAGIC } from '../../../src/wire/peer/hello.ts'
+import { fc } from '../../support/fast-check.ts'
 import { seedCount } from '../../support/seed-count.ts'
 import { simulate } from '../../support/simulate.ts'
 import { dataMessage, written } from '../../support/wire/data-arbitraries.ts'

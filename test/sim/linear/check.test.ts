@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { checkLinearizable } from '../../../src/sim/checkers/linear/check.ts'
 import type {
   Attempt,
@@ -8,6 +7,7 @@ import type {
   Operation,
   Outcome,
 } from '../../../src/sim/checkers/linear/types.ts'
+import { fc } from '../../support/fast-check.ts'
 import { seedCount } from '../../support/seed-count.ts'
 import {
   answerIn,

@@ -1,7 +1,6 @@
 // Generates concurrent histories by overlapping the operations of a sequential model run. Also
 // provides a brute-force search that validates the linearizability checker.
 
-import fc from 'fast-check'
 import {
   answered,
   INITIAL_STATE,
@@ -15,6 +14,7 @@ import type {
   Outcome,
   PolicyValues,
 } from '../../../src/sim/checkers/linear/types.ts'
+import { fc } from '../../support/fast-check.ts'
 
 export const NAME = 'orders'
 

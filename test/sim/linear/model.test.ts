@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import type { Command, Result } from '../../../src/core/metadata/commands.ts'
 import { apply, emptyState } from '../../../src/core/metadata/machine.ts'
 import type { MetadataState, Topic } from '../../../src/core/metadata/types.ts'
@@ -8,6 +7,7 @@ import type { NodeId, TopicId } from '../../../src/model/ids.ts'
 import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../../src/model/topic/policy.ts'
 import { answered, INITIAL_STATE } from '../../../src/sim/checkers/linear/model.ts'
 import type { Operation, Outcome, PolicyValues } from '../../../src/sim/checkers/linear/types.ts'
+import { fc } from '../../support/fast-check.ts'
 import { anyIntent, NAME } from './histories.ts'
 
 // The model and the metadata state machine are independent implementations that must agree.

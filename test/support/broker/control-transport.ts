@@ -1,7 +1,6 @@
 // Control links on a simulated network. Nodes exchange numbered messages and record what arrives.
 
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
 import { ControlTransport } from '../../../src/broker/transport/control/control-transport.ts'
 import {
   CONTROL_TRANSPORT_SETTINGS,
@@ -24,6 +23,7 @@ import { simMetrics } from '../../../src/sim/ports/metrics.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
 import type { World } from '../../../src/sim/world.ts'
 import type { PeerMessage } from '../../../src/wire/peer/shards.ts'
+import { fc } from '../fast-check.ts'
 import { metricOf, SimNet } from './sim-net.ts'
 
 export const CLUSTER: ClusterId = clusterId('c'.repeat(32))

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { CODECS, type Codec } from '../../../src/base/compression/codecs.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
 import type { Compute } from '../../../src/ports/compute.ts'
 import { isError } from '../client/error-code.ts'
+import { fc } from '../fast-check.ts'
 
 const REAL_CODECS: readonly Codec[] = CODECS.filter((codec) => codec !== 'none')
 const MIB = 1024 * 1024

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import {
   type Disk,
   DiskError,
@@ -9,6 +8,7 @@ import {
   NAME_BYTES_MAX,
   PATH_BYTES_MAX,
 } from '../../../src/ports/disk.ts'
+import { fc } from '../fast-check.ts'
 
 export type WithDisk = (body: (disk: Disk) => Promise<void>) => Promise<void>
 

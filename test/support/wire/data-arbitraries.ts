@@ -1,6 +1,5 @@
 // Generators for valid data port messages with complete batches.
 
-import fc from 'fast-check'
 import { setBatchCrc } from '../../../src/model/batch/header.ts'
 import { holeBatch } from '../../../src/model/batch/hole.ts'
 import { topicId } from '../../../src/model/ids.ts'
@@ -9,6 +8,7 @@ import { type SegmentKey, segmentRefOf } from '../../../src/model/segment/key.ts
 import { appendFrame, dataFrame } from '../../../src/wire/data/codec.ts'
 import { encodeEntries } from '../../../src/wire/data/entries.ts'
 import type { DataControlMessage, DataMessage, Entries } from '../../../src/wire/data/messages.ts'
+import { fc } from '../fast-check.ts'
 
 type WithEntries = Extract<DataMessage, Entries>
 

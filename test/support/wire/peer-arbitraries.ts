@@ -1,6 +1,5 @@
 // Generators for valid messages between brokers.
 
-import fc from 'fast-check'
 import { ERRORS, type ErrorCode } from '../../../src/base/errors.ts'
 import { DISK_STATES, PEER_PORTS } from '../../../src/model/cluster/faults.ts'
 import {
@@ -16,6 +15,7 @@ import { END_REASONS } from '../../../src/model/segment/ends.ts'
 import type { SegmentKey } from '../../../src/model/segment/key.ts'
 import type { SegmentMessage } from '../../../src/wire/peer/segments.ts'
 import type { PeerMessage, ShardMessage } from '../../../src/wire/peer/shards.ts'
+import { fc } from '../fast-check.ts'
 
 export const FROM: NodeId = nodeId('a'.repeat(32))
 export const TO: NodeId = nodeId('b'.repeat(32))

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { clientsMax, clientsWithin, openFilesMax } from '../../../src/app/broker/open-files.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
+import { fc } from '../../support/fast-check.ts'
 
 test('the client connection limit reserves half of the file descriptors, up to 4,096', () => {
   fc.assert(

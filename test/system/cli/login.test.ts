@@ -17,6 +17,7 @@ import { startBroker } from '../../../src/testing.ts'
 import { login, PASSWORD } from '../../support/access.ts'
 import { issue, writeCertificate } from '../../support/certificates.ts'
 import { outputTo } from '../../support/cli/rig.ts'
+import { writtenText } from '../../support/cli/written-text.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 const dir = tempDir('auth')
@@ -71,7 +72,7 @@ test('eg-cli manages users, grants and tokens', async (t) => {
     const session = { version: '', out, env: {}, seeds: undefined, connect, confirm: undefined }
     const stdin = Readable.from([Buffer.from(`${PASSWORD}\n`)])
     const code = await runCommand(session, clients, line.split(' '), { signal: t.signal, stdin })
-    const text = String(stdout.read())
+    const text = writtenText(stdout)
     assert.equal(code, exitCode, text)
     return text
   }

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import {
   concatBytes,
   equalBytes,
@@ -15,6 +14,7 @@ import {
   putU32,
   toHex,
 } from '../../../src/base/bytes.ts'
+import { fc } from '../../support/fast-check.ts'
 
 describe('integer encoding', () => {
   it('is big-endian and matches DataView', () => {

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32c as native } from '@node-rs/crc32'
 import { xxh32 as nativeXxh32 } from '@node-rs/xxhash'
-import fc from 'fast-check'
 import { utf8 } from '../../../src/base/bytes.ts'
 import {
   crc32c,
@@ -11,6 +10,7 @@ import {
   useNativeChecksums,
   xxh32,
 } from '../../../src/base/checksum.ts'
+import { fc } from '../../support/fast-check.ts'
 
 test('CRC32C matches the test vectors of RFC 3720', () => {
   assert.equal(crc32c(utf8('123456789')), 0xe3069283)
@@ -47,7 +47,6 @@ test('the CRC32C of two joined spans follows from the checksum of each', () => {
       const joined = crc32cJoined(crc32c(first, seed), crc32c(second), b)
       assert.equal(joined, native(bytes.subarray(0, a + b), seed))
     }),
-    { seed: 1 },
   )
 })
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { ByteReader, ByteWriter, Truncated } from '../../../src/base/cursor.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const ASCII = fc.string({ unit: 'binary-ascii', minLength: 1, maxLength: 20 })
 

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import {
   compacted,
   membersOf,
@@ -9,6 +8,7 @@ import {
   type Span,
   valueAt,
 } from '../../../src/base/json-source.ts'
+import { fc } from '../../support/fast-check.ts'
 import { seedCount } from '../../support/seed-count.ts'
 
 function checkSpans(text: string, span: Span, value: unknown): void {

@@ -5,6 +5,7 @@ import { printFailure } from '../../../src/cli/failure.ts'
 import { Output } from '../../../src/cli/output.ts'
 import { drawTable } from '../../../src/cli/table.ts'
 import { pinoLog } from '../../../src/io/log/pino-log.ts'
+import { writtenText } from '../../support/cli/written-text.ts'
 
 const NAME = 'a\u001b[2J\u009b\r\n\u202eé'
 const ESCAPED = 'a\\x1b[2J\\x9b\\x0d\\n\\u202eé'
@@ -20,7 +21,7 @@ async function written(write: (out: Output) => unknown): Promise<string> {
       json: false,
     }),
   )
-  return String(stream.read())
+  return writtenText(stream)
 }
 
 test('CLI lines, tables, notes, warnings and failures escape control characters', async () => {

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { linesOf } from '../../../src/cli/lines.ts'
 import { Rig } from '../../support/cli/rig.ts'
+import { fc } from '../../support/fast-check.ts'
 
 type Stored = (string | null)[]
 
@@ -72,7 +72,7 @@ test('--values stores any elements whole, wherever the input is cut [long]', () 
         )
       },
     ),
-    { seed: 1, numRuns: 40 },
+    { numRuns: 40 },
   ))
 
 test('the elements of an array are stored before its end has been read', async () => {

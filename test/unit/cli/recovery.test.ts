@@ -9,6 +9,7 @@ import type { CommandContext } from '../../../src/cli/context.ts'
 import type { RecoveryReport } from '../../../src/model/cluster/recovery.ts'
 import { nodeId } from '../../../src/model/ids.ts'
 import { outputTo } from '../../support/cli/rig.ts'
+import { writtenText } from '../../support/cli/written-text.ts'
 
 const LOST = nodeId('a'.repeat(32))
 const REPORT: RecoveryReport = {
@@ -56,7 +57,7 @@ async function run(line: string, answer?: boolean, report = REPORT, host = 'b') 
   const [{ status }] = await Promise.allSettled([
     program.parseAsync(line.split(' '), { from: 'user' }),
   ])
-  return { changes, status, text: String(text.read()) }
+  return { changes, status, text: writtenText(text) }
 }
 
 test('nothing changes without consent, or in a dry run', async () => {

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import fc from 'fast-check'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { policyOf, showPolicyValue } from '../../../src/cli/commands/policy.ts'
 import { parseTimestamp } from '../../../src/cli/commands/timestamp.ts'
@@ -14,6 +13,7 @@ import {
 } from '../../../src/cli/shell/words.ts'
 import { POLICY_ROWS } from '../../../src/model/topic/policy.ts'
 import { Rig } from '../../support/cli/rig.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const NOW = Date.UTC(2026, 5, 1)
 
@@ -243,7 +243,6 @@ test('the CLI prompt keeps a published message as typed unless it is enclosed in
       assertMessage(JSON.stringify([value]), JSON.stringify([value]))
       assertMessage(quoteWord(`x${text}`), `x${text}`)
     }),
-    { seed: 1 },
   )
 })
 

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { xxh32 } from '../../../src/base/checksum.ts'
 import { prng } from '../../../src/base/prng.ts'
 import type { Consumer, ConsumerOptions, ConsumerRecord } from '../../../src/client/api.ts'
 import { code } from '../../support/client/error-code.ts'
 import type { FakePartition } from '../../support/client/fake-log.ts'
 import { ADDRESS, topicWorld, type World, world } from '../../support/client/world.ts'
+import { fc } from '../../support/fast-check.ts'
 import { seedCount } from '../../support/seed-count.ts'
 
 type Batches = readonly (readonly string[])[]

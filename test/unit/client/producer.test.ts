@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { CODECS } from '../../../src/base/compression/codecs.ts'
 import type { EastGuardError, ErrorCode } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
@@ -14,6 +13,7 @@ import type { Fate } from '../../support/client/fake-broker.ts'
 import { FakePartition, type FakeTopic } from '../../support/client/fake-log.ts'
 import { readAll } from '../../support/client/read.ts'
 import { topicWorld, type World, world } from '../../support/client/world.ts'
+import { fc } from '../../support/fast-check.ts'
 import { seedCount } from '../../support/seed-count.ts'
 
 test('send resolves to the position of the record, which is stored with all its fields', async () => {

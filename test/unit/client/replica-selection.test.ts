@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { prng } from '../../../src/base/prng.ts'
 import type { ConsumerOptions } from '../../../src/client/consumer/api.ts'
 import { code } from '../../support/client/error-code.ts'
 import { type ClusterWorld, clusterWorld } from '../../support/client/world.ts'
+import { fc } from '../../support/fast-check.ts'
 import { seedCount } from '../../support/seed-count.ts'
 
 const SHAPE = { brokers: 3, partitions: 1, replicationFactor: 3 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { gather } from '../../../src/io/gather.ts'
+import { fc } from '../../support/fast-check.ts'
 
 /** Maximum number of buffers in one vectored write. */
 const IOV_MAX = 1024

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { systemClock } from '../../../src/io/clock/system-clock.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
+import { fc } from '../../support/fast-check.ts'
 import { clockSuite } from '../../support/ports/clock.suite.ts'
 import { driven, settle } from '../../support/virtual-time.ts'
 

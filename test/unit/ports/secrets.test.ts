@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { concatBytes, toHex, utf8 } from '../../../src/base/bytes.ts'
 import { nodeSecrets } from '../../../src/io/secrets/node-secrets.ts'
 import type { Secrets } from '../../../src/ports/secrets.ts'
 import { simSecrets } from '../../../src/sim/ports/secrets.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const SIDES: readonly (readonly [string, Secrets])[] = [
   ['real', nodeSecrets],

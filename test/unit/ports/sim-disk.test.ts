@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import type { Disk } from '../../../src/ports/disk.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import {
@@ -11,6 +10,7 @@ import {
   type SimDiskOptions,
   simDisk,
 } from '../../../src/sim/ports/disk.ts'
+import { fc } from '../../support/fast-check.ts'
 import { bytes, filled, readAll, refused } from '../../support/ports/disk.suite.ts'
 import { CUT, KILL } from '../../support/storage/until-crash.ts'
 import { driven, settle } from '../../support/virtual-time.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { prng } from '../../../src/base/prng.ts'
+import { fc } from '../../support/fast-check.ts'
 import { pair, someBytes } from '../../support/ports/sim-pair.ts'
 
 test('simulated network: a partition stalls a connection, and all bytes arrive in order after it heals', async () => {

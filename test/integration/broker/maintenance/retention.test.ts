@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { applyRetention, dropsOf } from '../../../../src/broker/maintenance/retention.ts'
 import { type SegmentOfPartition, segmentsOf } from '../../../../src/core/metadata/lookup.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { MetadataState, Segment, Topic } from '../../../../src/core/metadata/types.ts'
 import { nodeId, topicId } from '../../../../src/model/ids.ts'
 import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { createTopic, randomRun } from '../../../support/metadata.ts'
 import {
   A,
@@ -136,7 +136,7 @@ test('size retention keeps at least the limit after any splits and merges, whate
       trimmed += checkShares(separated, nowMs, bytesOf)
     }
   })
-  fc.assert(holds, { numRuns: 100, seed: 1 })
+  fc.assert(holds, { numRuns: 100 })
   assert.ok(dropped > 100)
   assert.ok(trimmed > 0)
 })

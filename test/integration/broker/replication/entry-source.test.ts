@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { EntrySource, type SourceLog } from '../../../../src/broker/replication/entry-source.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentRef } from '../../../../src/model/segment/entry.ts'
 import { encodeEntries } from '../../../../src/wire/data/entries.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 const PLACE: SegmentRef = { topicIdBytes: new Uint8Array(16).fill(7), range: 1, segment: 2 }
 const BATCH_BYTES = 100

@@ -1,6 +1,5 @@
 // Arbitrary login and user management messages.
 
-import fc from 'fast-check'
 import {
   ACCESS_OPERATIONS,
   AUTH_MODES,
@@ -16,6 +15,7 @@ import {
   listUsers,
   whoami,
 } from '../../../../src/wire/native/access.ts'
+import { fc } from '../../fast-check.ts'
 import type { MessageCase } from './messages.ts'
 
 const few = <T>(item: fc.Arbitrary<T>): fc.Arbitrary<T[]> => fc.array(item, { maxLength: 2 })

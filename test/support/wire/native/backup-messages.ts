@@ -1,8 +1,8 @@
 // Generators for the messages of backups and remote storage.
 
-import fc from 'fast-check'
 import { BACKUP_JOB_STATES } from '../../../../src/model/cluster/backup.ts'
 import * as wire from '../../../../src/wire/native/backups.ts'
+import { fc } from '../../fast-check.ts'
 import type { MessageCase } from './messages.ts'
 
 const text = fc.string({ unit: 'binary', maxLength: 8 })

@@ -1,8 +1,8 @@
 // Generators for the messages about settings and upgrades.
 
-import fc from 'fast-check'
 import { CONFIG_SOURCES } from '../../../../src/model/cluster/config.ts'
 import * as wire from '../../../../src/wire/native/config.ts'
+import { fc } from '../../fast-check.ts'
 import type { MessageCase } from './messages.ts'
 
 const text = fc.string({ unit: 'binary', maxLength: 8 })

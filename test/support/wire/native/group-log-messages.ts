@@ -1,9 +1,9 @@
 // Arbitrary GROUP_PUBLISH and GROUP_WATCH messages.
 
-import fc from 'fast-check'
 import type { GroupMessage, GroupUpdate } from '../../../../src/model/group/membership.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import { groupPublish, groupWatch } from '../../../../src/wire/native/groups.ts'
+import { fc } from '../../fast-check.ts'
 import type { MessageCase } from './messages.ts'
 
 function list<T>(item: fc.Arbitrary<T>): fc.Arbitrary<T[]> {

@@ -1,7 +1,7 @@
 // Generates responses of DESCRIBE_MARGIN.
 
-import fc from 'fast-check'
 import { type Margin, RISK_KINDS } from '../../../../src/model/cluster/margin.ts'
+import { fc } from '../../fast-check.ts'
 
 export const margin: fc.Arbitrary<Margin> = fc.record({
   brokers: fc.nat(),

@@ -1,7 +1,6 @@
 // Request and response generators for the native protocol's messages. The codec tests iterate over
 // this list, and one test fails if an operation is missing from it.
 
-import fc from 'fast-check'
 import { ERRORS, type ErrorCode } from '../../../../src/base/errors.ts'
 import { MEMBER_STATES } from '../../../../src/model/cluster/swim.ts'
 import type { NodeId, TopicId } from '../../../../src/model/ids.ts'
@@ -51,6 +50,7 @@ import {
   listTopics,
   resizeRanges,
 } from '../../../../src/wire/native/topics.ts'
+import { fc } from '../../fast-check.ts'
 import { ACCESS_MESSAGES } from './access-messages.ts'
 import { BACKUP_MESSAGES } from './backup-messages.ts'
 import { CONFIG_MESSAGES } from './config-messages.ts'

@@ -1,8 +1,8 @@
 // Generators for the committed offset messages.
 
-import fc from 'fast-check'
 import { GROUP_KINDS } from '../../../../src/model/group/summary.ts'
 import * as wire from '../../../../src/wire/native/groups.ts'
+import { fc } from '../../fast-check.ts'
 import type { MessageCase } from './messages.ts'
 
 function list<T>(item: fc.Arbitrary<T>): fc.Arbitrary<T[]> {

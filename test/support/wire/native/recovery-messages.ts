@@ -1,8 +1,8 @@
 // Generators for the messages of a recovery.
 
-import fc from 'fast-check'
 import { SHARD_SOURCES } from '../../../../src/model/cluster/recovery.ts'
 import * as wire from '../../../../src/wire/native/recovery.ts'
+import { fc } from '../../fast-check.ts'
 import type { MessageCase } from './messages.ts'
 
 const text = fc.string({ unit: 'binary', maxLength: 8 })

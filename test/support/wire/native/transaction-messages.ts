@@ -1,10 +1,10 @@
 // Generators for the messages that run, list and abort transactions.
 
-import fc from 'fast-check'
 import { TRANSACTION_PHASES } from '../../../../src/model/transaction/types.ts'
 import { consumeUncommitted } from '../../../../src/wire/native/consume.ts'
 import { listRecordEnds, listUncommittedOffsets } from '../../../../src/wire/native/records.ts'
 import * as wire from '../../../../src/wire/native/transactions.ts'
+import { fc } from '../../fast-check.ts'
 import type { MessageCase } from './messages.ts'
 
 const transactionalId = fc.string({ unit: 'binary', maxLength: 8 })

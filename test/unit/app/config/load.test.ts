@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { CONFIG_KEYS, camelKey, keySpec } from '../../../../src/app/config/key.ts'
 import {
   type ConfigInputs,
@@ -12,6 +11,7 @@ import { EastGuardError } from '../../../../src/base/errors.ts'
 import { parseDuration, parseSize } from '../../../../src/base/units.ts'
 import { SHARDS_MAX } from '../../../../src/model/cluster/swim.ts'
 import { faultOf } from '../../../support/config-fault.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 const yaml = (text: string) => (path: string) => (path === 'eastguard.yaml' ? text : undefined)
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { WallClocks } from '../../../../src/broker/common/wall-clocks.ts'
 import { simLog } from '../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { node } from '../../../support/metadata.ts'
 import { manualClock } from '../../../support/storage/ports.ts'
 

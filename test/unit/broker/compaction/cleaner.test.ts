@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import snappy from 'snappy'
 import { concatBytes, putU16, putU32, utf8 } from '../../../../src/base/bytes.ts'
 import { CODECS } from '../../../../src/base/compression/codecs.ts'
@@ -32,6 +31,7 @@ import { setLogAppendTime } from '../../../../src/model/batch/validate.ts'
 import { simCompute } from '../../../../src/sim/ports/compute.ts'
 import { simWorker } from '../../../../src/sim/ports/worker.ts'
 import { withByte } from '../../../support/batches.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 
 type Log = readonly Uint8Array[]
@@ -135,7 +135,7 @@ test('compaction agrees with a plain map, in several passes and when all hashes 
         assert.deepEqual(holesOf(state.log), holesOf(log))
       },
     ),
-    { seed: 1, numRuns: seedCount(2000) },
+    { numRuns: seedCount(2000) },
   ))
 
 function oneRecord(): Uint8Array {

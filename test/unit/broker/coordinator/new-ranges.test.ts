@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { placeRanges } from '../../../../src/broker/coordinator/placement/new-ranges.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { node } from '../../../support/metadata.ts'
 
 const NOTHING = { held: 0, led: 0 }

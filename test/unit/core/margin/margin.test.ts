@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { catchUpObstacle } from '../../../../src/core/margin/catch-up.ts'
 import { marginOf } from '../../../../src/core/margin/margin.ts'
 import type { Survey } from '../../../../src/core/margin/survey.ts'
 import { zoneLimit } from '../../../../src/model/cluster/quorums.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { node } from '../../../support/metadata.ts'
 
 interface Given {

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { comingVoters } from '../../../../src/broker/metadata/voter-placement.ts'
 import type { Command } from '../../../../src/core/metadata/commands.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
@@ -9,6 +8,7 @@ import type { MetadataState } from '../../../../src/core/metadata/types.ts'
 import { votersPerZone, wantedVoters } from '../../../../src/core/metadata/voters.ts'
 import { shardPlan } from '../../../../src/model/cluster/ring.ts'
 import { clusterId, type NodeId } from '../../../../src/model/ids.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { node } from '../../../support/metadata.ts'
 
 const PROFILE = { name: 'broker', zone: '', voters: 0, hasCaughtUp: true }

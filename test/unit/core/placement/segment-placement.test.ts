@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import {
   type PlacedBroker,
   placeSegment,
 } from '../../../../src/core/placement/segment-placement.ts'
 import { type NodeId, nodeId } from '../../../../src/model/ids.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 const idOf = (i: number): NodeId => nodeId(i.toString(16).padStart(32, '0'))
 

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { Truncated } from '../../../../src/base/cursor.ts'
 import { type Prng, prng } from '../../../../src/base/prng.ts'
 import { runStepsSync } from '../../../../src/base/steps.ts'
 import { RangeState } from '../../../../src/core/producers/range-state.ts'
 import type { Verdict } from '../../../../src/core/producers/types.ts'
 import { unlessTruncated } from '../../../support/damage.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { batchOf, entryOf, type Made } from '../../../support/producers.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 
@@ -228,6 +228,6 @@ test('a corrupt range state is either rejected with a typed error or decoded in 
         if (state !== undefined) assert.equal(state.encode().length, bytes.length)
       }
     }),
-    { numRuns: seedCount(300), seed: 1 },
+    { numRuns: seedCount(300) },
   )
 })

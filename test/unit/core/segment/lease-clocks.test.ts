@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { LeaseTable } from '../../../../src/core/segment/lease-table.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import { topicId } from '../../../../src/model/ids.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 const KEY = { topicId: topicId('0'.repeat(32)), range: 0, segment: 1 }
 const SHARD = 7

@@ -3,9 +3,9 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import type { ReconcilerEffect } from '../../../../src/core/segment/reconciler-types.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { idOf, ReconcilerScript } from './reconciler-script.ts'
 
 const BROKERS = ['A', 'B', 'C', 'D', 'E'] as const

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { gunzipSync, gzipSync } from 'node:zlib'
-import fc from 'fast-check'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import {
   batchEndOffset,
@@ -33,6 +32,7 @@ import {
   setBatchCrc,
 } from '../../../../src/model/batch/header.ts'
 import { bytesAllocatedBy } from '../../../support/allocation.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 interface Given {
   readonly key: Uint8Array | null

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import {
   lengthBytes,
   putVarint,
@@ -8,6 +7,7 @@ import {
   VarintReader,
   varlongBytes,
 } from '../../../../src/model/batch/varint.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 /** The definition, in whole numbers without limits. */
 function byDefinition(value: number): number[] {

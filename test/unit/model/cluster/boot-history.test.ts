@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import {
   isInBootHistory,
   newestStart,
@@ -9,6 +8,7 @@ import {
   type Starts,
   withStart,
 } from '../../../../src/model/cluster/boot-history.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 /** `5a 6b`: start 5 has the id aaaa..., start 6 the id bbbb... */
 function starts(text: string): Starts {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { type RingNode, shardPlan } from '../../../../src/model/cluster/ring.ts'
 import { type NodeId, nodeId } from '../../../../src/model/ids.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 const SHARDS = 256
 const VNODES = 256

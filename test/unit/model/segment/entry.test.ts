@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import fc from 'fast-check'
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import {
   BATCH_UNCOVERED_BYTES,
@@ -8,6 +7,7 @@ import {
   getEnvelope,
   putEnvelope,
 } from '../../../../src/model/segment/entry.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 const u32 = fc.nat(0xffff_ffff)
 const number = fc.maxSafeNat()

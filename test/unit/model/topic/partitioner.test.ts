@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import fc from 'fast-check'
 import { murmur2, partitionOf } from '../../../../src/model/topic/partitioner.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 // The pairs that Apache Kafka's own tests hold its partitioner to.
 const KNOWN: readonly (readonly [string, number])[] = [

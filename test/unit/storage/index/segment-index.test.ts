@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { SegmentIndex } from '../../../../src/storage/index/segment-index.ts'
 import {
   BLOCK_FIXED_BYTES,
@@ -10,6 +9,7 @@ import {
   PIECE_LINE_BYTES,
   type Piece,
 } from '../../../../src/storage/segment/format.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 
 const pieceOf = fc.record({

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { fillsOf, gapsOf, type Placed } from '../../../../src/storage/repair/losses.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 const FIRST_PARTITION = 4
 const PARTITIONS = 3

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { simDisk } from '../../../../src/sim/ports/disk.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { settle } from '../../../support/storage/ports.ts'
 import {

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { prng } from '../../../../src/base/prng.ts'
 import type { Entry } from '../../../../src/model/segment/entry.ts'
@@ -10,6 +9,7 @@ import type { Disk } from '../../../../src/ports/disk.ts'
 import { simDisk } from '../../../../src/sim/ports/disk.ts'
 import { inspectSegment } from '../../../../src/storage/segment/inspect.ts'
 import type { StoredSegment } from '../../../../src/storage/segment/types.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import {
   appendAll,

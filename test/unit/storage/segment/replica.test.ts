@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { prng } from '../../../../src/base/prng.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../../../src/model/segment/entry.ts'
 import { simDisk } from '../../../../src/sim/ports/disk.ts'
@@ -9,6 +8,7 @@ import type { StoredSegment } from '../../../../src/storage/segment/types.ts'
 import type { Segment } from '../../../../src/storage/segment-log.ts'
 import { KIND_FENCE, KIND_SEAL } from '../../../../src/storage/wal/types.ts'
 import { isError } from '../../../support/client/error-code.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { settle } from '../../../support/storage/ports.ts'
 import {
   appendAll,

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { Truncated } from '../../../../src/base/cursor.ts'
 import { topicId } from '../../../../src/model/ids.ts'
 import { segmentRefOf } from '../../../../src/model/segment/key.ts'
@@ -9,6 +8,7 @@ import { encodeEntries } from '../../../../src/wire/data/entries.ts'
 import { frameOf } from '../../../../src/wire/data/frame.ts'
 import { DATA_HEADERS } from '../../../../src/wire/data/messages.ts'
 import { unlessTruncated } from '../../../support/damage.ts'
+import { fc } from '../../../support/fast-check.ts'
 import {
   batchOf,
   dataMessage,

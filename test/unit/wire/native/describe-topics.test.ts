@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { ByteWriter } from '../../../../src/base/cursor.ts'
 import { LENGTH_BYTES } from '../../../../src/model/frame-reader.ts'
 import type { TopicView } from '../../../../src/model/topic/metadata.ts'
@@ -20,6 +19,7 @@ import {
   TOPIC_VIEW,
   topicViewBytesMax,
 } from '../../../../src/wire/native/topic-view.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { plain, topicArbitrary } from '../../../support/wire/native/messages.ts'
 
 function answer(response: Parameters<typeof describeTopics.response.write>[1]): {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { FrameReader } from '../../../../src/model/frame-reader.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 const LIMIT = 1 << 20
 

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { EastGuardError, ERRORS, type ErrorCode } from '../../../../src/base/errors.ts'
 import { LENGTH_BYTES } from '../../../../src/model/frame-reader.ts'
 import {
@@ -20,6 +19,7 @@ import {
   VERSION_MIN,
 } from '../../../../src/wire/native/operations.ts'
 import { allocateProducerId } from '../../../../src/wire/native/records.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { MESSAGES } from '../../../support/wire/native/messages.ts'
 
 const code = fc.constantFrom(...(Object.keys(ERRORS) as ErrorCode[]))

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { LENGTH_BYTES } from '../../../../src/model/frame-reader.ts'
 import {
@@ -14,6 +13,7 @@ import {
   versionOf,
 } from '../../../../src/wire/native/header.ts'
 import { OPERATION } from '../../../../src/wire/native/operations.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { MESSAGES, plain } from '../../../support/wire/native/messages.ts'
 
 const REQUEST_ID = 0x8123_4567

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { toHex } from '../../../../src/base/bytes.ts'
 import { EastGuardError, ERRORS, type ErrorCode } from '../../../../src/base/errors.ts'
 import { LENGTH_BYTES } from '../../../../src/model/frame-reader.ts'
@@ -30,6 +29,7 @@ import {
   slotLeastKeyHash,
   slotPartition,
 } from '../../../../src/wire/native/produce.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { plain, redirecting } from '../../../support/wire/native/messages.ts'
 
 const MALFORMED = { code: 'MALFORMED_REQUEST' }
@@ -222,7 +222,6 @@ describe('a produce request in a transaction', () => {
           )
         },
       ),
-      { seed: 1 },
     )
   })
 })

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import fc from 'fast-check'
 import { ERRORS, type ErrorCode } from '../../../../src/base/errors.ts'
 import { LENGTH_BYTES } from '../../../../src/model/frame-reader.ts'
 import { redirects } from '../../../../src/model/topic/redirect.ts'
@@ -14,6 +13,7 @@ import { type FetchResponse, fetch, fetchedParts } from '../../../../src/wire/na
 import { operationOf, responseFrame } from '../../../../src/wire/native/header.ts'
 import { OPERATION } from '../../../../src/wire/native/operations.ts'
 import { isError } from '../../../support/client/error-code.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { plain, redirecting } from '../../../support/wire/native/messages.ts'
 
 const push = fc.record({

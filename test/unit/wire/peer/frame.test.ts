@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { fromHex } from '../../../../src/base/bytes.ts'
 import { type ByteReader, type ByteWriter, Truncated } from '../../../../src/base/cursor.ts'
 import { STARTS_MAX, type Starts } from '../../../../src/model/cluster/boot-history.ts'
@@ -29,6 +28,7 @@ import {
 } from '../../../../src/wire/peer/hello.ts'
 import type { PeerMessage } from '../../../../src/wire/peer/shards.ts'
 import { unlessTruncated } from '../../../support/damage.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { plain } from '../../../support/wire/native/messages.ts'
 import { FROM, peerMessage, TO } from '../../../support/wire/peer-arbitraries.ts'
 

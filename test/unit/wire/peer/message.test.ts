@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { ByteReader, ByteWriter, Truncated } from '../../../../src/base/cursor.ts'
 import type { Entry, Members } from '../../../../src/model/cluster/raft.ts'
 import { readMessage, writeMessage } from '../../../../src/wire/peer/codec.ts'
@@ -8,6 +7,7 @@ import { ENTRIES, ENTRY, MEMBERS } from '../../../../src/wire/peer/entry.ts'
 import { readNumber, writeNumber } from '../../../../src/wire/peer/fields.ts'
 import { readRaft, writeRaft } from '../../../../src/wire/peer/raft.ts'
 import type { PeerMessage } from '../../../../src/wire/peer/shards.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { plain } from '../../../support/wire/native/messages.ts'
 import {
   entry,

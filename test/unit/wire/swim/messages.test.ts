@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import fc from 'fast-check'
 import type { Address } from '../../../../src/base/address.ts'
 import { toHex } from '../../../../src/base/bytes.ts'
 import { crc32c } from '../../../../src/base/checksum.ts'
@@ -38,6 +37,7 @@ import {
 } from '../../../../src/wire/swim/sync.ts'
 import { bytesAllocatedBy } from '../../../support/allocation.ts'
 import { unlessTruncated } from '../../../support/damage.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 const id = fc.uint8Array({ minLength: 16, maxLength: 16 }).map(toHex)
 const node: fc.Arbitrary<NodeId> = id.map(nodeId)

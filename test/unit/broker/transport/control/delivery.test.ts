@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { Net, numbered, RELEASED } from '../../../../support/broker/control-transport.ts'
+import { fc } from '../../../../support/fast-check.ts'
 import { seedCount } from '../../../../support/seed-count.ts'
 
 describe('control links between brokers', () => {

@@ -3,7 +3,6 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import {
   linkedPair,
   linkFault,
@@ -12,6 +11,7 @@ import {
   numbered,
   RELEASED,
 } from '../../../../support/broker/control-transport.ts'
+import { fc } from '../../../../support/fast-check.ts'
 import { seedCount } from '../../../../support/seed-count.ts'
 
 function increasing(numbers: readonly number[]): boolean {

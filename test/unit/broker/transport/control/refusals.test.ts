@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { clusterId, nodeId } from '../../../../../src/model/ids.ts'
 import type { Connection } from '../../../../../src/ports/streams.ts'
 import { messageFrames, pingFrame, pongFrame } from '../../../../../src/wire/peer/frame.ts'
@@ -23,6 +22,7 @@ import {
   numbered,
   startsTo,
 } from '../../../../support/broker/control-transport.ts'
+import { fc } from '../../../../support/fast-check.ts'
 
 /** A fake peer that sends raw bytes to a broker. */
 class Stranger {

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { linkFault } from '../../../../support/broker/control-transport.ts'
 import { DataNet, type DataNode, type Sender } from '../../../../support/broker/data-transport.ts'
+import { fc } from '../../../../support/fast-check.ts'
 import { seedCount } from '../../../../support/seed-count.ts'
 
 async function allArrive(net: DataNet, withinMs: number = 20_000): Promise<void> {

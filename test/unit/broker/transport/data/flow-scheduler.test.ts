@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { FlowScheduler } from '../../../../../src/broker/transport/data/flow-scheduler.ts'
+import { fc } from '../../../../support/fast-check.ts'
 
 const KIB = 1024
 
