@@ -127,6 +127,24 @@ for (const release of releases(FORMATS)) {
     assert.ok(gated.size >= least, `only ${[...gated].join(', ')} were gated`)
   })
 
+  if (featureLevel === 4) {
+    test(`a repeated SeparatePartitions of ${release} raises the topic's version as it does there`, () => {
+      const [ours, theirs] = [machine.emptyState(), old.emptyState()]
+      for (let index = 1; index <= 4; index++) {
+        const seen = ours.topics.get(topic(1))?.policy
+        const bytes = commands.encodeCommand(
+          seen === undefined
+            ? createTopic({})
+            : { kind: 'SeparatePartitions', topicId: topic(1), changes: { tier: 'low' }, seen },
+        )
+        machine.apply(ours, commands.decodeCommand(bytes), index)
+        old.apply(theirs, old.decodeCommand(bytes), index)
+      }
+      assert.equal(ours.topics.get(topic(1))?.version, 5)
+      assert.deepEqual(snapshots.encodeSnapshot(ours), old.encodeSnapshot(theirs))
+    })
+  }
+
   test(`exactly the policy keys that ${release} lacks need a higher feature level`, () => {
     for (const key of POLICY_PROPERTIES) {
       const isGated = policyRequirement({ [key]: 1 }).level > featureLevel

@@ -107,7 +107,13 @@ export function randomCommand(state: MetadataView, chance: Prng): Command {
         : alter(topicId, chance)
     case 1:
       return one.version % 3 === 0
-        ? { kind: 'SeparatePartitions', topicId, changes: { tier: 'low' }, seen: one.policy }
+        ? {
+            kind: 'SeparatePartitions',
+            topicId,
+            changes: { tier: 'low' },
+            seen: one.policy,
+            isIdempotent: true,
+          }
         : randomGrowth(one, timeMs, chance)
     case 2:
       return { kind: 'AllocateProducerIds', count: chance.below(2000) }

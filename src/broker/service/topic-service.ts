@@ -9,7 +9,12 @@ import { featureLevel } from '../../core/metadata/features.ts'
 import { offsetAboveGaps } from '../../core/metadata/recovery/gaps.ts'
 import { alterTopic, policyConflict } from '../../core/metadata/topics.ts'
 import type { Topic } from '../../core/metadata/types.ts'
-import { FEATURE_LEVEL_2, FEATURE_LEVEL_3, FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
+import {
+  FEATURE_LEVEL_2,
+  FEATURE_LEVEL_3,
+  FEATURE_LEVEL_4,
+  FEATURE_LEVEL_5,
+} from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { storageNumber } from '../../model/segment/key.ts'
 import { COMPACTION_PHASES } from '../../model/topic/compaction.ts'
@@ -112,7 +117,12 @@ async function alter(
   if (isSame && !separatesPartitions) return topic
   const isGuarded = seen !== undefined && featureLevel(metadata.state) >= FEATURE_LEVEL_2
   const result = await (separatesPartitions
-    ? metadata.propose({ ...command, kind: 'SeparatePartitions', seen: topic.policy })
+    ? metadata.propose({
+        ...command,
+        kind: 'SeparatePartitions',
+        seen: topic.policy,
+        ...(featureLevel(metadata.state) >= FEATURE_LEVEL_5 && { isIdempotent: true }),
+      })
     : metadata.propose(isGuarded ? { ...command, seen } : command))
   if (!result.ok) throw refused(result)
   warnOfIdleKeys(deps, result.answer.topic)

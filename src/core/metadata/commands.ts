@@ -9,6 +9,7 @@ import {
   FEATURE_LEVEL_2,
   FEATURE_LEVEL_3,
   FEATURE_LEVEL_4,
+  FEATURE_LEVEL_5,
 } from '../../model/cluster/versions.ts'
 import { CLUSTER_ID, NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
@@ -408,6 +409,8 @@ export const COMMANDS = {
     number: 87,
     level: FEATURE_LEVEL_4,
     fields: { ...TOPIC, changes: CHANGES, seen: POLICY },
+    // Without it, the topic's version rises even if the partitions are already separated.
+    extension: { level: FEATURE_LEVEL_5, fields: { isIdempotent: s.constant(true) } },
     policyOf: ({ changes }) => changes,
   }),
 }

@@ -5,6 +5,7 @@
 // has as many. No other state is kept, so a new coordinator or a restored topic just goes on.
 
 import { OWN_RANGE_PARTITIONS_MAX } from '../../model/topic/policy.ts'
+import { isSamePolicy } from '../../model/topic/stored-policy.ts'
 import type { CommandOf, DropScope, ResultOf, Step } from './commands.ts'
 import { refuse } from './topic.ts'
 import { alterTopic, policyConflict, protectedFault } from './topics.ts'
@@ -12,7 +13,7 @@ import type { Range, Topic } from './types.ts'
 
 export function separatePartitions(
   topic: Topic,
-  { topicId, changes, seen }: CommandOf<'SeparatePartitions'>,
+  { topicId, changes, seen, isIdempotent }: CommandOf<'SeparatePartitions'>,
 ): Step<ResultOf<'SeparatePartitions'>> {
   const fault = policyConflict(topic, seen) ?? protectedFault(topic, 'given a range per partition')
   if (fault !== undefined) return { result: fault }
@@ -24,6 +25,8 @@ export function separatePartitions(
   const layout = { rangeMode: 'fixed', ranges: partitions, retentionScope: 'range' } as const
   const separated = { ...topic, version: topic.version + 1, policy: { ...topic.policy, ...layout } }
   const { result } = alterTopic(separated, { kind: 'AlterTopic', topicId, changes })
+  if (isIdempotent === true && result.ok && isSamePolicy(result.answer.topic.policy, topic.policy))
+    return { result: { ok: true, answer: { topic } } }
   return result.ok ? { result, topic: result.answer.topic } : { result }
 }
 

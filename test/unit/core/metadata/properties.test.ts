@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { prng } from '../../../../src/base/prng.ts'
 import { decodeCommand, encodeCommand } from '../../../../src/core/metadata/command-codec.ts'
 import { COMMANDS, type CommandOf } from '../../../../src/core/metadata/commands.ts'
@@ -11,12 +10,15 @@ import { dropSegments } from '../../../../src/core/metadata/retention.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
 import { unlessTruncated } from '../../../support/damage.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { dropOf } from '../../../support/metadata/random-compaction.ts'
 import { randomCommand, randomRun } from '../../../support/metadata.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 
 const seeds = fc.integer({ min: 0, max: 2 ** 31 })
 const STEPS = 120
+/** A seed that separates the partitions of a topic twice. */
+const REPEATED_SEPARATION = 38_970_501
 
 /** These change no topic. cluster.test.ts, features.test.ts, integration/auth and integration/object-storage cover them. */
 const NOT_GENERATED = [
@@ -37,9 +39,12 @@ const NOT_GENERATED = [
   'ResumeCollection',
 ]
 
-function forSeeds(numRuns: number, check: (seed: number) => unknown): void {
+function forSeeds(numRuns: number, check: (seed: number) => unknown, ...known: number[]): void {
   const holds = fc.property(seeds, (seed) => void check(seed))
-  fc.assert(holds, { numRuns })
+  fc.assert(holds, {
+    numRuns: numRuns + known.length,
+    examples: known.map((seed): [number] => [seed]),
+  })
 }
 
 test('the random runs of these properties include every command that changes a topic', () => {
@@ -60,18 +65,22 @@ test('I9: after every command, ranges cover each topic, segment numbers are dens
 })
 
 test('every metadata command except AllocateProducerIds is idempotent', () => {
-  forSeeds(seedCount(60, 15), (seed) => {
-    const state = emptyState()
-    randomRun(state, seed, STEPS, (command, index) => {
-      if (index % 4 !== 0 || command.kind === 'AllocateProducerIds') return
-      const again = decodeSnapshot(encodeSnapshot(state))
-      const first = encodeSnapshot(again)
-      apply(again, command, index + 1)
-      const second = encodeSnapshot(again)
-      // Bytes 2 to 10 are the applied index.
-      assert.deepEqual(second.subarray(10), first.subarray(10), command.kind)
-    })
-  })
+  forSeeds(
+    seedCount(60, 15),
+    (seed) => {
+      const state = emptyState()
+      randomRun(state, seed, STEPS, (command, index) => {
+        if (index % 4 !== 0 || command.kind === 'AllocateProducerIds') return
+        const again = decodeSnapshot(encodeSnapshot(state))
+        const first = encodeSnapshot(again)
+        apply(again, command, index + 1)
+        const second = encodeSnapshot(again)
+        // Bytes 2 to 10 are the applied index.
+        assert.deepEqual(second.subarray(10), first.subarray(10), command.kind)
+      })
+    },
+    REPEATED_SEPARATION,
+  )
 })
 
 test('a metadata snapshot plus later commands gives the same bytes as applying all commands', () => {
