@@ -1,8 +1,8 @@
 // fast-check with a fixed seed, so that a property test never fails by chance. `make soak` and
-// `make release-check` run every test file that imports this module with a fresh EASTGUARD_SEED.
+// `make release-check` run every test file that imports this module with a fresh PROPERTY_SEED.
 
 import * as fc from 'fast-check'
 
-fc.configureGlobal({ seed: Number(process.env['EASTGUARD_SEED'] ?? 1) })
+fc.configureGlobal({ seed: Number(process.env['PROPERTY_SEED'] ?? 1) })
 
 export { fc }

@@ -104,8 +104,8 @@ test('property tests take fast-check from the module that seeds it', async () =>
   )
   assert.deepEqual(direct, ['support/fast-check.ts'])
   const program = `import('./${compiled('support/fast-check.js')}').then(({ fc }) => console.log(fc.sample(fc.nat(), 9)))`
-  const draw = async (EASTGUARD_SEED?: string): Promise<string> =>
-    (await runNode(['-e', program], 60_000, { EASTGUARD_SEED })).output
+  const draw = async (PROPERTY_SEED?: string): Promise<string> =>
+    (await runNode(['-e', program], 60_000, { PROPERTY_SEED })).output
   const fixed = await draw()
   assert.equal(await draw(), fixed)
   assert.notEqual(await draw('2'), fixed)
