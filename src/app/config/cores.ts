@@ -4,9 +4,9 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { numberInName, shortLabel } from '../../model/cluster/label.ts'
 import { coreDirName, coreOfDirName } from '../../storage/datadir/cores.ts'
-import { availableCpus } from './cpu-limit.ts'
 import { type ConfigValue, keySpec, type ResolvedConfig } from './key.ts'
 import { memoryShare, plannableBytes, SUFFICIENT_BYTES } from './memory.ts'
+import { availableCpus } from './resource-limits.ts'
 
 const CORE_NUMBER_STEP = 10_000
 

@@ -1,6 +1,5 @@
 // The defaults that follow from memory_bytes.
 
-import { totalmem } from 'node:os'
 import { DEFAULT_MEMORY_BYTES, memoryLimits } from '../../model/memory-limits.ts'
 import { type ConfigValue, keySpec, type ResolvedConfig } from './key.ts'
 
@@ -13,12 +12,6 @@ const CORE_DEFAULT_BYTES = 1024 * 1024 * 1024
 const TOTALS = ['memoryBytes', 'cacheBytes', 'unflushedBytesMax', 'compactionMemoryBytes'] as const
 
 type MemoryConfig = Pick<ResolvedConfig, (typeof TOTALS)[number]>
-
-/** The memory limit of the process's cgroup, or else the machine's memory. */
-export function availableMemory(): number {
-  // Without a limit, Node reports 0, undefined or a huge number, depending on its version.
-  return Math.min(process.constrainedMemory() || Infinity, totalmem())
-}
 
 /**
  * How much of the available memory the defaults plan for. A quarter stays free for what memory_bytes

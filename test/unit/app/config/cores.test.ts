@@ -3,9 +3,9 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { coreConfig, coreNumber } from '../../../../src/app/config/cores.ts'
-import { cpuQuota } from '../../../../src/app/config/cpu-limit.ts'
 import { CONFIG_KEYS, camelKey, keySpec } from '../../../../src/app/config/key.ts'
 import { configOf, loadConfig } from '../../../../src/app/config/load.ts'
+import { cpuQuota, memoryLimit } from '../../../../src/app/config/resource-limits.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
 import { faultOf } from '../../../support/config-fault.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -110,11 +110,28 @@ test('auto follows the CPUs and the memory, and never lowers the count', () => {
   assert.match(faultOf({ given: { cores: 0 } }), /expected a whole number, 1 to 64, or auto/)
 })
 
+const cgroups = (own: string, files: Record<string, string>) => (path: string) =>
+  path === '/proc/self/cgroup' ? own : (files[path.replace('/sys/fs/cgroup', '')] ?? '')
+
+test('the memory limit is the lowest hard limit of a cgroup and its parents', () => {
+  const limit = (own: string, files: Record<string, string>) => memoryLimit(cgroups(own, files))
+  assert.equal(limit('', {}), Infinity)
+  const unit = { '/a.slice/b/memory.max': 'max\n', '/a.slice/b/memory.low': '5\n' }
+  assert.equal(limit('0::/a.slice/b\n', unit), Infinity)
+  for (const file of ['/a.slice/memory.max', '/a.slice/memory.high', '/memory.max'])
+    assert.equal(limit('0::/a.slice/b\n', { ...unit, [file]: '2147483648\n' }), 2 ** 31)
+  const v1 = {
+    '/memory/a/b/memory.limit_in_bytes': '9223372036854771712\n',
+    '/memory/a/b/memory.soft_limit_in_bytes': '1000\n',
+    '/memory/a/memory.limit_in_bytes': '2000\n',
+  }
+  assert.equal(limit('4:memory:/a/b\n0::/\n', v1), 2000)
+  const hiddenParent = { '/memory/memory.stat': 'rss 1\nhierarchical_memory_limit 3000\n' }
+  assert.equal(limit('4:memory:/docker/1f\n', hiddenParent), 3000)
+})
+
 test('the CPU quota is the lowest of a cgroup and its parents', () => {
-  const quota = (cgroup: string, files: Record<string, string>): number =>
-    cpuQuota((path) =>
-      path === '/proc/self/cgroup' ? cgroup : (files[path.replace('/sys/fs/cgroup', '')] ?? ''),
-    )
+  const quota = (own: string, files: Record<string, string>) => cpuQuota(cgroups(own, files))
   assert.equal(quota('', {}), Infinity)
   assert.equal(quota('0::/\n', { '/cpu.max': 'max 100000\n' }), Infinity)
   assert.equal(quota('0::/\n', { '/cpu.max': '250000 100000\n' }), 2.5)
