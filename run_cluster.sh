@@ -238,7 +238,7 @@ launch() {
   if command -v setsid >/dev/null 2>&1; then prefix=(setsid); fi
   (
     cd "$dir"
-    exec ${prefix[@]+"${prefix[@]}"} node --no-memory-reducer "$server" server --data-dir "$dir/broker-$n" \
+    exec ${prefix[@]+"${prefix[@]}"} sh "$server" server --data-dir "$dir/broker-$n" \
       --client-port "$(client_of "$n")" --cluster-port "$(cluster_of "$n")" --data-port "$(data_of "$n")" --http-port "$(http_of "$n")" \
       --kafka-port "$(<"$dir/broker-$n.kafka")" --walrus-port "$(<"$dir/broker-$n.walrus")" \
       --http-api true ${security[@]+"${security[@]}"} \

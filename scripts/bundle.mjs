@@ -17,7 +17,8 @@ import { bundledLicences } from './licences.mjs'
 
 // Brokers run without V8's memory reducer (src/cli/server/heap.ts). The second line is a command for
 // the shell, and a string and a comment for Node. `env -S` would be simpler, but BusyBox lacks it.
-const BROKER_LAUNCHER = `#!/usr/bin/env sh\n':' //; exec node --no-memory-reducer "$0" "$@"\n`
+// Node does not document the flag, and would not start if V8 dropped it, so the command tries it first.
+const BROKER_LAUNCHER = `#!/usr/bin/env sh\n':' //; node --no-memory-reducer -v >/dev/null 2>&1 && exec node --no-memory-reducer "$0" "$@"; exec node "$0" "$@"\n`
 const BROKERS = ['eastguard.js', 'walrus-node.js']
 const LICENCES = 'build/lib/THIRD-PARTY-LICENSES.txt'
 

@@ -70,7 +70,7 @@ up() {
     native="$(free_port $((raft_port + 99 + n)))" http="$(free_port $((raft_port + 199 + n)))"
     echo "$native $http" >"$dir/node_$n.ports"
     EASTGUARD_CLIENT_PORT="$native" EASTGUARD_HTTP_PORT="$http" EASTGUARD_HTTP_API=true \
-      nohup node --no-memory-reducer "$program" "${flags[@]}" </dev/null >>"$dir/node_$n.log" 2>&1 &
+      nohup sh "$program" "${flags[@]}" </dev/null >>"$dir/node_$n.log" 2>&1 &
     echo "$!" >"$dir/node_$n.pid"
     echo "started node $n on 127.0.0.1:$((client_port + n - 1)); its log is $dir/node_$n.log"
   done

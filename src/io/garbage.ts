@@ -13,10 +13,11 @@ let collector: Collect | undefined
 let isCollecting = false
 let allocatedBytes = 0
 
+/** Does nothing if V8 no longer exposes its collector, which then keeps its own schedule. */
 export function collectGarbage(generations: 'young' | 'all'): void {
   if (collector === undefined) {
     setFlagsFromString('--expose-gc')
-    collector = runInNewContext('gc') as Collect
+    collector = (runInNewContext('globalThis.gc') as Collect | undefined) ?? (() => {})
   }
   if (generations === 'young') collector({ type: 'minor' })
   else collector()

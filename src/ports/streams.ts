@@ -29,7 +29,7 @@ export interface Connection {
   /**
    * Call once, immediately on receiving the connection. Chunks are borrowed: `onData` may modify
    * them but must copy what it keeps. `onClose` is called exactly once, last, and without an error
-   * after a clean close.
+   * after a clean close. No method of the connection calls a handler before it returns.
    */
   handle(handlers: ConnectionHandlers): void
   /**
@@ -51,7 +51,7 @@ export interface Connection {
   resume(): void
   /** Sends what is queued, then closes. */
   end(): void
-  /** Closes now; queued bytes are dropped. */
+  /** Closes now; queued bytes are dropped. Only `onClose` follows, in a later turn. */
   destroy(): void
   /** As `destroy`, and the operating system stops retransmitting what it has taken. */
   reset?(): void
@@ -62,7 +62,10 @@ export interface ConnectionHandlers {
   onDrain?(): void
   /** `queuedBytes` has fallen. */
   onSent?(): void
-  /** The peer has half-closed a TCP connection. The handler must call `end`; the default does. */
+  /**
+   * The peer has half-closed the connection before this side called `end`. It follows all data, and
+   * may come while paused. The handler must call `end`; the default does.
+   */
   onEnd?(): void
   onClose(error?: Error): void
 }

@@ -19,6 +19,7 @@ import { promMetrics } from '../../io/metrics/prom-metrics.ts'
 import { openObjectStore } from '../../io/object-store/open.ts'
 import { systemRandom } from '../../io/random/system-random.ts'
 import { nodeSecrets } from '../../io/secrets/node-secrets.ts'
+import { setDirectWrites } from '../../io/tcp/direct-write.ts'
 import { nodeStreamsWith } from '../../io/tcp/node-streams.ts'
 import { nodeDatagrams } from '../../io/udp/node-datagrams.ts'
 import { ThreadWorker } from '../../io/worker/thread-worker.ts'
@@ -87,7 +88,10 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
     const disk = fileDisk(dir, onDelayedOpen, directIoOf(config, log, dir))
     return options.wrapDisk?.(disk) ?? disk
   }
-  if (options.processMetrics) collectBuffersYoung()
+  if (options.processMetrics) {
+    collectBuffersYoung()
+    setDirectWrites(true)
+  }
   const hosts = new HostCache(clock, log)
   const fileLimit = openFilesMax()
   return startServerWithTls(config, options.wrapHttp, {

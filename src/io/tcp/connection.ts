@@ -14,11 +14,11 @@ import type { Address, Connection, ConnectionHandlers, TlsSession } from '../../
 import { dropBytes } from '../buffer-lists.ts'
 import { onBufferAllocated } from '../garbage.ts'
 import { gather } from '../gather.ts'
+import { sentBytesOf } from '../socket-internals.ts'
 import { writeDirectly } from './direct-write.ts'
 import { networkError, showAddress } from './errors.ts'
 import { BACKLOG_BYTES, ReadScheduler, type ScheduledReader } from './read-scheduler.ts'
 import type { ReadSink } from './receive-buffer.ts'
-import { sentBytesOf } from './sent-bytes.ts'
 
 const HIGH_WATER_BYTES = 1024 * 1024
 
@@ -68,16 +68,22 @@ export class TcpConnection implements Connection, ScheduledReader {
     this.remote = remote
     this.flushLater = flushLater
     socket.on('error', (error) => {
-      this.error ??= networkError(`connection with ${showAddress(remote)} lost`, error)
+      if (this.state !== 'closed')
+        this.error ??= networkError(`connection with ${showAddress(remote)} lost`, error)
     })
     socket.on('close', () => {
       this.state = 'closed'
       this.pending = []
       this.pendingBytes = 0
       this.closeSeen = true
-      this.notifyClose()
+      // A TLS socket emits this within `destroy` if the socket below it is already closed.
+      setImmediate(() => this.notifyClose())
     })
-    socket.on('end', () => (this.handlers?.onEnd ? this.handlers.onEnd() : this.end()))
+    socket.on('end', () => {
+      if (this.state !== 'open') return
+      if (this.handlers?.onEnd === undefined) this.end()
+      else this.handlers.onEnd()
+    })
   }
 
   handle(handlers: ConnectionHandlers): void {
@@ -103,7 +109,10 @@ export class TcpConnection implements Connection, ScheduledReader {
   }
 
   get sentBytes(): number {
-    return this.directBytes + sentBytesOf(this.socket)
+    const { socket } = this
+    return (
+      this.directBytes + (sentBytesOf(socket) ?? (socket.bytesWritten ?? 0) - socket.writableLength)
+    )
   }
 
   write(buffers: readonly Uint8Array[]): boolean {

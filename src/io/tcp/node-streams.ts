@@ -23,7 +23,12 @@ import { handshakeError } from '../tls/errors.ts'
 import { pskClient, pskServer } from '../tls/psk.ts'
 import { TcpConnection } from './connection.ts'
 import { networkError, showAddress } from './errors.ts'
-import { acceptWithSharedBuffer, type ReadSink, sharedBufferReads } from './receive-buffer.ts'
+import {
+  acceptWithSharedBuffer,
+  type ReadSink,
+  readThroughStream,
+  sharedBufferReads,
+} from './receive-buffer.ts'
 
 /** The accept backlog. All clients of a cluster may reconnect within a second. */
 const BACKLOG = 1024
@@ -78,11 +83,7 @@ function newReadSink(): ReadSink {
 /** Does not use the shared buffer: TLS keeps decrypting after `pause`, so Node has to buffer. */
 function tlsConnection(socket: net.Socket, remote: Address, session: TlsSession): TcpConnection {
   const sink = newReadSink()
-  socket.pause().on('data', (chunk: Buffer) => {
-    // Receivers copy with `slice`, which on a Buffer returns a view.
-    sink.onChunk(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length))
-  })
-  return new TcpConnection(socket, sink, remote, flushLater, session)
+  return new TcpConnection(readThroughStream(socket, sink), sink, remote, flushLater, session)
 }
 
 function listen(

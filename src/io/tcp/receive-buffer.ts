@@ -10,7 +10,8 @@
 // socket created with that option. This is undocumented, so if Node's internals differ the code
 // falls back to ordinary 'data' events.
 
-import net from 'node:net'
+import type net from 'node:net'
+import { withOnRead } from '../socket-internals.ts'
 
 /** Maximum bytes per read. A higher value means fewer calls but delays other sockets more. */
 const RECEIVE_BYTES = 256 * 1024
@@ -49,18 +50,18 @@ export function acceptWithSharedBuffer(
   sink: ReadSink,
   openSockets: () => number,
 ): net.Socket {
-  const inside = accepted as unknown as { _handle?: { useUserBuffer?: unknown } | null }
-  const handle = inside._handle
-  if (typeof handle?.useUserBuffer !== 'function') {
-    accepted.on('data', (chunk: Uint8Array) => sink.onChunk(chunk))
-    return accepted.pause()
-  }
-  inside._handle = null
   const nextBuffer = (): Uint8Array => {
     const bytes = Math.max(RECEIVE_BYTES_MIN, ALL_ACCEPTED_BYTES / openSockets())
     return bytes >= RECEIVE_BYTES ? RECEIVED : RECEIVED.subarray(0, bytes)
   }
-  const onread = sharedBufferReads(sink, nextBuffer)
-  const options: object = { handle, allowHalfOpen: true, onread }
-  return new net.Socket(options).pause()
+  const moved = withOnRead(accepted, sharedBufferReads(sink, nextBuffer))
+  return moved?.pause() ?? readThroughStream(accepted, sink)
+}
+
+/** Pauses the socket, and gives `sink` the chunks that Node allocates for it. */
+export function readThroughStream(socket: net.Socket, sink: ReadSink): net.Socket {
+  return socket.pause().on('data', (chunk: Buffer) => {
+    // Receivers copy with `slice`, which on a Buffer returns a view.
+    sink.onChunk(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length))
+  })
 }

@@ -8,6 +8,7 @@ import type net from 'node:net'
 import tls from 'node:tls'
 import { TLS_HANDSHAKE_RECORD } from '../../base/tls-records.ts'
 import type { Address, TlsFault, TlsSession } from '../../ports/streams.ts'
+import { plainSocketOf } from '../socket-internals.ts'
 import { certificateProblem, reasonOf } from './errors.ts'
 
 /** Total time for a handshake, however slowly its bytes arrive. */
@@ -92,7 +93,7 @@ export class TlsAcceptor {
     if (certificate !== undefined && !socket.authorized) {
       return this.refuse(socket, 'the client certificate is invalid')
     }
-    const from = this.finish(tcpSocketOf(socket))
+    const from = this.finishTls(socket)
     if (from === undefined) return void socket.destroy()
     socket.allowHalfOpen = true
     // Node gives an array for a repeated attribute, and no subject if it is empty.
@@ -107,7 +108,7 @@ export class TlsAcceptor {
   }
 
   private refuse(socket: tls.TLSSocket, reason: string): void {
-    const from = this.finish(tcpSocketOf(socket))
+    const from = this.finishTls(socket)
     socket.destroy()
     if (from === undefined) return
     const code: unknown = socket.authorizationError
@@ -129,9 +130,14 @@ export class TlsAcceptor {
     clearTimeout(handshake?.timer)
     return handshake?.from
   }
-}
 
-/** Node has no public accessor, and a TLS socket that failed no longer knows its peer's address. */
-function tcpSocketOf(socket: tls.TLSSocket): net.Socket {
-  return (socket as unknown as { _parent: net.Socket })._parent
+  /** By its address, a TLS socket that has already closed is not found, so its refusal is not logged. */
+  private finishTls(socket: tls.TLSSocket): Address | undefined {
+    const plain =
+      plainSocketOf(socket) ??
+      [...this.pending].find(
+        ([, { from }]) => from.host === socket.remoteAddress && from.port === socket.remotePort,
+      )?.[0]
+    return plain && this.finish(plain)
+  }
 }

@@ -228,7 +228,7 @@ class Network implements SimNetwork {
     this.links.change(from, to, conditions)
     const { refusedPorts = [], droppedPorts = [] } = conditions
     for (const connection of this.endsAt(from).filter(({ remote }) => remote.host === to)) {
-      if (refusedPorts.includes(connection.remote.port)) connection.reset()
+      if (refusedPorts.includes(connection.remote.port)) connection.sever()
       else if (droppedPorts.includes(connection.remote.port)) connection.blackHole()
     }
   }
@@ -246,7 +246,7 @@ class Network implements SimNetwork {
   }
 
   resetConnections(host: string): void {
-    for (const connection of this.endsAt(host)) connection.reset()
+    for (const connection of this.endsAt(host)) connection.sever()
   }
 
   resetAfter(from: string, to: string, bytes: number): void {

@@ -145,8 +145,13 @@ export class SimConnection implements Connection {
     this.close(undefined)
   }
 
-  /** Both ends see the connection break. */
   reset(): void {
+    this.close(undefined)
+    this.sendReset()
+  }
+
+  /** Both ends see the connection break. */
+  sever(): void {
     this.fail()
     this.sendReset()
   }
@@ -154,7 +159,7 @@ export class SimConnection implements Connection {
   /** Models a killed process: no local callbacks run, and the peer sees a reset. */
   vanish(): void {
     this.vanished = true
-    this.reset()
+    this.sever()
   }
 
   /** Models a power cut: neither end is notified. */
@@ -228,10 +233,14 @@ export class SimConnection implements Connection {
       this.out.send(chunk.length, () => this.cross(chunk))
     }
     if (this.sentBytes > sentBytes && this.handlers?.onSent !== undefined)
-      this.line.gate.pass(() => this.handlers?.onSent?.())
+      this.line.gate.pass(() => {
+        if (this.state !== 'closed') this.handlers?.onSent?.()
+      })
     if (this.state === 'open' && this.overHighWater && this.queueBytes <= this.highWaterBytes / 2) {
       this.overHighWater = false
-      this.line.gate.pass(() => this.handlers?.onDrain?.())
+      this.line.gate.pass(() => {
+        if (this.state === 'open') this.handlers?.onDrain?.()
+      })
     }
     if (this.state === 'ending' && this.queueBytes === 0) {
       this.state = 'ended'
@@ -252,7 +261,7 @@ export class SimConnection implements Connection {
     if (last === undefined) return peer?.receive(chunk)
     this.line.counts.cutShort++
     peer?.receive(chunk.subarray(0, last))
-    peer?.reset()
+    peer?.sever()
   }
 
   /** Copies a random-length chunk off the queue. Many are short, to split frames anywhere. */
@@ -310,7 +319,7 @@ export class SimConnection implements Connection {
     }
     if (!this.peerEnded || this.unread.length > 0 || this.state === 'closed') return
     if (this.state === 'ended') this.close(undefined)
-    else if (handlers.onEnd === undefined) this.end()
+    else if (handlers.onEnd === undefined || this.state === 'ending') this.end()
     else if (!this.endNotified) {
       this.endNotified = true
       handlers.onEnd()

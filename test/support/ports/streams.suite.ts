@@ -131,6 +131,94 @@ export function streamsSuite(name: string, withStreams: WithStreams): void {
     await listener.close()
   })
 
+  for (const close of ['destroy', 'reset'] as const) {
+    check(
+      `after ${close}, only onClose is called, in a later turn and without an error`,
+      async (harness) => {
+        for (const queuedBytes of [0, 10, 20_000_000]) {
+          const { near, far, listener } = await pair(harness)
+          far.connection.write([new Uint8Array(1)])
+          await near.received(1)
+          far.connection.pause()
+          near.connection.write([new Uint8Array(queuedBytes)])
+          await near.turn()
+          far.connection.write([new Uint8Array(1)])
+          near.events.length = 0
+          near.connection[close]?.()
+          await Promise.resolve()
+          assert.deepEqual(near.events, [])
+          far.connection.resume()
+          await Promise.all([near.closed(), far.closed(), listener.close()])
+          assert.deepEqual([near.events, near.closes], [['close'], [undefined]])
+          assert.equal(far.events.indexOf('close'), far.events.length - 1)
+        }
+      },
+    )
+
+    for (const event of ['data', 'sent', 'drain', 'end'] as const) {
+      check(
+        `${close} within the ${event} callback is followed only by onClose`,
+        async (harness) => {
+          const { near, far, listener } = await pair(harness)
+          near.onEvent = (name) => {
+            if (name !== event) return
+            near.connection[close]?.()
+            near.events.push('returned')
+          }
+          near.connection.highWaterBytes = 1
+          if (event === 'end') far.connection.end()
+          else (event === 'data' ? far : near).connection.write([new Uint8Array(100_000)])
+          await Promise.all([near.closed(), far.closed(), listener.close()])
+          assert.deepEqual(near.events.slice(near.events.indexOf(event)), [
+            event,
+            'returned',
+            'close',
+          ])
+        },
+      )
+    }
+  }
+
+  for (const [reading, writing] of [
+    ['near', 'far'],
+    ['far', 'near'],
+  ] as const) {
+    check(
+      `the ${reading} side gets no data while it is paused, and all data before onEnd`,
+      async (harness) => {
+        const { [reading]: reader, [writing]: writer, listener } = await pair(harness)
+        reader.onData = () => reader.connection.pause()
+        writer.connection.write([new Uint8Array(400_000)])
+        writer.connection.end()
+        assert.deepEqual(writer.events, [])
+        for (let chunks = 1, bytes = 0; bytes < 400_000; chunks++) {
+          await reader.received(bytes + 1)
+          await reader.turn()
+          reader.connection.resume()
+          assert.equal(reader.chunks.length, chunks)
+          bytes = reader.byteCount
+        }
+        await Promise.all([reader.closed(), writer.closed(), listener.close()])
+        assert.match(reader.events.join(), /^(data,)+end,close$/)
+        assert.match(writer.events.join(), /^(sent,)+close$/)
+      },
+    )
+
+    check(`the ${reading} side can still answer some turns after onEnd`, async (harness) => {
+      const { [reading]: reader, [writing]: writer, listener } = await pair(harness)
+      reader.endsAtOnce = false
+      writer.connection.end()
+      await reader.until(() => reader.events.includes('end'))
+      for (let bytes = 1; bytes <= 3; bytes++) {
+        await reader.turn()
+        assert.ok(reader.connection.write([new Uint8Array(1)]))
+        await writer.received(bytes)
+      }
+      await endBoth(reader, writer, listener)
+      assert.deepEqual([reader.closes, writer.closes], [[undefined], [undefined]])
+    })
+  }
+
   check('a refused connection reports the address and the cause', async ({ streams, nobody }) => {
     await assert.rejects(streams.connect(nobody, { timeoutMs: 5000 }), (error: Error) => {
       assert.match(error.message, new RegExp(`${nobody.host}:${nobody.port}.*refused`))
@@ -185,6 +273,9 @@ class Side {
   byteCount = 0
   drains = 0
   readonly closes: (Error | undefined)[] = []
+  readonly events: string[] = []
+  endsAtOnce = true
+  onEvent: ((name: string) => void) | undefined
   onData: ((chunk: Uint8Array) => void) | undefined
   private waiting: { readonly done: () => boolean; readonly tell: () => void }[] = []
 
@@ -195,15 +286,20 @@ class Side {
         this.chunks.push(chunk.slice())
         this.byteCount += chunk.length
         this.onData?.(chunk)
-        this.look()
+        this.note('data')
+      },
+      onSent: () => this.note('sent'),
+      onEnd: () => {
+        this.note('end')
+        if (this.endsAtOnce) connection.end()
       },
       onDrain: () => {
         this.drains++
-        this.look()
+        this.note('drain')
       },
       onClose: (error) => {
         this.closes.push(error)
-        this.look()
+        this.note('close')
       },
     })
   }
@@ -228,11 +324,17 @@ class Side {
     return new Promise((resolve) => setImmediate(resolve))
   }
 
-  private until(done: () => boolean): Promise<void> {
+  until(done: () => boolean): Promise<void> {
     return new Promise((tell) => {
       this.waiting.push({ done, tell })
       this.look()
     })
+  }
+
+  private note(event: string): void {
+    this.events.push(event)
+    this.onEvent?.(event)
+    this.look()
   }
 
   private look(): void {

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { delimiter, dirname } from 'node:path'
+import { writeFileSync } from 'node:fs'
+import { delimiter, dirname, join } from 'node:path'
 import { test } from 'node:test'
+import { tempDir } from '../../support/temp-dir.ts'
 
 for (const name of ['eastguard', 'walrus-node']) {
   test(`${name} starts Node without the memory reducer, and passes its arguments on`, () => {
@@ -14,3 +16,14 @@ for (const name of ['eastguard', 'walrus-node']) {
     assert.deepEqual(JSON.parse(output), [['--no-memory-reducer'], ['a b', '*']])
   })
 }
+
+test('eastguard starts on a Node that refuses the flag', () => {
+  const dir = tempDir('launcher')
+  const script = `#!/bin/sh\n[ "$1" = --no-memory-reducer ] && exit 9\nexec '${process.execPath}' "$@"\n`
+  writeFileSync(join(dir, 'node'), script, { mode: 0o755 })
+  const env = { PATH: [dir, process.env['PATH']].join(delimiter) }
+  assert.match(
+    execFileSync('build/bin/eastguard.js', ['--version'], { env, encoding: 'utf8' }),
+    /\d+\.\d+\.\d+/,
+  )
+})

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
+import fs from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
@@ -47,4 +48,22 @@ test('a request to an unreachable broker keeps the process alive until the reque
   const run = promisify(execFile)
   const { stdout } = await run(process.execPath, ['--input-type=module', '--eval', script])
   assert.equal(stdout.trim(), 'CONNECTION_FAILED')
+})
+
+test('the SDK works in an application that has replaced node:fs, as mock-fs does', async (t) => {
+  const address = { host: '127.0.0.1', port: await freePort() }
+  const broker = new FakeBroker(systemClock(), address)
+  broker.create('t', 1)
+  await broker.start(nodeStreams)
+  t.after(() => broker.stop())
+  for (const name of ['writeSync', 'writevSync'] as const) {
+    const write = fs[name]
+    t.mock.method(fs, name, (fd: number, ...rest: unknown[]) => {
+      if (fd <= 2) return Reflect.apply(write, fs, [fd, ...rest])
+      throw Object.assign(new Error('bad file descriptor'), { code: 'EBADF' })
+    })
+  }
+  await using client = new EastGuard({ seeds: [`127.0.0.1:${address.port}`] })
+  const producer = client.producer({ deliveryTimeoutMs: 10_000 })
+  assert.equal((await producer.send({ topic: 't', value: 'v' })).offset, 0)
 })

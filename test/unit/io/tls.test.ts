@@ -9,9 +9,8 @@ import { clientStreams } from '../../../src/app/client-tls.ts'
 import { utf8 } from '../../../src/base/bytes.ts'
 import { nodeStreams, tlsServerStreams } from '../../../src/io/tcp/node-streams.ts'
 import { pskClient } from '../../../src/io/tls/psk.ts'
-import type { Connection, Streams } from '../../../src/ports/streams.ts'
+import type { Connection } from '../../../src/ports/streams.ts'
 import { issue } from '../../support/certificates.ts'
-import { streamsSuite } from '../../support/ports/streams.suite.ts'
 import { within } from '../../support/time.ts'
 
 const ANY = { host: '127.0.0.1', port: 0 }
@@ -22,14 +21,6 @@ const issuer = await issue({ name: 'CA' })
 const ca = issuer.cert
 const broker = await issue({ name: 'broker', issuer, hosts: [ANY.host] })
 const billing = await issue({ name: 'billing', issuer })
-
-streamsSuite('TLS', async (body) => {
-  const server = tlsServerStreams({ options: broker, onRefused: () => {} })
-  const closed = await server.listen(ANY, () => {})
-  await closed.close()
-  const streams: Streams = { ...clientStreams({ ca }), listen: (...all) => server.listen(...all) }
-  await body({ streams, nobody: closed.address, anyPort: ANY })
-})
 
 /** An echo server with a certificate, or else with the pre-shared keys. */
 async function echoServer(t: TestContext, options?: tls.TlsOptions) {

@@ -1,21 +1,62 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import net from 'node:net'
-import { test } from 'node:test'
-import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
-import type { Connection } from '../../../src/ports/streams.ts'
+import { mock, test } from 'node:test'
+import { clientStreams } from '../../../src/app/client-tls.ts'
+import { internals } from '../../../src/io/socket-internals.ts'
+import { setDirectWrites } from '../../../src/io/tcp/direct-write.ts'
+import { nodeStreams, tlsServerStreams } from '../../../src/io/tcp/node-streams.ts'
+import type { Connection, Streams } from '../../../src/ports/streams.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { simNetwork } from '../../../src/sim/ports/network.ts'
-import { streamsSuite } from '../../support/ports/streams.suite.ts'
+import { issue } from '../../support/certificates.ts'
+import { NO_PROC } from '../../support/platform.ts'
+import { streamsSuite, type WithStreams } from '../../support/ports/streams.suite.ts'
 import { deferred } from '../../support/time.ts'
 import { driven } from '../../support/virtual-time.ts'
 
-streamsSuite('TCP', async (body) => {
-  await body({
-    streams: nodeStreams,
-    nobody: { host: '127.0.0.1', port: await unusedPort() },
-    anyPort: { host: '127.0.0.1', port: 0 },
+const issuer = await issue({ name: 'CA' })
+const options = await issue({ name: 'broker', issuer, hosts: ['127.0.0.1'] })
+const psk = { identity: 'key', key: new Uint8Array(32).fill(1) }
+const onRefused = () => {}
+const TRANSPORTS: Record<string, Streams> = {
+  TCP: nodeStreams,
+  TLS: {
+    ...clientStreams({ ca: issuer.cert }),
+    listen: (...all) => tlsServerStreams({ options, onRefused }).listen(...all),
+  },
+  'pre-shared key': {
+    listen: (address, accept) =>
+      nodeStreams.listen(address, accept, {
+        keys: [psk],
+        plaintextReply: new Uint8Array(),
+        onRefused,
+      }),
+    connect: (address, given) => nodeStreams.connect(address, { ...given, psk }),
+  },
+}
+
+function onLoopback(streams: Streams): WithStreams {
+  const host = '127.0.0.1'
+  return async (body) =>
+    body({ streams, nobody: { host, port: await unusedPort() }, anyPort: { host, port: 0 } })
+}
+
+for (const [name, streams] of Object.entries(TRANSPORTS)) {
+  streamsSuite(name, onLoopback(streams))
+  streamsSuite(`without Node's internals, ${name}`, (body) => {
+    const hidden = mock.method(internals, 'of', () => ({}))
+    setDirectWrites(true)
+    return onLoopback(streams)(body).finally(() => {
+      setDirectWrites(false)
+      hidden.mock.restore()
+    })
   })
+}
+
+streamsSuite('with direct writes, TCP', (body) => {
+  setDirectWrites(true)
+  return onLoopback(nodeStreams)(body).finally(() => setDirectWrites(false))
 })
 
 for (const seed of [1, 2, 3]) {
@@ -54,7 +95,9 @@ test('TCP: all writes of one event loop turn are sent together', async () => {
   assert.deepEqual(chunks, [12_000])
 })
 
-test('TCP: writes keep their order and are counted when the socket takes only a part', async () => {
+test('TCP: writes keep their order and are counted when the socket takes only a part', async (t) => {
+  setDirectWrites(true)
+  t.after(() => setDirectWrites(false))
   const received: Buffer[] = []
   const [accepted, accept] = deferred<net.Socket>()
   const server = net.createServer({ pauseOnConnect: true }, accept)
@@ -91,7 +134,7 @@ test('TCP: writes keep their order and are counted when the socket takes only a 
 })
 
 test('TCP: keep-alive is enabled on idle connections', {
-  skip: process.platform !== 'linux',
+  skip: NO_PROC,
 }, async () => {
   let far: Connection | undefined
   const listener = await nodeStreams.listen({ host: '127.0.0.1', port: 0 }, (connection) => {

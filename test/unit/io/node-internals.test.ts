@@ -1,0 +1,99 @@
+// Fails on a version of Node that lacks an undocumented part listed in src/io/README.md.
+// ports/streams.test.ts runs the sockets' fallbacks.
+
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { fstatSync } from 'node:fs'
+import net from 'node:net'
+import { type TestContext, test } from 'node:test'
+import tls from 'node:tls'
+import {
+  descriptorOf,
+  plainSocketOf,
+  sentBytesOf,
+  withOnRead,
+} from '../../../src/io/socket-internals.ts'
+import { issue } from '../../support/certificates.ts'
+import { deferred, within } from '../../support/time.ts'
+
+async function sockets(t: TestContext) {
+  const server = net.createServer({ pauseOnConnect: true })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const near = net.connect((server.address() as net.AddressInfo).port, '127.0.0.1')
+  const [far] = (await once(server, 'connection')) as [net.Socket]
+  server.close()
+  for (const socket of [near, far]) t.after(() => socket.destroy())
+  return { near, far }
+}
+
+async function assertPartlySent(socket: net.Socket): Promise<void> {
+  const bytes = 64 * 2 ** 20
+  socket.write(new Uint8Array(bytes))
+  await within(10_000, 'a part is counted', () => (sentBytesOf(socket) ?? 0) > 20_000)
+  assert.ok((sentBytesOf(socket) ?? bytes) < bytes)
+}
+
+test('a socket has a descriptor, and counts the sent part of a write', async (t) => {
+  const { far } = await sockets(t)
+  assert.ok(fstatSync(descriptorOf(far) ?? assert.fail()).isSocket())
+  await assertPartlySent(far)
+})
+
+test('a TLS socket knows its plain socket, and counts the sent part of a write', async (t) => {
+  const { near, far } = await sockets(t)
+  const server = tls.createServer(await issue({ name: 'broker' }))
+  server.emit('connection', far)
+  const client = tls.connect({ socket: near, rejectUnauthorized: false })
+  const [secure] = (await once(server, 'secureConnection')) as [tls.TLSSocket]
+  for (const socket of [client, secure]) socket.on('error', () => {})
+  assert.equal(plainSocketOf(secure), far)
+  await assertPartlySent(secure)
+})
+
+test('an accepted socket can read into a given buffer', async (t) => {
+  const { near, far } = await sockets(t)
+  const buffer = Buffer.alloc(4)
+  const [read, onRead] = deferred<number>()
+  const callback = (bytes: number): boolean => {
+    onRead(bytes)
+    return true
+  }
+  const moved = withOnRead(far, { buffer, callback }) ?? assert.fail()
+  t.after(() => moved.destroy())
+  near.write('ping')
+  assert.deepEqual([await read, String(buffer)], [4, 'ping'])
+})
+
+/** Applies a broker's tuning in a new process, and prints whether an object was collected. */
+function tuneV8(before: string) {
+  const program = `
+    ${before}
+    const { tuneHeap } = await import('./build/src/cli/server/heap.js')
+    const { compilerTuner } = await import('./build/src/cli/server/compiler.js')
+    const { collectGarbage } = await import('./build/src/io/garbage.js')
+    tuneHeap([], 2 ** 31)
+    compilerTuner([], process.versions.node)(1000)
+    const garbage = new WeakRef({})
+    await new Promise(setImmediate)
+    collectGarbage('young')
+    collectGarbage('all')
+    console.log(garbage.deref() ? 'kept' : 'collected')`
+  return spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' })
+}
+
+test('V8 knows the flags of a broker, and collects garbage on request', () => {
+  const { stdout, stderr } = tuneV8('')
+  assert.deepEqual([stdout, stderr], ['collected\n', ''])
+})
+
+test('a broker goes on if V8 knows none of its flags', () => {
+  const { status, stderr } = tuneV8(`
+    import v8 from 'node:v8'
+    import { syncBuiltinESMExports } from 'node:module'
+    const set = v8.setFlagsFromString
+    v8.setFlagsFromString = () => set('--no-such-flag')
+    syncBuiltinESMExports()`)
+  assert.equal(status, 0, stderr)
+  assert.match(stderr, /no-such-flag/)
+})
