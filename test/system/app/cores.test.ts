@@ -12,6 +12,7 @@ import { startBroker } from '../../../src/testing.ts'
 import { run } from '../../compat/checkout.ts'
 import { type BrokerProcess, furtherCores, statusOf } from '../../support/broker-process.ts'
 import { coresServer, PORT_STEP } from '../../support/cores-server.ts'
+import { NO_PROC } from '../../support/platform.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { pause, within } from '../../support/time.ts'
 
@@ -92,7 +93,9 @@ async function refusal(
   assert.match(broker.log(), text)
 }
 
-test('a broker becomes the first of two cores, which share a log, probes, metrics and signals', async (t) => {
+test('a broker becomes the first of two cores, which share a log, probes, metrics and signals', {
+  skip: NO_PROC,
+}, async (t) => {
   const server = await setUp(t, (dir) => {
     writeFileSync(join(dir, 'eastguard.yaml'), 'node_number: 7\ndisplay_name: east\n')
     return ['--config', join(dir, 'eastguard.yaml')]
@@ -156,7 +159,9 @@ test('a broker becomes the first of two cores, which share a log, probes, metric
   assert.match(check(2), /core-2\/ is missing/)
 })
 
-test('the death of any core ends all, and leaves no lock, port or lost record [long]', async (t) => {
+test('the death of any core ends all, and leaves no lock, port or lost record [long]', {
+  skip: NO_PROC,
+}, async (t) => {
   const server = await setUp(t)
   let broker = await server.start(3)
   await server.write()
@@ -210,7 +215,9 @@ test('a core that has never reached the first one does not keep that from starti
   }
 })
 
-test('the cores of a lone server wait for a slow one, and start with all shards [long]', async (t) => {
+test('the cores of a lone server wait for a slow one, and start with all shards [long]', {
+  skip: NO_PROC,
+}, async (t) => {
   const server = await setUp(t)
   let broker = await server.start(3)
   server.cli('describe-cluster --wait 50')
@@ -305,7 +312,9 @@ test('a lone server replaces a lost core, or points to the recovery if shard 0 w
   assert.match(broker.log(), hasLostShard0 ? /cores run: metadata shard 0 has no quorum/ : joined)
 })
 
-test('a core whose event loop hangs fails the probes, and dies at the second signal [long]', async (t) => {
+test('a core whose event loop hangs fails the probes, and dies at the second signal [long]', {
+  skip: NO_PROC,
+}, async (t) => {
   const server = await setUp(t)
   const hang = join(server.dir, 'hang.cjs')
   writeFileSync(

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { clientsMax, clientsWithin, openFilesMax } from '../../../src/app/broker/open-files.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
 import { fc } from '../../support/fast-check.ts'
+import { NO_PROC } from '../../support/platform.ts'
 
 test('the client connection limit reserves half of the file descriptors, up to 4,096', () => {
   fc.assert(
@@ -33,7 +34,7 @@ test('the open-file limit that the warning suggests is enough for all configured
 })
 
 test("the process's open-file limit is detected on Linux", {
-  skip: process.platform !== 'linux',
+  skip: NO_PROC,
 }, () => {
   const soft = Number(execFileSync('sh', ['-c', 'ulimit -n'], { encoding: 'utf8' }))
   assert.equal(openFilesMax(), soft)

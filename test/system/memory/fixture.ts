@@ -10,6 +10,7 @@ import type { TopicId } from '../../../src/model/ids.ts'
 import { resetOffsets } from '../../../src/wire/native/groups.ts'
 import { RawClient, slotOf } from '../../support/broker/raw-client.ts'
 import { type BrokerProcess, freePort, spawnBroker } from '../../support/broker-process.ts'
+import { NO_PROC } from '../../support/platform.ts'
 
 export const MIB = 2 ** 20
 /** The least that docs/reference/platforms.md promises to be enough. */
@@ -112,7 +113,7 @@ export async function gauge({ ports }: Fixture, name: string): Promise<number> {
 
 /** The highest resident size so far on Linux, and the current one elsewhere. */
 export async function peakResidentBytes(fixture: Fixture): Promise<number> {
-  if (process.platform !== 'linux') return await gauge(fixture, 'process_resident_memory_bytes')
+  if (NO_PROC) return await gauge(fixture, 'process_resident_memory_bytes')
   const status = readFileSync(`/proc/${fixture.broker.child.pid}/status`, 'utf8')
   return 1024 * Number(/^VmHWM:\s+(\d+) kB/m.exec(status)?.[1])
 }

@@ -9,11 +9,12 @@ import { DirectIo } from '../../../src/io/disk/direct-io.ts'
 import { fileDisk } from '../../../src/io/disk/file-disk.ts'
 import type { Disk, DiskFile } from '../../../src/ports/disk.ts'
 import { simRandom } from '../../../src/sim/ports/random.ts'
+import { NO_PROC } from '../../support/platform.ts'
 import { inTempDir } from '../../support/virtual-time.ts'
 
 const KIB = 1024
 const MIB = 1024 * KIB
-const onLinux = { skip: process.platform !== 'linux' }
+const onLinux = { skip: NO_PROC }
 
 interface Rig {
   readonly file: DiskFile

@@ -8,6 +8,7 @@ import { fileDisk, ROOT_BYTES_MAX } from '../../../src/io/disk/file-disk.ts'
 import { MIB } from '../../../src/model/topic/policy.ts'
 import { DiskError, PATH_BYTES_MAX } from '../../../src/ports/disk.ts'
 import { simDisk } from '../../../src/sim/ports/disk.ts'
+import { NO_PROC } from '../../support/platform.ts'
 import { diskSuite, refused } from '../../support/ports/disk.suite.ts'
 import { deepPath } from '../../support/temp-dir.ts'
 import { inTempDir } from '../../support/virtual-time.ts'
@@ -120,7 +121,7 @@ test('the disk lock never has two owners under contention', () =>
   }))
 
 test('locking fails instead of retrying forever where no directory can be created', {
-  skip: process.platform !== 'linux' && 'there is no /proc',
+  skip: NO_PROC,
   timeout: 10_000,
 }, async () => {
   await refused('not-found', fileDisk('/proc/eastguard').lock('lock'))

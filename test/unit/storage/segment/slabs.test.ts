@@ -19,6 +19,7 @@ import {
 } from '../../../../src/storage/segment/digest-handler.ts'
 import type { StartDigestWorker } from '../../../../src/storage/segment/digest-thread.ts'
 import { SlabPool } from '../../../../src/storage/segment/slab-pool.ts'
+import { NO_PROC } from '../../../support/platform.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { settle } from '../../../support/storage/ports.ts'
 import {
@@ -166,7 +167,7 @@ test('blocks stay intact in their slabs through slow writes, a full disk, reads,
 })
 
 test('a real thread and direct writes use the same memory, and leave the same file as cached writes', {
-  skip: process.platform !== 'linux',
+  skip: NO_PROC,
 }, async (t) => {
   const write = t.mock.method(fs, 'write')
   const call = t.mock.method(ThreadWorker.prototype, 'call')
