@@ -27,11 +27,8 @@ export function descriptorOf(socket: net.Socket): number | undefined {
   return typeof fd === 'number' && fd >= 0 ? fd : undefined
 }
 
-/**
- * The bytes that the operating system has taken. Node's public counters change only when a whole
- * write completes, so a client that reads a large response slowly would look stalled.
- */
-export function sentBytesOf(socket: net.Socket): number | undefined {
+/** Advances in the middle of a write. */
+export function handleSentBytes(socket: net.Socket): number | undefined {
   const outer = internals.of(socket)._handle
   const { bytesWritten, writeQueueSize } = outer?._parent ?? outer ?? {}
   if (typeof bytesWritten !== 'number' || typeof writeQueueSize !== 'number') return undefined

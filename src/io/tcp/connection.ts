@@ -14,11 +14,11 @@ import type { Address, Connection, ConnectionHandlers, TlsSession } from '../../
 import { dropBytes } from '../buffer-lists.ts'
 import { onBufferAllocated } from '../garbage.ts'
 import { gather } from '../gather.ts'
-import { sentBytesOf } from '../socket-internals.ts'
 import { writeDirectly } from './direct-write.ts'
 import { networkError, showAddress } from './errors.ts'
 import { BACKLOG_BYTES, ReadScheduler, type ScheduledReader } from './read-scheduler.ts'
 import type { ReadSink } from './receive-buffer.ts'
+import { sentBytesOf } from './sent-bytes.ts'
 
 const HIGH_WATER_BYTES = 1024 * 1024
 
@@ -109,10 +109,7 @@ export class TcpConnection implements Connection, ScheduledReader {
   }
 
   get sentBytes(): number {
-    const { socket } = this
-    return (
-      this.directBytes + (sentBytesOf(socket) ?? (socket.bytesWritten ?? 0) - socket.writableLength)
-    )
+    return this.directBytes + sentBytesOf(this.socket)
   }
 
   write(buffers: readonly Uint8Array[]): boolean {

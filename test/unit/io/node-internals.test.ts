@@ -10,8 +10,8 @@ import { type TestContext, test } from 'node:test'
 import tls from 'node:tls'
 import {
   descriptorOf,
+  handleSentBytes,
   plainSocketOf,
-  sentBytesOf,
   withOnRead,
 } from '../../../src/io/socket-internals.ts'
 import { issue } from '../../support/certificates.ts'
@@ -30,8 +30,8 @@ async function sockets(t: TestContext) {
 async function assertPartlySent(socket: net.Socket): Promise<void> {
   const bytes = 64 * 2 ** 20
   socket.write(new Uint8Array(bytes))
-  await within(10_000, 'a part is counted', () => (sentBytesOf(socket) ?? 0) > 20_000)
-  assert.ok((sentBytesOf(socket) ?? bytes) < bytes)
+  await within(10_000, 'a part is counted', () => (handleSentBytes(socket) ?? 0) > 20_000)
+  assert.ok((handleSentBytes(socket) ?? bytes) < bytes)
 }
 
 test('a socket has a descriptor, and counts the sent part of a write', async (t) => {
