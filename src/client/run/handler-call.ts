@@ -17,6 +17,7 @@ export class HandlerCall {
   private timer: Timer | undefined
   private watched: WatchedSignal | undefined
   private hasEnded = false
+  private hasTakenSignal = false
 
   constructor(partitionSignal: AbortSignal) {
     this.partitionSignal = partitionSignal
@@ -31,8 +32,10 @@ export class HandlerCall {
   }
 
   start<T>(handler: (context: HandlerContext) => T, attempt: number): T {
-    const signalOf = (): AbortSignal =>
-      this.hasEnded ? (this.watched?.signal ?? this.partitionSignal) : this.watch().signal
+    const signalOf = (): AbortSignal => {
+      this.hasTakenSignal = true
+      return this.hasEnded ? (this.watched?.signal ?? this.partitionSignal) : this.watch().signal
+    }
     return inOwnScope(handler, {
       attempt,
       get signal() {
@@ -43,7 +46,7 @@ export class HandlerCall {
 
   /** For a handler that has returned. Throws the signal's reason if the handler saw it fire. */
   checkCompleted(): void {
-    if (this.watched?.wasSeen === true) throw this.watched.signal.reason
+    if (this.hasTakenSignal && this.watched?.wasSeen === true) throw this.watched.signal.reason
   }
 
   end(): void {

@@ -14,6 +14,10 @@ import { independentId, keyId } from './records.ts'
 import { type RunSettings, runSettings } from './settings.ts'
 import { writeToStream } from './stream-destination.ts'
 import { HandlerTasks } from './tasks.ts'
+import { WatchedSignal } from './watched-signal.ts'
+
+const SIGNALS_NOT_WATCHED =
+  'this runtime does not show whether a handler has seen its signal fire, so every call that takes the signal and outlives it is repeated'
 
 export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
   /** Set by a `run` with `autoCommit`, whose progress is committed. */
@@ -82,7 +86,8 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
         'INVALID_ARGUMENT',
         'run() needs a consumer that has not been run or iterated',
       )
-    const { clock } = this.cluster.ports
+    const { clock, log } = this.cluster.ports
+    if (!WatchedSignal.isExact) log.warn(SIGNALS_NOT_WATCHED, { group: this.settings.group })
     this.tasks = new KeyedQueue(clock, concurrency, this.settings.releaseTimeoutMs, {
       onChange: () => {
         this.work?.feed()

@@ -3,6 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { test } from 'node:test'
 import type { HandlerContext } from '../../../src/client/run/api.ts'
 import { RetryAfter } from '../../../src/client/run/retry-after.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { createFilled, uncommittedOf, withTopic } from '../groups/support.ts'
 import { startWorker } from './support.ts'
 
@@ -18,10 +19,20 @@ const SEES: Record<string, Use> = {
     const joined = AbortSignal.any([signal])
     return work.then(() => assert.ok(joined.aborted))
   },
+  'uses AbortSignal.any late': (signal, work) => work.then(() => AbortSignal.any([signal])),
+  'reads the reason': (signal, work) => work.then((): unknown => signal.reason),
+  'has made a Request': (signal, work) => {
+    const request = new Request('http://127.0.0.1/', { signal })
+    return work.then(() => request.signal.aborted)
+  },
 }
 const MISSES: Record<string, Use> = {
   'never looks': (_, work) => work,
   'looked only earlier': async (signal, work) => signal.aborted || work,
+  'called throwIfAborted earlier': (signal, work) => {
+    signal.throwIfAborted()
+    return work
+  },
   'has stopped listening': (signal, work) => {
     const listener = (): void => {}
     signal.addEventListener('abort', listener)
@@ -39,13 +50,46 @@ for (const handler of ['eachRecord', 'eachBatch'])
         const handle = (_: unknown, { signal }: HandlerContext): unknown =>
           ++calls === 1
             ? signal.addEventListener('abort', () => (firstHasHeard = signal.aborted))
-            : use(signal, c.sleep(1000))
+            : use(signal, c.sleep(5000))
         const { consumer, ended } = startWorker(c, { [handler]: handle }, { maxBatchRecords: 1 })
         await c.until(() => calls === 2, 1000)
         await consumer.close()
         assert.deepEqual([await ended, firstHasHeard], [undefined, true])
         assert.deepEqual(await uncommittedOf(c), name in SEES ? ['t:0:1'] : [])
       }))
+
+/** Whether a call that outlives its time limit is repeated, and the warnings about the runtime. */
+async function outliveLimit(c: Cluster, group: string, call: (context: HandlerContext) => unknown) {
+  let calls = 0
+  const eachRecord = (_: unknown, context: HandlerContext): unknown => ++calls > 1 || call(context)
+  const run = { handlerTimeoutMs: 100, retry: {}, eachRecord }
+  const { ended, logs } = startWorker(c, run, { group, stopAtEnd: true })
+  assert.equal(await ended, undefined)
+  const warnings = logs.filter(({ message }) => message.includes('this runtime')).length
+  return { isRepeated: calls > 1, warnings }
+}
+
+test('a time limit fails only the calls that saw the signal, without the fallback on this Node.js', () =>
+  withTopic({ records: 1 }, async (c) => {
+    for (const [i, [name, use]] of Object.entries({ ...SEES, ...MISSES }).entries()) {
+      const result = await outliveLimit(c, `g${i}`, ({ signal }) => use(signal, c.sleep(1000)))
+      assert.deepEqual(result, { isRepeated: name in SEES, warnings: 0 }, name)
+    }
+  }))
+
+test('where AbortSignal.any leaves no trace, the SDK warns and repeats the calls that took the signal and outlived it', (t) =>
+  withTopic({ records: 1 }, async (c) => {
+    const any = AbortSignal.any.bind(AbortSignal)
+    t.mock.method(AbortSignal, 'any', (all: AbortSignal[]) => any(all.length === 1 ? [] : all))
+    const cases: [boolean, (context: HandlerContext) => unknown][] = [
+      [true, ({ signal }) => c.sleep(1000).then(() => signal)],
+      [true, (context) => c.sleep(1000).then(() => context.signal)],
+      [false, ({ signal }) => signal.aborted],
+      [false, () => c.sleep(1000)],
+    ]
+    for (const [i, [isRepeated, call]] of cases.entries())
+      assert.deepEqual(await outliveLimit(c, `g${i}`, call), { isRepeated, warnings: 1 }, `${i}`)
+  }))
 
 test('a time limit fires the signal and uses an attempt, and the key waits until the handler settles', () =>
   withTopic({ records: 2 }, async (c) => {
