@@ -186,6 +186,9 @@ export class EastGuardClient implements Client {
   close(options?: CloseOptions): Promise<void> {
     return closeWithin(this.cluster, 'closing the client', options, {
       close: () => (this.closing ??= this.closeInOrder()),
+      endGrace: () => {
+        for (const each of this.members) each.endGrace?.()
+      },
       stopWaiting: () => [...this.members].map((each) => each.stopWaiting?.()).includes(true),
       abandon: () => this.abandon(),
       isInTransaction: [...this.others].some((each) => each.isInTransaction === true),

@@ -14,6 +14,8 @@ export interface Closeable {
   close(): Promise<void>
   /** If `close` refuses some callers: the same without that check. */
   closeAfterTransactions?(): Promise<void>
+  /** Fires the signals of the handlers that are still in their grace time. */
+  endGrace?(): void
   /** Ends the current waits for handlers and callbacks. Returns whether there were any. */
   stopWaiting?(): boolean
   /** Makes `close` end without further work. Returns the number of records whose sends it fails. */
@@ -25,7 +27,7 @@ export interface Closeable {
 }
 
 type Target = Required<Pick<Closeable, 'close' | 'abandon' | 'isInTransaction'>> &
-  Pick<Closeable, 'stopWaiting'>
+  Pick<Closeable, 'endGrace' | 'stopWaiting'>
 
 /** Calls `target.close()`, and abandons it once the limits in `options` are reached. */
 export function closeWithin(
@@ -66,6 +68,7 @@ async function closeLimited(
       if (target.stopWaiting?.() === true) isCutShort = true
     }),
   )
+  timers.push(clock.after(timeoutMs / 2, () => target.endGrace?.()))
   try {
     await within(clock, deadline, what, target.close())
     if (isCutShort)

@@ -69,6 +69,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
   private startedMs: number | undefined
   /** The work of `run`. `stopAtEnd` and `idleTimeoutMs` wait for it. */
   protected tasks: KeyedQueue | undefined
+  /** The `handlerGraceMs` of a `run` with `eachRecord`. */
+  protected graceMs = 0
   /** The application is waiting for `next()`. */
   private waiting = false
   private mergedRecordsMax = 0
@@ -113,6 +115,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
     this.onClosed = onClosed
     this.member = new Member(cluster, settings, {
       onPartitions: (partitions) => this.onPartitions(partitions),
+      graceMs: () => this.graceMs,
       onProgress: () => this.wake?.(),
       onError: (error) => this.fail(error),
     })
@@ -168,6 +171,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
     const { position, previousEnd, seeks } = owned
     return {
       deferred,
+      callSignal: owned.callSignal,
       isPaused: () => this.host.isPaused(owned),
       followsUnfinished: () => !deferred.signal.aborted && owned.hasDeferredBefore(position),
       onSkipped: (offset, previous) => {
@@ -309,10 +313,15 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
     const keepsMembership = options?.leaveGroup === false && this.settings.instanceId !== ''
     return closeWithin(this.cluster, 'closing the consumer', limitsOf(options), {
       close: () => this.shutDown(keepsMembership),
+      endGrace: () => this.endGrace(),
       stopWaiting: () => this.stopWaiting(),
       abandon: () => this.abandon(),
       isInTransaction: false,
     })
+  }
+
+  endGrace(): void {
+    this.member.rebalancer?.endGrace()
   }
 
   stopWaiting(): boolean {

@@ -74,6 +74,7 @@ export class OwnedPartition implements PartitionEpoch {
   private deferred = new Set<{ offset: number; readonly end: number }>()
   private running = 0
   private interrupted = new AbortController()
+  private callsInterrupted = new AbortController()
   private idleWaiters: (() => void)[] = []
 
   constructor(topic: string, { topicId, partition, epoch }: PartitionEpoch) {
@@ -102,6 +103,11 @@ export class OwnedPartition implements PartitionEpoch {
   /** Fires at the next seek, or when the partition is given up. */
   get signal(): AbortSignal {
     return this.interrupted.signal
+  }
+
+  /** Like `signal`, but an orderly revocation fires it only at `interruptCalls`. */
+  get callSignal(): AbortSignal {
+    return this.callsInterrupted.signal
   }
 
   /** Whether a delivery or a transaction that lies before `offset` is unfinished. */
@@ -254,15 +260,24 @@ export class OwnedPartition implements PartitionEpoch {
     this.deferred = new Set()
     this.transactions = new Set()
     this.deliveredFrom = Infinity
-    const { interrupted } = this
-    if (!interrupted.signal.aborted) this.interrupted = new AbortController()
+    const { interrupted, callsInterrupted } = this
+    if (!interrupted.signal.aborted) {
+      this.interrupted = new AbortController()
+      this.callsInterrupted = new AbortController()
+    }
     this.progress = this.progress?.afterSeek()
     interrupted.abort()
+    callsInterrupted.abort()
   }
 
   stop(phase: 'revoking' | 'ended'): void {
     this.phase = phase
     this.interrupted.abort()
+    if (phase === 'ended' || this.fenced) this.interruptCalls()
+  }
+
+  interruptCalls(): void {
+    this.callsInterrupted.abort()
   }
 
   /** Resolves when the application is processing none of the partition's records. */

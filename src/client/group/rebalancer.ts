@@ -21,6 +21,8 @@ import { CLAIM_RETRY_MS, CLAIM_WARNING_MS, SLOW_REVOCATION_MS } from './timings.
 export interface RebalanceEvents {
   /** These partitions changed phase. */
   onPartitions(partitions: readonly OwnedPartition[]): void
+  /** How long running calls may go on in an orderly revocation before their signal fires. */
+  graceMs(): number
   /** The consumer cannot continue. */
   onError(error: unknown): void
 }
@@ -138,6 +140,11 @@ export class Rebalancer {
       ({ phase }) => phase !== 'revoking' && phase !== 'ended',
     )
     await Promise.all([...this.revocations, this.revoke(rest, 'close')])
+  }
+
+  /** Fires the signals of the calls for which revocations wait. */
+  endGrace(): void {
+    for (const owned of this.owned.values()) if (owned.phase === 'revoking') owned.interruptCalls()
   }
 
   /** Makes the revocations go on without the application. Returns whether any was waiting. */
@@ -297,7 +304,7 @@ export class Rebalancer {
         )
         await this.announceRevoked(partitions, reason)
       }
-      await this.waitForApplication(Promise.all(partitions.map((owned) => owned.idle())), signal)
+      await this.waitForCalls(partitions)
       await this.waitForApplication(announce(), signal)
       earlyCommit.cancel()
       for (const owned of partitions) owned.progress?.release()
@@ -305,6 +312,22 @@ export class Rebalancer {
     } finally {
       earlyCommit.cancel()
       this.end(partitions)
+    }
+  }
+
+  private async waitForCalls(partitions: readonly OwnedPartition[]): Promise<void> {
+    const interrupt = (): void => {
+      for (const owned of partitions) owned.interruptCalls()
+    }
+    const graceMs = Math.min(this.events.graceMs(), this.settings.releaseTimeoutMs / 2)
+    const grace = graceMs > 0 ? this.ports.clock.after(graceMs, interrupt) : undefined
+    if (grace === undefined) interrupt()
+    try {
+      const idle = Promise.all(partitions.map((owned) => owned.idle()))
+      await this.waitForApplication(idle, this.session.signal)
+    } finally {
+      grace?.cancel()
+      interrupt()
     }
   }
 

@@ -51,6 +51,11 @@ export interface RunOptions<K = Bytes, V = Bytes> extends FailureOptions {
   readonly nonBlockingRetries?: boolean
   /** Fires a call's signal after this long. Its key stays blocked until it settles. Default: no limit. */
   readonly handlerTimeoutMs?: number
+  /**
+   * At a close or an orderly rebalance, running `eachRecord` calls get this long before their signal
+   * fires, but at most half of `releaseTimeoutMs` and of the close's `timeoutMs`. Default 2,000 ms.
+   */
+  readonly handlerGraceMs?: number
 }
 
 /** A Node.js writable stream. */

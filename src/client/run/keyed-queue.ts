@@ -9,6 +9,8 @@ import { isDeserializerError } from '../record-conversion.ts'
 /** A deferred record or batch, and its partition. */
 export interface Delivery {
   readonly deferred: DeferredRecords
+  /** For running calls. It fires with `deferred.signal`, or after their grace time. */
+  readonly callSignal: AbortSignal
   isPaused(): boolean
   /** Whether an earlier delivery of the partition is unfinished. */
   followsUnfinished(): boolean

@@ -48,13 +48,13 @@ export async function withRetries<T>(
 ): Promise<Awaited<T>> {
   const { ports, retry, task, history, timeoutMs } = attempts
   const { clock, random, log } = ports
-  const { signal } = task.delivery.deferred
+  const { callSignal, deferred } = task.delivery
   let failed = history?.attempts ?? 0
   for (let isFirst = true; ; isFirst = false) {
     for (let wait = nextWait(attempts, isFirst); wait; wait = nextWait(attempts, isFirst))
       await wait
     const attempt = failed + 1
-    const call = new HandlerCall(signal)
+    const call = new HandlerCall(callSignal)
     if (timeoutMs !== undefined)
       call.limit(clock, timeoutMs, (error) => {
         log.warn(OVERDUE, { topic, partition, offset, attempt, timeoutMs })
@@ -75,7 +75,7 @@ export async function withRetries<T>(
     }
     const asked = isRetryAfter(err) ? err : undefined
     // The signal may have caused an error, but not a request for a delay, which is still stored.
-    if (signal.aborted && asked === undefined) throw err
+    if (callSignal.aborted && asked === undefined) throw err
     if (asked?.usesAttempt !== false) {
       if (attempt >= retry.attempts || (asked === undefined && !retry.isRetriable(err))) throw err
       log.warn('a record handler failed; retrying', { topic, partition, offset, attempt, err })
@@ -86,7 +86,7 @@ export async function withRetries<T>(
       asked?.delayMs ?? jitteredBackoffMs(random, failed, retry.backoffMs, retry.backoffMaxMs),
     )
     task.onAttemptFailed()
-    if (history === undefined) await task.waitForRetry(longSleep(clock, delayMs, signal))
+    if (history === undefined) await task.waitForRetry(longSleep(clock, delayMs, deferred.signal))
     else history.onFailed(failed, delayMs, err)
   }
 }

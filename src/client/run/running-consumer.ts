@@ -32,6 +32,7 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
     const tasks = new HandlerTasks(cluster, this.settings, settings, failures)
     await this.prepare(failures.check())
     const queue = this.startQueue(settings.concurrency)
+    if (settings.eachRecord !== undefined) this.graceMs = settings.handlerGraceMs
     if (autoCommit) this.trackProgress(queue, settings, tasks)
     // The base class's iterators yield the raw bytes, which dead letters need.
     if (settings.eachBatch !== undefined)

@@ -20,6 +20,7 @@ export interface RunSettings extends FailureSettings {
   readonly concurrency: number
   readonly retry: RetrySettings
   readonly nonBlockingRetries: boolean
+  readonly handlerGraceMs: number
   readonly handlerTimeoutMs?: number | undefined
 }
 
@@ -55,6 +56,7 @@ const OPTIONS = z.object({
   concurrency: whole(1, CONCURRENCY_MAX).default(1),
   retry: z.unknown().optional(),
   nonBlockingRetries: flag().default(false),
+  handlerGraceMs: milliseconds(0).default(2000),
   handlerTimeoutMs: milliseconds(1).optional(),
   ...FAILURE_OPTIONS,
 })

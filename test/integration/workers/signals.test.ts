@@ -41,9 +41,13 @@ const MISSES: Record<string, Use> = {
   },
 }
 
-for (const handler of ['eachRecord', 'eachBatch'])
+for (const [handler, handlerGraceMs] of [
+  ['eachRecord', 0],
+  ['eachRecord', 2000],
+  ['eachBatch', 0],
+] as const)
   for (const [name, use] of Object.entries({ ...SEES, ...MISSES }))
-    test(`a close ${name in SEES ? 'repeats' : 'commits'} the work of an ${handler} that ${name} and returns`, () =>
+    test(`a close ${name in SEES ? 'repeats' : 'commits'} the work of an ${handler} that ${name} and returns, with ${handlerGraceMs} ms of grace`, () =>
       withTopic({ records: 2 }, async (c) => {
         let calls = 0
         let firstHasHeard = false
@@ -51,7 +55,11 @@ for (const handler of ['eachRecord', 'eachBatch'])
           ++calls === 1
             ? signal.addEventListener('abort', () => (firstHasHeard = signal.aborted))
             : use(signal, c.sleep(5000))
-        const { consumer, ended } = startWorker(c, { [handler]: handle }, { maxBatchRecords: 1 })
+        const { consumer, ended } = startWorker(
+          c,
+          { [handler]: handle, handlerGraceMs },
+          { maxBatchRecords: 1 },
+        )
         await c.until(() => calls === 2, 1000)
         await consumer.close()
         assert.deepEqual([await ended, firstHasHeard], [undefined, true])

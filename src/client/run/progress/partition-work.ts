@@ -40,6 +40,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   readonly host: WorkHost
   readonly owned: OwnedPartition
   readonly signal: AbortSignal
+  readonly callSignal: AbortSignal
   readonly lock: StartLock
   readonly tracked: TrackedRecords
   readonly watch: CrashWatch
@@ -68,6 +69,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     this.host = host
     this.owned = owned
     this.signal = owned.signal
+    this.callSignal = owned.callSignal
     this.lock = shared.lock
     this.sequence = owned.progress instanceof PartitionWork ? owned.progress.sequence + 1 : 1
     this.tracked = new TrackedRecords(host.cluster.ports.clock, () => this.sequence++)

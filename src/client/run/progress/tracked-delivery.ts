@@ -7,6 +7,7 @@ import type { BacklogKey } from './backlog.ts'
 import { type HistoryPartition, RecordHistory } from './record-history.ts'
 
 export interface DeliveryPartition extends HistoryPartition {
+  readonly callSignal: AbortSignal
   hasQueuedBefore(offset: number): boolean
   /** The delivery has left the task queue. */
   onSettled(delivery: TrackedDelivery, isFinished: boolean): void
@@ -46,6 +47,10 @@ export class TrackedDelivery implements Delivery, DeferredRecords {
 
   get signal(): AbortSignal {
     return this.partition.signal
+  }
+
+  get callSignal(): AbortSignal {
+    return this.partition.callSignal
   }
 
   get active(): boolean {

@@ -18,6 +18,8 @@ import { connectClient, ignoreTransient } from '../client.ts'
 export const JOBS = 'jobs'
 const ATTEMPTS = 4
 const DELAY_MS = 6000
+/** Most of the slow jobs outlast it. */
+const GRACE_MS = 200
 /** The warnings with which the SDK says that a hand-over may repeat records. */
 const UNCLEAN = /could not commit|was evicted/
 
@@ -101,6 +103,7 @@ export class JobWorker {
     try {
       await this.consumer.run({
         concurrency: 8,
+        handlerGraceMs: this.process.ports.random.float() < 0.5 ? 0 : GRACE_MS,
         nonBlockingRetries: this.rules.nonBlockingRetries,
         retry: { attempts: ATTEMPTS, backoffMs: 300 },
         eachRecord: (record, context) => this.handle(record, context),
