@@ -11,7 +11,7 @@ import { Terminal } from './terminal.ts'
 const GUIDE = 'docs/operate/upgrade.md'
 
 test('an upgrade, a rollback and a finalization print what the guide shows', async (t) => {
-  const { commit, version } = ROLLING_RELEASES[2]
+  const { commit, version } = ROLLING_RELEASES.at(-1) ?? assert.fail()
   const [previous, current] = [buildCommit(commit), resolve('.')]
   const terminal = await Terminal.open()
   t.after(() => terminal.close())
