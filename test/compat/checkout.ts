@@ -17,6 +17,9 @@ export const ROLLING_RELEASES = [
   { version: '0.4.0', commit: 'fadab097', level: 4 },
 ] as const
 
+/** New features are tested beside this release only. */
+export const PREVIOUS_RELEASE = ROLLING_RELEASES[3]
+
 export interface Output {
   readonly status: number | null
   readonly stdout: string
@@ -60,6 +63,11 @@ export function run(root: string, command: string, ...more: readonly string[]): 
   return spawnSync(process.execPath, [path, ...args, ...more], options)
 }
 
+/** The flag of Node that moves a broker's wall clock. */
+export function clockShift(ms: number): string {
+  return `--import=data:text/javascript,const now=Date.now;Date.now=()=>now()+${ms}`
+}
+
 /** Runs `body` against a broker process, then stops the broker with `signal`. */
 export async function withBroker<T>(
   root: string,
@@ -68,9 +76,13 @@ export async function withBroker<T>(
   body: (seeds: [string], broker: BrokerProcess) => Promise<T>,
   flags: readonly string[] = [],
   nodeFlags: readonly string[] = [],
+  ports?: Pick<BrokerProcess, 'port' | 'httpPort'>,
 ): Promise<T> {
   const program = { path: resolve(root, 'build/bin/eastguard.js'), words: [] }
-  const broker = await spawnBroker({ dataDir, program, flags: [...FLAGS, ...flags], nodeFlags })
+  const broker = await spawnBroker(
+    { dataDir, program, flags: [...FLAGS, ...flags], nodeFlags },
+    ports,
+  )
   try {
     await broker.ready(60_000)
     return await body([`127.0.0.1:${broker.port}`], broker)

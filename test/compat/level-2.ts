@@ -19,7 +19,7 @@ import {
 } from '../support/kafka/raw-transaction.ts'
 import { pause, within } from '../support/time.ts'
 import { Connections } from '../system/clients/differential/connection.ts'
-import { load, type Sdk, withBroker } from './checkout.ts'
+import { clockShift, load, type Sdk, withBroker } from './checkout.ts'
 import { fileWith, tempDir, unpack } from './fixtures.ts'
 import { forceSnapshots, kafkaAt } from './metadata-snapshots.ts'
 import { POLICY, write } from './records.ts'
@@ -82,7 +82,7 @@ export async function withStoreBroker<T>(
     '--retention-check-ms=1s',
     '--kafka-consumer-session-timeout-ms=600s',
   ]
-  const shift = `--import=data:text/javascript,const now=Date.now;Date.now=()=>now()+${site.shiftMs}`
+  const shift = clockShift(site.shiftMs)
   const run = async (seeds: [string], process: BrokerProcess): Promise<T> => {
     await using client = new sdk.EastGuard({ seeds })
     const sockets = new Connections(`127.0.0.1:${port}`)

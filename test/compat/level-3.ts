@@ -31,7 +31,13 @@ export interface FullBroker {
   readonly httpPort: number
   readonly kafkaPort: number
   /** A client with a token of the broker's OIDC issuer. */
-  loggedInAs(subject: string): Promise<EastGuard>
+  loggedInAs(subject: string, scope?: 'long'): Promise<EastGuard>
+}
+
+interface MoreOptions {
+  readonly flags?: readonly string[]
+  readonly nodeFlags?: readonly string[]
+  readonly ports?: Readonly<Record<'port' | 'httpPort' | 'kafkaPort', number>>
 }
 
 export function storeUrlIn(dir: string): string {
@@ -44,12 +50,13 @@ export async function withFullBroker<T>(
   dir: string,
   signal: 'SIGTERM' | 'SIGKILL',
   body: (broker: FullBroker) => Promise<T>,
+  more: MoreOptions = {},
 ): Promise<T> {
   const sdk = await load<Sdk>(root, 'build/src/index.js')
   for (const name of ['wal-dir', 'store']) mkdirSync(join(dir, name), { recursive: true })
   const passwordFile = join(tempDir(), 'password')
   writeFileSync(passwordFile, PASSWORD)
-  const kafkaPort = await freePort()
+  const kafkaPort = more.ports?.kafkaPort ?? (await freePort())
   const issuer = await Issuer.start(SUBJECTS)
   const flags = [
     `--wal-dir=${join(dir, 'wal-dir')}`,
@@ -62,11 +69,19 @@ export async function withFullBroker<T>(
   const run = async (seeds: [string], { httpPort }: BrokerProcess): Promise<T> => {
     const credentials = { user: 'admin', password: PASSWORD }
     await using client = new sdk.EastGuard({ seeds, credentials })
-    const loggedInAs = async (subject: string): Promise<EastGuard> =>
-      new sdk.EastGuard({ seeds, credentials: { token: await issuer.token(subject) } })
+    const loggedInAs = async (subject: string, scope?: 'long'): Promise<EastGuard> =>
+      new sdk.EastGuard({ seeds, credentials: { token: await issuer.token(subject, scope) } })
     return await body({ seeds, client, passwordFile, httpPort, kafkaPort, loggedInAs })
   }
-  return await withBroker(root, join(dir, 'data'), signal, run, flags).finally(() => issuer.stop())
+  return await withBroker(
+    root,
+    join(dir, 'data'),
+    signal,
+    run,
+    [...flags, ...(more.flags ?? [])],
+    more.nodeFlags,
+    more.ports,
+  ).finally(() => issuer.stop())
 }
 
 /** The leader epoch that Kafka clients see for the topic's first partition. */

@@ -11,6 +11,7 @@ import { FEATURES, writeFeatures } from './features.ts'
 import { FIXTURES, fileWith, pack, tempDir } from './fixtures.ts'
 import { LEVEL_2, writeLevel2 } from './level-2.ts'
 import { LEVEL_3, writeLevel3 } from './level-3.ts'
+import { LEVEL_4, writeLevel4 } from './level-4.ts'
 import { forceSnapshots, kafkaAt } from './metadata-snapshots.ts'
 import { POLICY, STORED, write } from './records.ts'
 import { STRICKEN, writeStricken } from './stricken.ts'
@@ -100,6 +101,7 @@ const target = join(FIXTURES, version)
 mkdirSync(target)
 // Later releases can name the directory of every topic.
 if (version === '0.3.0') writeFileSync(join(target, STRICKEN), pack(await writeStricken(checkout)))
+writeFileSync(join(target, LEVEL_4), pack(await writeLevel4(checkout)))
 writeFileSync(join(target, LEVEL_3), pack(await writeLevel3(checkout)))
 writeFileSync(join(target, LEVEL_2), pack(await writeLevel2(checkout)))
 writeFileSync(join(target, 'data-dir.json.gz'), pack(await writeDataDir(checkout)))

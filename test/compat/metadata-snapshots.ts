@@ -1,6 +1,5 @@
 // Makes a broker write metadata snapshots, by filling its journal with a few large commands.
 
-import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
 import { pathsIn } from './fixtures.ts'
 
@@ -21,9 +20,7 @@ export async function forceSnapshots(kafka: Kafka, dataDir: string): Promise<voi
   await admin.connect()
   const names = Array.from({ length: 16 }, (_, i) => `filler-${i}`)
   const topics = names.map((topic) => ({ topic, numPartitions: 1, configEntries: FILLER }))
-  while (
-    pathsIn(join(dataDir, 'journal')).filter((path) => path.endsWith('.snapshot')).length < SHARDS
-  ) {
+  while (pathsIn(dataDir).filter((path) => path.endsWith('.snapshot')).length < SHARDS) {
     await admin.createTopics({ topics, waitForLeaders: false })
     await admin.deleteTopics({ topics: names })
   }

@@ -10,6 +10,7 @@ import { FEATURES, withSecuredBroker } from './features.ts'
 import { fileWith, pathsIn, releases, tempDir, unpack } from './fixtures.ts'
 import { LEVEL_2, unpackSite, withStoreBroker } from './level-2.ts'
 import { LEVEL_3, withFullBroker } from './level-3.ts'
+import { LEVEL_4, withTwoCores } from './level-4.ts'
 import { typeFacts } from './type-facts.ts'
 
 /** Run in this order against the data fixture. The last two fail. */
@@ -73,6 +74,18 @@ const LEVEL_3_COMMANDS = [
   'verify-backup',
   'list-backups',
   'export-orphans',
+]
+
+/** Run in this order against the fixture with two cores and waiting records. */
+const LEVEL_4_COMMANDS = [
+  'describe-group early',
+  'retry-record early jobs 0 1',
+  'give-up-record late jobs 0 1 --yes',
+  'describe-topic payments',
+  'lock-user oidc:late',
+  'unlock-user oidc:late',
+  'can-i consume --topic jobs',
+  'rolling-restart --dry-run',
 ]
 
 const HTTP_READS = [
@@ -249,6 +262,16 @@ async function level3Facts(root: string, release: string): Promise<string[]> {
   })
 }
 
+async function level4Facts(root: string, release: string): Promise<string[]> {
+  if (!releases(LEVEL_4).includes(release)) return []
+  return await withTwoCores(root, unpack(release, LEVEL_4), 'SIGKILL', async (broker) => {
+    const cli = `eg-cli --json --seeds ${broker.seeds[0]} --user admin --password-file ${broker.passwordFile}`
+    return LEVEL_4_COMMANDS.flatMap((command) =>
+      outputFacts(command, run(root, `${cli} ${command}`)),
+    )
+  })
+}
+
 /** Each version that ApiVersions 0 advertises. */
 async function kafkaFacts(port: number): Promise<string[]> {
   const socket = connect(port, '127.0.0.1')
@@ -313,6 +336,7 @@ export async function surfaceOf(
     ...(await featureFacts(root, release)),
     ...(await level2Facts(root, release)),
     ...(await level3Facts(root, release)),
+    ...(await level4Facts(root, release)),
   ]
   return [...new Set(facts)].sort()
 }
