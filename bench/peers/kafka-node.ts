@@ -20,6 +20,7 @@ export async function prepareKafkaNode(
   id: number,
   ports: readonly Readonly<Record<'client' | 'controller', number>>[],
   overrides: KafkaProperties,
+  formatFlags: readonly string[] = [],
 ): Promise<string[]> {
   const own = ports[id]
   const voters = ports.map(({ controller }, voter) => `${voter}@${HOST}:${controller}`)
@@ -38,7 +39,7 @@ export async function prepareKafkaNode(
   const file = `${dir}/${id}.properties`
   const lines = Object.entries(settings).map(([key, value]) => `${key}=${value}\n`)
   writeFileSync(file, lines.join(''))
-  const format = ['kafka.tools.StorageTool', 'format', '-t', CLUSTER_ID, '-c', file]
+  const format = ['kafka.tools.StorageTool', 'format', '-t', CLUSTER_ID, '-c', file, ...formatFlags]
   await promisify(execFile)('java', ['-XX:TieredStopAtLevel=1', ...CLASSES, ...format], {
     timeout: 240_000,
   })

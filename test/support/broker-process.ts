@@ -3,7 +3,9 @@
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { get } from 'node:http'
+import http from 'node:http'
+import https from 'node:https'
+import { text as textOf } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { PortPool } from '../../src/app/test-cluster/port-pool.ts'
 import { within } from './time.ts'
@@ -30,6 +32,8 @@ export interface BrokerOptions {
   readonly flags?: readonly string[]
   /** Flags of Node itself, such as --cpu-prof. */
   readonly nodeFlags?: readonly string[]
+  /** The authority of its certificate, if its HTTP port has TLS. */
+  readonly ca?: string
   readonly env?: Readonly<Record<string, string>>
 }
 
@@ -73,10 +77,27 @@ export function furtherCores(pid: number | undefined): number[] {
 }
 
 /** Undefined when nobody answers. For polling, at which `fetch` costs several times as much. */
-export function statusOf(host: string, port: number, path: string): Promise<number | undefined> {
-  return new Promise((resolve) => {
-    const request = get({ host, port, path }, (answer) => resolve(answer.resume().statusCode))
-    request.on('error', () => resolve(undefined))
+export function statusOf(
+  host: string,
+  port: number,
+  path: string,
+  ca?: string,
+): Promise<number | undefined> {
+  return get(host, port, path, ca).then(
+    (answer) => answer.resume().statusCode,
+    () => undefined,
+  )
+}
+
+export async function metricsOf(host: string, port: number, ca?: string): Promise<string> {
+  return await textOf(await get(host, port, '/metrics', ca))
+}
+
+function get(host: string, port: number, path: string, ca?: string): Promise<http.IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    const request =
+      ca === undefined ? http.get({ host, port, path }) : https.get({ host, port, path, ca })
+    request.on('response', resolve).on('error', reject)
   })
 }
 
@@ -138,7 +159,7 @@ export async function spawnBroker(
         if (child.exitCode !== null || child.signalCode !== null) {
           throw new Error(`the broker ended with ${child.exitCode ?? child.signalCode}:\n${text}`)
         }
-        return (await statusOf(host, httpPort, '/readyz')) === 200
+        return (await statusOf(host, httpPort, '/readyz', options.ca)) === 200
       },
     )
   }

@@ -16,6 +16,7 @@ import {
   spawnBroker,
   statusOf,
 } from './broker-process.ts'
+import type { Deployment } from './deployment.ts'
 import type { FaultCommand } from './fault-commands.ts'
 import { type FaultyBroker, spawnFaultyBroker } from './faulty-broker.ts'
 import { within } from './time.ts'
@@ -35,6 +36,8 @@ interface Given {
   readonly places?: readonly Place[]
   /** The `rack_label` of each broker, by name. */
   readonly zones?: Readonly<Record<string, string>>
+  /** Default: plain connections, without logins, zones or backups. */
+  readonly deployment?: Deployment
   /** Their disks take faults. */
   readonly faulty?: boolean
   /** Each broker has a Kafka listener. */
@@ -62,28 +65,30 @@ export class LocalBroker {
   process: BrokerProcess | undefined
   private faulty: FaultyBroker | undefined
   private readonly given: Given
+  private readonly index: number
   private paused = false
 
-  static async make(name: string, dir: string, given: Given, place: Place): Promise<LocalBroker> {
+  static async make(index: number, dir: string, given: Given, place: Place): Promise<LocalBroker> {
     const ports = [
       await freePort(),
       await freePort(),
       await freePort(),
       given.kafka === true ? await freePort() : 0,
     ] as const
-    return new LocalBroker(name, join(dir, name), ports, given, place)
+    return new LocalBroker(index, dir, ports, given, place)
   }
 
   private constructor(
-    name: string,
-    dataDir: string,
+    index: number,
+    dir: string,
     [port, clusterPort, httpPort, kafkaPort]: readonly [number, number, number, number],
     given: Given,
     place: Place,
   ) {
     this.place = place
-    this.name = name
-    this.dataDir = dataDir
+    this.index = index
+    this.name = `broker-${index + 1}`
+    this.dataDir = join(dir, this.name)
     this.port = port
     this.clusterPort = clusterPort
     this.httpPort = httpPort
@@ -97,7 +102,9 @@ export class LocalBroker {
   }
 
   get zone(): string {
-    return this.given.zones?.[this.name] ?? ''
+    return (
+      this.given.zones?.[this.name] ?? this.given.deployment?.configOf(this.index).rack_label ?? ''
+    )
   }
 
   get clusterAddress(): string {
@@ -121,7 +128,13 @@ export class LocalBroker {
       ...(this.zone === '' ? [] : [`--rack-label=${this.zone}`]),
       ...(given.kafka === true ? [`--kafka-port=${this.kafkaPort}`] : []),
     ]
-    const options = { dataDir, place, flags: [...own, ...flags], nodeFlags }
+    const options = {
+      dataDir,
+      place,
+      flags: [...own, ...flags],
+      nodeFlags,
+      ...given.deployment?.processOptions(this.index),
+    }
     const ports = { port, httpPort }
     if (given.faulty === true) {
       this.faulty = await spawnFaultyBroker(options, ports)
@@ -153,7 +166,11 @@ export class LocalBroker {
     const { process } = this
     if (process === undefined) throw new Error(`${this.name} does not run`)
     await within(60_000, `${this.name} begins to start`, async () => {
-      if ((await statusOf(this.place.host, this.httpPort, '/healthz')) !== undefined) return true
+      if (
+        (await statusOf(this.place.host, this.httpPort, '/healthz', this.given.deployment?.ca)) !==
+        undefined
+      )
+        return true
       if (process.child.exitCode !== null) throw new Error(`${this.name} ended:\n${process.log()}`)
       return false
     })
@@ -222,6 +239,7 @@ export class LocalCluster {
       while (cluster.brokers.length < brokers) await cluster.join()
       await Promise.all(cluster.brokers.map((broker) => broker.ready()))
       await cluster.whole(FORMED_MS)
+      await given.deployment?.addService(cluster.seeds)
       return cluster
     } catch (error) {
       await cluster.close()
@@ -236,6 +254,11 @@ export class LocalCluster {
 
   get seeds(): readonly string[] {
     return this.brokers.map(({ address }) => address)
+  }
+
+  /** A client with the administrator's rights. */
+  connect(seeds: readonly string[] = this.seeds): EastGuard {
+    return new EastGuard({ ...this.given.deployment?.admin, seeds })
   }
 
   /** The last `chars` of what each has written to its log. */
@@ -255,7 +278,7 @@ export class LocalCluster {
   private async join(): Promise<LocalBroker> {
     const { brokers, given } = this
     const place = given.places?.[this.made] ?? HERE
-    const broker = await LocalBroker.make(`broker-${++this.made}`, this.dir, given, place)
+    const broker = await LocalBroker.make(this.made++, this.dir, given, place)
     brokers.push(broker)
     await broker.start(brokers.slice(0, -1))
     return broker
@@ -273,7 +296,7 @@ export class LocalCluster {
     holds: (info: ClusterInfo) => boolean = (info) => unsettled(info).length === 0,
     at: readonly string[] = this.seeds,
   ): Promise<ClusterInfo> {
-    await using client = new EastGuard({ seeds: at })
+    await using client = this.connect(at)
     let problems = ''
     return await within(
       withinMs,

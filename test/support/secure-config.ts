@@ -9,15 +9,19 @@ export const PASSWORD = 'correct-horse'
 
 interface SecureConfig {
   readonly ca: Issued
-  readonly config: Readonly<Record<string, string>> & { readonly tls_ca_file: string }
+  readonly config: Readonly<Record<string, string>> &
+    Readonly<Record<'tls_ca_file' | 'tls_cert_file' | 'tls_key_file', string>>
   /** Logs in as admin. */
   readonly client: ClientOptions
 }
 
-export async function secureConfig(dir: string): Promise<SecureConfig> {
+export async function secureConfig(
+  dir: string,
+  hosts: readonly string[] = ['127.0.0.1'],
+): Promise<SecureConfig> {
   const ca = await issue({ name: 'test CA' })
   const config = {
-    ...writeCertificate(dir, await issue({ name: 'broker', issuer: ca, hosts: ['127.0.0.1'] })),
+    ...writeCertificate(dir, await issue({ name: 'broker', issuer: ca, hosts })),
     tls_ca_file: join(dir, 'ca.crt'),
     auth: 'required',
     admin_password_file: join(dir, 'admin.password'),

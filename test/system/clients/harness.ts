@@ -11,6 +11,7 @@ import { EMPTY, fromUtf8 } from '../../../src/base/bytes.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { startCluster, type TestCluster, type TestClusterOptions } from '../../../src/testing.ts'
 import { within } from '../../support/time.ts'
+import type { TlsLogin } from './differential/connection.ts'
 import { type CommandLine, java } from './install.ts'
 import { TOOLS } from './kafka-scripts.ts'
 
@@ -41,6 +42,8 @@ export class Harness {
   readonly cleanups: (() => unknown)[] = []
   /** The value of bootstrap.servers. */
   brokers: string = ''
+  /** Set if `brokers` require it. */
+  login: TlsLogin | undefined
   private readonly logs: (() => string)[] = []
   private readonly programs = new Set<Program>()
 

@@ -1,6 +1,6 @@
 // Apache Kafka on loopback, installed from Maven on first use.
 
-import { mkdtempSync } from 'node:fs'
+import { mkdtempSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { install } from '../../../bench/peers/install.ts'
@@ -8,6 +8,8 @@ import { type KafkaProperties, prepareKafkaNode } from '../../../bench/peers/kaf
 import { HOST } from '../../../bench/peers/servers.ts'
 import { requestFrame } from '../../../src/sim/workloads/kafka-client.ts'
 import { API_VERSIONS } from '../../../src/wire/kafka/messages/api-versions.ts'
+import { brokerKeystore } from '../../support/deployment.ts'
+import { PASSWORD } from '../../support/secure-config.ts'
 import type { Harness, Program } from './harness.ts'
 import { CHEAP_JVM } from './install.ts'
 
@@ -42,6 +44,8 @@ export async function startKafkaServer(
 
 interface KafkaNode {
   readonly address: string
+  /** Has TLS, and takes the SCRAM logins of support/deployment.ts. */
+  readonly secureAddress: string
   stop(): Promise<void>
   kill(): Promise<void>
   restart(): Promise<void>
@@ -52,6 +56,7 @@ export async function startKafkaCluster(
   harness: Harness,
   size: number,
   overrides: KafkaProperties,
+  users: readonly string[] = [],
 ): Promise<KafkaNode[]> {
   install('kafka')
   const dir = mkdtempSync(join(harness.dir, 'kafka-'))
@@ -59,15 +64,36 @@ export async function startKafkaCluster(
   while (ports.length < size)
     ports.push({ client: await harness.ports.take(), controller: await harness.ports.take() })
   const voters = ports.map(({ controller }, index) => `${index + 1}@${HOST}:${controller}`)
+  const keystore = join(dir, 'keystore.pem')
+  writeFileSync(keystore, brokerKeystore())
+  const scram = users.flatMap((user) => [
+    '--add-scram',
+    `SCRAM-SHA-256=[name=${user},password=${PASSWORD}]`,
+  ])
   return Promise.all(
-    ports.map(async ({ client }, index) => {
+    ports.map(async ({ client, controller }, index) => {
+      const secureAddress = `${HOST}:${await harness.ports.take()}`
       const name = `Apache Kafka ${index + 1}`
-      const args = await prepareKafkaNode(dir, index, ports, {
-        'node.id': index + 1,
-        'controller.quorum.voters': voters.join(),
-        'log.cleaner.dedupe.buffer.size': 2 ** 23,
-        ...overrides,
-      })
+      const args = await prepareKafkaNode(
+        dir,
+        index,
+        ports,
+        {
+          'node.id': index + 1,
+          'controller.quorum.voters': voters.join(),
+          'log.cleaner.dedupe.buffer.size': 2 ** 23,
+          listeners: `PLAINTEXT://${HOST}:${client},SASL_SSL://${secureAddress},CONTROLLER://${HOST}:${controller}`,
+          'listener.security.protocol.map':
+            'PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT',
+          'ssl.keystore.type': 'PEM',
+          'ssl.keystore.location': keystore,
+          'sasl.enabled.mechanisms': 'SCRAM-SHA-256',
+          'listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config':
+            'org.apache.kafka.common.security.scram.ScramLoginModule required;',
+          ...overrides,
+        },
+        scram,
+      )
       let program: Program
       const restart = (): Promise<void> => {
         program = harness.start(name, ['java', ...CHEAP_JVM, ...args])
@@ -76,6 +102,7 @@ export async function startKafkaCluster(
       await restart()
       return {
         address: `${HOST}:${client}`,
+        secureAddress,
         stop: () => harness.stop(program, 'SIGTERM'),
         kill: () => harness.stop(program, 'SIGKILL'),
         restart,

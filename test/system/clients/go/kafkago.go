@@ -24,6 +24,7 @@ func consumeWithKafkaGo(brokers []string, topic, group string) {
 
 // Its rows. See ../matrix/programs/protocol.ts.
 func kafkaGoMatrix(mode, brokers, topic, name string) {
+	kafkaGoLogin()
 	seeds := strings.Split(brokers, ",")
 	if mode == "group" {
 		kafkaGoRead(seeds, topic, name)

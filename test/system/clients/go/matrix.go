@@ -17,6 +17,8 @@ func matrix(mode, brokers, topic, name string) {
 	open := func(options ...kgo.Opt) *kgo.Client {
 		client, err := kgo.NewClient(append(options,
 			kgo.SeedBrokers(strings.Split(brokers, ",")...),
+			kgo.DialTLSConfig(tlsConfig()),
+			franzLogin(),
 			kgo.DefaultProduceTopic(topic),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()),
 			kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelWarn, nil)),

@@ -15,6 +15,7 @@ func saramaMatrix(mode, brokers, topic, name string) {
 	sarama.Logger = log.New(os.Stderr, "", log.Lmicroseconds)
 	seeds := strings.Split(brokers, ",")
 	config := sarama.NewConfig()
+	saramaLogin(config)
 	config.Producer.Partitioner = sarama.NewManualPartitioner
 	config.Producer.Return.Successes = true
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest

@@ -20,6 +20,13 @@ public class Matrix implements ConsumerRebalanceListener {
     public static void main(String[] args) {
         String mode = args[0], topic = args[2], name = args[3];
         var config = new HashMap<String, Object>(Map.of("bootstrap.servers", args[1]));
+        config.put("security.protocol", "SASL_SSL");
+        config.put("ssl.truststore.type", "PEM");
+        config.put("ssl.truststore.location", System.getenv("EASTGUARD_CLIENT_TLS_CA_FILE"));
+        config.put("sasl.mechanism", "SCRAM-SHA-256");
+        config.put("sasl.jaas.config",
+                "org.apache.kafka.common.security.scram.ScramLoginModule required username='%s' password='%s';"
+                        .formatted(System.getenv("EASTGUARD_USER"), System.getenv("EASTGUARD_PASSWORD")));
         switch (mode) {
             case "plain", "idempotent" -> {
                 config.put("enable.idempotence", mode.equals("idempotent"));

@@ -1,4 +1,5 @@
-// The clusters that the matrix runs on: five EastGuard brokers, or three of Apache Kafka.
+// The clusters that the matrix runs on: five EastGuard brokers, or three of Apache Kafka. On both, the
+// programs use TLS and SCRAM.
 
 import assert from 'node:assert/strict'
 import type { Admin } from '../../../../src/index.ts'
@@ -6,6 +7,7 @@ import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics
 import { DELETE_TOPICS } from '../../../../src/wire/kafka/messages/delete-topics.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import type { ApiSchema, Decoded, Encodable } from '../../../../src/wire/kafka/schema.ts'
+import { ADMIN, addService, Deployment, type Needs } from '../../../support/deployment.ts'
 import { Connections } from '../differential/connection.ts'
 import { parseRow } from '../drivers.ts'
 import { type Harness, type Row, readAll } from '../harness.ts'
@@ -15,7 +17,11 @@ import { PARTITIONS } from './programs/protocol.ts'
 
 const REPLICAS = 3
 
+export type Users = Readonly<Record<string, Needs>>
+
 export interface Cluster {
+  /** The programs' value of bootstrap.servers. */
+  readonly bootstrap: string
   readonly brokers: readonly Record<'stop' | 'kill' | 'restart', () => Promise<void>>[]
   /** Only EastGuard has it. */
   readonly admin?: Admin
@@ -27,18 +33,24 @@ export interface Cluster {
   read(topic: string): Promise<Row[]>
 }
 
-export async function startEastGuard(harness: Harness): Promise<Cluster> {
+export async function startEastGuard(harness: Harness, users: Users): Promise<Cluster> {
+  const deployment = new Deployment()
   const { cluster, native } = await harness.startCluster({
     brokers: 5,
-    config: {
+    client: ADMIN,
+    config: (index) => ({
+      ...deployment.configOf(index),
       // The default outside tests.
       drain_timeout_ms: 10_000,
       // Otherwise a client could create a deleted topic before the test does.
       kafka_auto_create_topics: false,
       kafka_initial_rebalance_delay_ms: 0,
-    },
+    }),
   })
+  harness.login = ADMIN
+  for (const [user, needs] of Object.entries(users)) await addService(cluster.seeds, user, needs)
   return {
+    bootstrap: harness.brokers,
     brokers: cluster.brokers,
     logs: () => cluster.brokers.map((broker) => [broker.name, broker.log()]),
     admin: native.admin(),
@@ -47,15 +59,21 @@ export async function startEastGuard(harness: Harness): Promise<Cluster> {
   }
 }
 
-export async function startKafka(harness: Harness): Promise<Cluster> {
-  const brokers = await startKafkaCluster(harness, REPLICAS, {
-    'auto.create.topics.enable': false,
-    'min.insync.replicas': 2,
-    'offsets.topic.num.partitions': 6,
-    'transaction.state.log.num.partitions': 6,
-  })
+export async function startKafka(harness: Harness, users: Users): Promise<Cluster> {
+  const brokers = await startKafkaCluster(
+    harness,
+    REPLICAS,
+    {
+      'auto.create.topics.enable': false,
+      'min.insync.replicas': 2,
+      'offsets.topic.num.partitions': 6,
+      'transaction.state.log.num.partitions': 6,
+    },
+    Object.keys(users),
+  )
   harness.brokers = brokers.map(({ address }) => address).join(',')
   return {
+    bootstrap: brokers.map(({ secureAddress }) => secureAddress).join(),
     brokers,
     healthy: () =>
       harness.until('all replicas are in sync', async () =>
@@ -76,7 +94,7 @@ async function call<A extends ApiSchema>(
   body: Encodable<A['request']>,
 ): Promise<Decoded<A['response']>> {
   for (const address of harness.brokers.split(',')) {
-    const connections = new Connections(address)
+    const connections = new Connections(address, harness.login)
     const response = await connections.call(api, version, body).finally(() => connections.close())
     if (response !== undefined) return response
   }

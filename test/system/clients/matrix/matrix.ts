@@ -9,7 +9,7 @@ import { startEastGuard, startKafka } from './clusters.ts'
 import { FAULTS, PLANNED, RECREATION } from './events.ts'
 import type { Finding } from './history.ts'
 import { type Fault, RECIPES, ROWS, type Row } from './table.ts'
-import { Workload } from './workload.ts'
+import { usersOf, Workload } from './workload.ts'
 
 const CLUSTERS = { eastguard: startEastGuard, kafka: startKafka }
 /** With more, the brokers are starved of CPU, and the clients' time-outs of 5 s pass. */
@@ -108,7 +108,7 @@ async function run(
   for (const { client } of rows) client.command()
   const results = new Map<Row, readonly Finding[]>()
   await Harness.run(async (harness) => {
-    const workload = new Workload(harness, await CLUSTERS[cluster](harness), rows)
+    const workload = new Workload(harness, await CLUSTERS[cluster](harness, usersOf(rows)), rows)
     try {
       await workload.step('the start', () => workload.start())
       for (const event of events) await EVENTS[event](workload)

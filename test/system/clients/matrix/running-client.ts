@@ -1,8 +1,10 @@
 // One program of the matrix, and the history that it prints.
 
 import { createInterface } from 'node:readline'
+import { loginAs } from '../../../support/deployment.ts'
 import type { Harness, Program } from '../harness.ts'
 import type { CommandLine } from '../install.ts'
+import type { Cluster } from './clusters.ts'
 import {
   type Answer,
   checkConsumer,
@@ -40,10 +42,26 @@ export class RunningClient {
   private readonly answers: Answer[] = []
   private readonly read: Stored[] = []
 
-  constructor(harness: Harness, name: string, command: CommandLine, mode: Mode, topic: string) {
+  constructor(
+    harness: Harness,
+    cluster: Cluster,
+    name: string,
+    command: CommandLine,
+    mode: Mode,
+    topic: string,
+  ) {
     this.role = MODES[mode]
     this.topic = topic
-    this.program = harness.start(name, [...command, mode, harness.brokers, topic, name])
+    const login = Object.entries(loginAs(name).env).map((variable) => variable.join('='))
+    this.program = harness.start(name, [
+      'env',
+      ...login,
+      ...command,
+      mode,
+      cluster.bootstrap,
+      topic,
+      name,
+    ])
     this.program.mayExit = true
     const { child } = this.program
     createInterface(child.stdout).on('line', (line) => this.parse(line))

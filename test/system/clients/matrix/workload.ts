@@ -1,9 +1,10 @@
 // The rows' clients on one cluster. Each producer has its own topic, and the consumers share one.
 
 import assert from 'node:assert/strict'
+import type { Needs } from '../../../support/deployment.ts'
 import { pause } from '../../../support/time.ts'
 import type { Harness } from '../harness.ts'
-import { type Cluster, createTopics, partitionsOf } from './clusters.ts'
+import { type Cluster, createTopics, partitionsOf, type Users } from './clusters.ts'
 import type { Stored } from './history.ts'
 import { FILLER, PARTITIONS } from './programs/protocol.ts'
 import { RunningClient } from './running-client.ts'
@@ -17,6 +18,19 @@ const STALL_MS = 75_000
 
 function topicOf({ name, mode }: Row): string {
   return MODES[mode] === 'consumer' ? FEED : name
+}
+
+/** Each program has a user of its own name, with grants only on its topic and its group or id. */
+export function usersOf(rows: readonly Row[]): Users {
+  const needsOf = (row: Row): Needs => ({
+    topics: [topicOf(row)],
+    groups: MODES[row.mode] === 'consumer' ? [row.name] : [],
+    transactionalIds: MODES[row.mode] === 'transactions' ? [row.name] : [],
+  })
+  return {
+    feeder: { topics: [FEED] },
+    ...Object.fromEntries(rows.map((row) => [row.name, needsOf(row)])),
+  }
 }
 
 export class Workload {
@@ -40,6 +54,7 @@ export class Workload {
     this.topics = [...new Set([FEED, ...rows.map(topicOf)])]
     this.feeder = new RunningClient(
       harness,
+      this.cluster,
       'feeder',
       [process.execPath, program('feeder')],
       'plain',
@@ -58,6 +73,7 @@ export class Workload {
       for (const row of rows.filter(({ client }) => client === library)) {
         const client = new RunningClient(
           harness,
+          this.cluster,
           row.name,
           library.command(),
           row.mode,

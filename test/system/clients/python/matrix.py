@@ -6,6 +6,7 @@ import threading
 import time
 
 from confluent_kafka import Consumer, KafkaException, Producer
+from login import librdkafka_login
 
 PARTITIONS = range(8)
 
@@ -108,7 +109,7 @@ def consume(consumer, topic):
 
 
 def matrix(mode, brokers, topic, name):
-    config = {"bootstrap.servers": brokers}
+    config = {"bootstrap.servers": brokers, **librdkafka_login()}
     if mode in ("plain", "idempotent"):
         produce(Producer({**config, "enable.idempotence": mode == "idempotent"}), topic)
     elif mode in ("transactional", "unflushed-abort"):

@@ -7,6 +7,7 @@ from functools import partial
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener
 from aiokafka.errors import KafkaError
+from login import python_login
 
 PARTITIONS = range(8)
 
@@ -75,7 +76,7 @@ async def consume(consumer, topic):
 
 async def main(mode, brokers, topic, name):
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(name)s %(message)s")
-    config = {"bootstrap_servers": brokers}
+    config = {"bootstrap_servers": brokers, **python_login()}
     if mode == "group":
         run, client = consume, AIOKafkaConsumer(**config, group_id=name, auto_offset_reset="earliest")
     elif mode == "transactional":

@@ -5,6 +5,7 @@ import sys
 
 from kafka import ConsumerRebalanceListener, KafkaConsumer, KafkaProducer
 from kafka.errors import KafkaError
+from login import python_login
 
 PARTITIONS = range(8)
 
@@ -68,7 +69,7 @@ def consume(consumer, topic):
 
 def main(mode, brokers, topic, name):
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(name)s %(message)s")
-    config = {"bootstrap_servers": brokers.split(",")}
+    config = {"bootstrap_servers": brokers.split(","), **python_login()}
     if mode == "plain":
         produce(KafkaProducer(**config, enable_idempotence=False), topic)
     elif mode == "idempotent":

@@ -1,6 +1,7 @@
 // The promise API of @confluentinc/kafka-javascript, which imitates kafkajs. See protocol.ts.
 
 import type { Consumer, Producer } from 'kafkajs'
+import { inheritedLogin } from '../../../../support/logins.ts'
 import { loadClient, produce, programArguments, transact } from './protocol.ts'
 
 type Kafka = new (
@@ -16,7 +17,10 @@ const client = (await loadClient('@confluentinc/kafka-javascript')) as {
   default: { KafkaJS: { Kafka: Kafka } }
 }
 const { mode, brokers, topic, name } = programArguments()
-const kafka = new client.default.KafkaJS.Kafka({ 'bootstrap.servers': brokers.join(',') })
+const kafka = new client.default.KafkaJS.Kafka({
+  ...inheritedLogin().librdkafka,
+  'bootstrap.servers': brokers.join(','),
+})
 
 if (mode === 'group' || mode === 'consumer-protocol') {
   const consumer = kafka.consumer({

@@ -2,11 +2,16 @@
 // not a row of the table. See protocol.ts.
 
 import { Kafka, logLevel } from 'kafkajs'
+import { inheritedLogin } from '../../../../support/logins.ts'
 import { pause } from '../../../../support/time.ts'
 import { type Message, produce, programArguments } from './protocol.ts'
 
 const { brokers, topic } = programArguments()
-const producer = new Kafka({ brokers, logLevel: logLevel.NOTHING }).producer()
+const producer = new Kafka({
+  ...inheritedLogin().kafkajs,
+  brokers,
+  logLevel: logLevel.NOTHING,
+}).producer()
 
 async function store(message: Message): Promise<unknown> {
   for (; ; await pause(200)) {

@@ -1,11 +1,13 @@
 // See protocol.ts.
 
 import { Kafka, type Producer } from 'kafkajs'
+import { inheritedLogin } from '../../../../support/logins.ts'
 import { retry, sendByPartition } from '../recipes/kafkajs.ts'
 import { produce, programArguments, transact } from './protocol.ts'
 
 const { mode, brokers, topic, name } = programArguments()
 const kafka = new Kafka({
+  ...inheritedLogin().kafkajs,
   brokers,
   ...(mode.startsWith('safe') && { retry }),
   logCreator:

@@ -5,6 +5,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { crc32 } from 'node:zlib'
+import { inheritedLogin } from '../../../../support/logins.ts'
 import {
   FILLER,
   type Message,
@@ -21,7 +22,7 @@ let running: ChildProcessWithoutNullStreams | undefined
 process.on('exit', () => running?.kill('SIGKILL')).on('SIGTERM', () => process.exit())
 
 function kcat(...args: string[]): ChildProcessWithoutNullStreams {
-  running = spawn('kcat', ['-b', brokers.join(','), ...args])
+  running = spawn('kcat', ['-b', brokers.join(','), ...inheritedLogin().kcat, ...args])
   return running
 }
 

@@ -3,13 +3,14 @@
 import cluster from 'node:cluster'
 import { once } from 'node:events'
 import type * as Platformatic from '@platformatic/kafka'
+import { inheritedLogin } from '../../../../support/logins.ts'
 import { consumeForever } from '../recipes/platformatic-consumer.ts'
 import { sendToOnePartition } from '../recipes/platformatic-producer.ts'
 import { loadClient, type Message, produce, programArguments, transact } from './protocol.ts'
 
 const { Consumer, Producer } = (await loadClient('@platformatic/kafka')) as typeof Platformatic
 const { mode, brokers, topic, name } = programArguments()
-const common = { clientId: name, bootstrapBrokers: brokers }
+const common = { ...inheritedLogin().platformatic, clientId: name, bootstrapBrokers: brokers }
 
 function request(messages: readonly Message[]) {
   return {

@@ -2,6 +2,7 @@
 //
 //   MODE BROKERS TOPIC NAME
 //
+// It logs in over TLS with SCRAM-SHA-256, as the variables of support/logins.ts say.
 // NAME is its group id or transactional id. For each input line "ROUND commit|abort", a producer
 // sends the value ROUND to each partition; a transactional one does so in one transaction. It prints
 //
