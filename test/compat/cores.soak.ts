@@ -2,7 +2,7 @@
 // restart, a change of `cores` and a replacement, under SDK and Kafka load with TLS and logins.
 
 import assert from 'node:assert/strict'
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { Kafka, logLevel } from 'kafkajs'
@@ -11,13 +11,20 @@ import { unsettled } from '../../src/cli/commands/settled.ts'
 import { EastGuard } from '../../src/index.ts'
 import { type BrokerProcess, furtherCores } from '../support/broker-process.ts'
 import { type CoresServer, coresServer } from '../support/cores-server.ts'
-import { PASSWORD, secureConfig } from '../support/secure-config.ts'
+import { ADMIN, Deployment, loginAs, SERVICE } from '../support/deployment.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { pause, within } from '../support/time.ts'
 import { retry } from '../system/clients/matrix/recipes/kafkajs.ts'
 import { buildCommit, ROLLING_RELEASES } from './checkout.ts'
 import { ExactlyOnceWriter, isCoordinatorLost, isNotCoordinator } from './exactly-once-writer.ts'
-import { COMPACTED, LIMIT_BYTES, LIMITED, Load } from './upgrade-load.ts'
+import {
+  COMPACTED,
+  LIMIT_BYTES,
+  LIMITED,
+  LOAD_NEEDS,
+  Load,
+  TRANSACTIONAL_IDS,
+} from './upgrade-load.ts'
 
 const RELEASE = ROLLING_RELEASES[2]
 const SETTLE_MS = 180_000
@@ -33,16 +40,16 @@ interface Server extends CoresServer {
 /** Three servers, and the procedures of docs/operate/maintain.md and docs/reference/cores.md. */
 async function threeServers(t: TestContext, closeClients: () => Promise<unknown>) {
   const dir = tempDir('cores')
-  const secure = await secureConfig(dir)
-  writeFileSync(join(dir, 'cluster.key'), 'a key of more than sixteen characters')
-  mkdirSync(join(dir, 'store'))
+  const deployment = new Deployment({
+    ...LOAD_NEEDS,
+    managedTopics: ['transfers'],
+    transactionalIds: TRANSACTIONAL_IDS,
+  })
   const servers: Server[] = []
   for (const name of ['a', 'b', 'c'])
     servers.push({ name, ...(await coresServer(join(dir, name))) })
   const config = {
-    ...secure.config,
-    cluster_key_file: join(dir, 'cluster.key'),
-    object_store_url: `file://${join(dir, 'store')}`,
+    ...deployment.config,
     join_seed_nodes: servers.map(({ clusterPort }) => `127.0.0.1:${clusterPort}`).join(),
     http_tls: 'off',
     retention_check_ms: '1s',
@@ -50,10 +57,15 @@ async function threeServers(t: TestContext, closeClients: () => Promise<unknown>
   }
   const flags = Object.entries(config).map(([key, value]) => `${flagOf(key)}=${value}`)
   const seeds = servers.map(({ port }) => `127.0.0.1:${port}`)
-  const client = new EastGuard({ ...secure.client, seeds })
+  const client = new EastGuard({ ...ADMIN, seeds })
+  const service = new EastGuard({ ...SERVICE, seeds })
   const admin = client.admin()
   const start = async (server: Server, cores: number, program?: string): Promise<void> => {
-    server.process = await server.start(cores, [...flags, `--display-name=${server.name}`], program)
+    server.process = await server.start(
+      cores,
+      [...flags, `--display-name=${server.name}`, `--rack-label=zone-${server.name}`],
+      program,
+    )
     await server.process.ready(SETTLE_MS)
   }
   const end = async ({ process }: Server, signal: NodeJS.Signals): Promise<void> => {
@@ -85,7 +97,7 @@ async function threeServers(t: TestContext, closeClients: () => Promise<unknown>
   }
   t.after(async () => {
     await closeClients()
-    await client.close()
+    await Promise.all([client.close(), service.close()])
     for (const { name, process } of servers) {
       // Only a failure leaves servers running.
       if (process?.child.exitCode !== 0)
@@ -95,12 +107,12 @@ async function threeServers(t: TestContext, closeClients: () => Promise<unknown>
   })
   const kafka = new Kafka({
     brokers: servers.map(({ kafkaPort }) => `127.0.0.1:${kafkaPort}`),
-    ssl: { ca: secure.ca.cert },
-    sasl: { mechanism: 'scram-sha-256', username: 'admin', password: PASSWORD },
+    ...loginAs('service').kafkajs,
     logLevel: logLevel.NOTHING,
     retry,
   })
-  return { servers, client, admin, kafka, start, end, settle, idOf }
+  const addService = () => deployment.addService(seeds)
+  return { servers, client, service, addService, admin, kafka, start, end, settle, idOf }
 }
 
 async function valuesOf(client: EastGuard, topic: string): Promise<string[]> {
@@ -150,9 +162,10 @@ test('three servers of two cores lose nothing in an upgrade, a kill, restarts, a
   const previous = join(buildCommit(RELEASE.commit), 'build/bin/eastguard.js')
   const load = new Load()
   const writers = [new ExactlyOnceWriter('idempotent'), new ExactlyOnceWriter('transactional')]
-  const { servers, client, admin, kafka, start, end, settle, idOf } = await threeServers(t, () =>
-    Promise.allSettled([load.close(), ...writers.map((each) => each.stop())]),
-  )
+  const { servers, client, service, addService, admin, kafka, start, end, settle, idOf } =
+    await threeServers(t, () =>
+      Promise.allSettled([load.close(), ...writers.map((each) => each.stop())]),
+    )
   const [a, b, c] = servers as [Server, Server, Server]
   /** Holds until the step is done. kafkajs does not retry the end of a transaction. */
   const expectFault = (fault: keyof typeof END_ERRORS): void => {
@@ -177,11 +190,7 @@ test('three servers of two cores lose nothing in an upgrade, a kill, restarts, a
 
   await Promise.all(servers.map((server) => start(server, 1, previous)))
   await settle(3)
-  await client
-    .access()
-    .grant('admin', [
-      { operation: 'produce', resource: 'transactional-id', name: '', prefix: true },
-    ])
+  await addService()
   const shape = { partitions: 4, replicationFactor: 3, segmentBytes: 256 * 1024 }
   await admin.createTopic(LIMITED, { policy: { ...shape, retentionBytes: LIMIT_BYTES } })
   await admin.createTopic(COMPACTED, {
@@ -190,9 +199,9 @@ test('three servers of two cores lose nothing in an upgrade, a kill, restarts, a
   await load.joinKafka(kafka)
   expectFault('none')
   for (const writer of writers) await writer.start(kafka, client)
-  load.joinNative(client)
-  load.produce('sdk', client)
-  const verifyTransfers = transact(client)
+  load.joinNative(service)
+  load.produce('sdk', service)
+  const verifyTransfers = transact(service)
   await done(`${RELEASE.version} runs`, 3)
 
   // Below level 4, a server keeps to one core and can still be rolled back.

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { freePort } from '../support/broker-process.ts'
+import { ADMIN, Deployment } from '../support/deployment.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { within } from '../support/time.ts'
 import { buildCommit, load, ROLLING_RELEASES, type Sdk } from './checkout.ts'
@@ -18,10 +19,17 @@ for (const { version, commit } of ROLLING_RELEASES.filter(({ level }) => level <
     const old = await load<Sdk>(release, 'build/src/index.js')
     const flags = [SMALL_WAL, '--metadata-shards=4']
     const places = HOSTS.map((host) => ({ host, enter: [] }))
-    const cluster = await LocalCluster.form({ brokers: 3, flags, places, program: previous })
+    const deployment = new Deployment({ topics: ['t'] })
+    const cluster = await LocalCluster.form({
+      deployment,
+      brokers: 3,
+      flags,
+      places,
+      program: previous,
+    })
     const [a, b] = cluster.brokers as [LocalBroker, LocalBroker]
     const port = await freePort()
-    const client = new old.EastGuard({ seeds: [`${a.place.host}:${port}`] })
+    const client = new old.EastGuard({ ...ADMIN, seeds: [`${a.place.host}:${port}`] })
     t.after(() => Promise.all([client.close(), cluster.close()]))
     const restart = async (broker: LocalBroker, program: string | undefined): Promise<void> => {
       assert.equal(await broker.end('SIGTERM'), 0)

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { EastGuard } from '../../src/index.ts'
+import { Deployment, SERVICE } from '../support/deployment.ts'
 import { LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { within } from '../support/time.ts'
 import { buildCommit, load, ROLLING_RELEASES, type Sdk } from './checkout.ts'
@@ -14,19 +15,21 @@ const RECORD = { topic: 't', key: 'k', value: 'once', deduplicationId: 'order-1'
 test('ids are refused until all brokers are upgraded, and the released SDK then reads one record', async (t) => {
   const { commit } = ROLLING_RELEASES.find(({ level }) => level === 3) ?? assert.fail()
   const checkout = buildCommit(commit)
+  const deployment = new Deployment({ topics: ['t'], managedTopics: ['t', 'new'] })
   const cluster = await LocalCluster.form({
+    deployment,
     brokers: 3,
     flags: [SMALL_WAL, '--metadata-shards=8'],
     program: join(checkout, 'build/bin/eastguard.js'),
   })
   t.after(() => cluster.close())
-  await using lasting = new EastGuard({ seeds: cluster.seeds })
+  await using lasting = new EastGuard({ ...SERVICE, seeds: cluster.seeds })
   await lasting.admin().createTopic('t', { policy: { partitions: 1 } })
   const producer = lasting.producer()
   for (const next of cluster.brokers) {
     await assert.rejects(producer.send(RECORD), { code: 'DEDUPLICATION_DISABLED' })
     for (const { address } of cluster.brokers) {
-      await using client = new EastGuard({ seeds: [address] })
+      await using client = new EastGuard({ ...SERVICE, seeds: [address] })
       const refusal = { code: /^(UNSUPPORTED_VERSION|INVALID_POLICY)$/ }
       await assert.rejects(client.admin().alterTopic('t', WINDOW), refusal)
       await assert.rejects(client.admin().createTopic('new', { policy: WINDOW }), refusal)
@@ -42,7 +45,7 @@ test('ids are refused until all brokers are upgraded, and the released SDK then 
     assert.equal((await each.send(RECORD)).offset, 0)
 
   const released = await load<Sdk>(checkout, 'build/src/index.js')
-  await using reader = new released.EastGuard({ seeds: cluster.seeds })
+  await using reader = new released.EastGuard({ ...SERVICE, seeds: cluster.seeds })
   const values: string[] = []
   for await (const { value } of reader.consumer({ topic: 't', stopAtEnd: true }))
     values.push(String(value))

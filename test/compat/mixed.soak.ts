@@ -9,6 +9,7 @@ import { EastGuard } from '../../src/index.ts'
 import { OFFSETS_TOPIC } from '../../src/model/topic/system-topics.ts'
 import { Rig } from '../support/cli/rig.ts'
 import { openTransaction } from '../support/client/open-transactions.ts'
+import { ADMIN, Deployment, SERVICE } from '../support/deployment.ts'
 import { numbers, readText } from '../support/groups/records.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { pause, within } from '../support/time.ts'
@@ -62,7 +63,7 @@ async function countUntilIdle(
 
 async function resumeProduce(client: Client, seeds: readonly string[]): Promise<void> {
   const rig = new Rig()
-  rig.connect = () => new EastGuard({ seeds })
+  rig.connect = () => new EastGuard({ ...SERVICE, seeds })
   const good = (value: string): object => ({ key: value, value })
   for (const bad of [{ key: 'c', value: 'c'.repeat(1_100_000) }, { value: 'c' }]) {
     const topic = await newTopic(client, { partitions: 3, cleanupPolicy: 'compact' })
@@ -136,11 +137,12 @@ for (const { version, commit, level } of ROLLING_RELEASES.filter((each) => each.
     const previous = join(release, 'build/bin/eastguard.js')
     const old = await load<Sdk>(release, 'build/src/index.js')
     const flags = [...FLAGS]
-    const cluster = await LocalCluster.form({ brokers: 3, flags, program: previous })
+    const deployment = new Deployment({ topics: ['t*'], groups: ['g*'] })
+    const cluster = await LocalCluster.form({ deployment, brokers: 3, flags, program: previous })
     const [a, b, c] = cluster.brokers as [LocalBroker, LocalBroker, LocalBroker]
-    const client = new EastGuard({ seeds: cluster.seeds })
-    const oldClient = new old.EastGuard({ seeds: cluster.seeds })
-    const viaA = new EastGuard({ seeds: [a.address] })
+    const client = new EastGuard({ ...ADMIN, seeds: cluster.seeds })
+    const oldClient = new old.EastGuard({ ...SERVICE, seeds: cluster.seeds })
+    const viaA = new EastGuard({ ...ADMIN, seeds: [a.address] })
     t.after(async () => {
       await Promise.allSettled([client.close(), oldClient.close(), viaA.close()])
       await cluster.close()

@@ -1,5 +1,5 @@
 // Runs the one-command procedures with the real eg-cli on four servers, under SDK and Kafka load
-// with TLS and logins: an upgrade from 0.3.0, a key rotation, a decommission and a power cut.
+// with TLS and logins: an upgrade from 0.4.0, a key rotation, a decommission and a power cut.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -22,14 +22,14 @@ import { EastGuard } from '../../src/index.ts'
 import type { BrokerProcess } from '../support/broker-process.ts'
 import { assertEnded, type Ran } from '../support/cli/simulated.ts'
 import { type CoresServer, coresServer } from '../support/cores-server.ts'
+import { ADMIN, Deployment, loginAs, SERVICE } from '../support/deployment.ts'
 import { binPath } from '../support/programs.ts'
-import { PASSWORD, secureConfig } from '../support/secure-config.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { pause, within } from '../support/time.ts'
 import { retry } from '../system/clients/matrix/recipes/kafkajs.ts'
-import { buildCommit, ROLLING_RELEASES } from './checkout.ts'
+import { buildCommit, PREVIOUS_RELEASE } from './checkout.ts'
 import { ExactlyOnceWriter } from './exactly-once-writer.ts'
-import { COMPACTED, LIMIT_BYTES, LIMITED, Load } from './upgrade-load.ts'
+import { COMPACTED, LIMIT_BYTES, LIMITED, LOAD_NEEDS, Load } from './upgrade-load.ts'
 
 const WAIT_MS = 180_000
 const OLD_KEY = 'the old key of this cluster'
@@ -55,17 +55,17 @@ function swapKeys(dir: string, ...keys: string[]): void {
 
 async function fourServers(t: TestContext, closeClients: () => Promise<unknown>) {
   const dir = tempDir('procedures')
-  const secure = await secureConfig(dir)
+  const deployment = new Deployment(LOAD_NEEDS)
   const secret = join(dir, 'secret')
   mkdirSync(secret)
   swapKeys(secret, OLD_KEY)
   symlinkSync('..data/key', join(secret, 'key'))
-  const program = join(buildCommit(ROLLING_RELEASES[2].commit), 'build/bin/eastguard.js')
+  const program = join(buildCommit(PREVIOUS_RELEASE.commit), 'build/bin/eastguard.js')
   const servers: Server[] = []
   for (const [i, name] of ['a', 'b "$(exit 1)"; *', 'c', 'd'].entries())
     servers.push({ name, cores: 1, program, ...(await coresServer(join(dir, `server-${i}`))) })
   const flags = Object.entries({
-    ...secure.config,
+    ...deployment.config,
     cluster_key_file: join(secret, 'key'),
     join_seed_nodes: servers.map(({ clusterPort }) => `127.0.0.1:${clusterPort}`).join(),
     http_tls: 'off',
@@ -99,13 +99,12 @@ async function fourServers(t: TestContext, closeClients: () => Promise<unknown>)
     words: string[],
     interrupts?: (err: string) => boolean,
   ): Promise<Ran> => {
-    const login = ['--user', 'admin', '--tls-ca-file', secure.config.tls_ca_file]
     const env = {
       PATH: process.env['PATH'],
       EASTGUARD_SEEDS: `127.0.0.1:${seed.port}`,
-      EASTGUARD_PASSWORD: PASSWORD,
+      ...loginAs('admin').env,
     }
-    const child = spawn(process.execPath, [binPath('eg-cli'), ...login, ...words], {
+    const child = spawn(process.execPath, [binPath('eg-cli'), ...words], {
       cwd: dir,
       env,
     })
@@ -121,25 +120,24 @@ async function fourServers(t: TestContext, closeClients: () => Promise<unknown>)
     console.log(`$ eg-cli ${words.join(' ')}\n${ran.err}${ran.out}`)
     return { code: child.exitCode ?? -1, ...ran }
   }
-  const client = new EastGuard({
-    ...secure.client,
-    seeds: servers.map(({ port }) => `127.0.0.1:${port}`),
-  })
+  const seeds = servers.map(({ port }) => `127.0.0.1:${port}`)
+  const client = new EastGuard({ ...ADMIN, seeds })
+  const service = new EastGuard({ ...SERVICE, seeds })
   const kafka = new Kafka({
     brokers: servers.map(({ kafkaPort }) => `127.0.0.1:${kafkaPort}`),
-    ssl: { ca: secure.ca.cert },
-    sasl: { mechanism: 'scram-sha-256', username: 'admin', password: PASSWORD },
+    ...loginAs('service').kafkajs,
     logLevel: logLevel.NOTHING,
     retry,
   })
   t.after(async () => {
     clearInterval(supervisor)
     await closeClients()
-    await client.close()
+    await Promise.all([client.close(), service.close()])
     for (const server of servers) server.process?.child.kill('SIGKILL')
   })
   await Promise.all(servers.map(start))
-  return { servers, secret, restarts, start, cli, client, kafka }
+  await deployment.addService(seeds)
+  return { service, servers, secret, restarts, start, cli, client, kafka }
 }
 
 type Fleet = Awaited<ReturnType<typeof fourServers>>
@@ -152,7 +150,7 @@ async function upgrade({ servers, restarts, cli }: Fleet): Promise<void> {
   assertEnded(await tryCommand('exit 7'), 1, /exited with code 7/)
   assertEnded(await tryCommand('sleep 600'), 1, /was ended after 10 s/)
   assertEnded(await tryCommand('true'), 1, /is still the same process/)
-  // The only seed restarts with 0.3.0, is upgraded, and is rolled back.
+  // The only seed restarts with 0.4.0, is upgraded, and is rolled back.
   for (const program of [b.program, undefined, b.program]) {
     a.program = program
     assertEnded(await cli(a, [...RESTART, 'a']), 0, /restarted 1 broker/)
@@ -167,14 +165,14 @@ async function upgrade({ servers, restarts, cli }: Fleet): Promise<void> {
     /to continue/,
   )
   // The second run starts while a server is still stopping.
-  assertEnded(await cli(a, [...RESTART, 'a', b.name]), 0, /runs 0\.4/)
+  assertEnded(await cli(a, [...RESTART, 'a', b.name]), 0, /runs 0\.5/)
   assert.deepEqual(
     restarts.splice(0),
     [c, d, a, b].map(({ name }) => name),
   )
   const sinceMs = String(Date.now() - beganMs + WAIT_MS)
   assertEnded(await cli(a, [...RESTART, '--min-uptime', sinceMs]), 0, /restarted 0 brokers/)
-  assertEnded(await cli(a, ['finalize-upgrade', '--yes']), 0, /4/)
+  assertEnded(await cli(a, ['finalize-upgrade', '--yes']), 0, /5/)
 
   d.cores = 2
   assertEnded(await cli(a, [...RESTART, 'd']), 0, /restarted 1/)
@@ -252,7 +250,7 @@ test('a rolling upgrade, a key rotation, a decommission and a replacement lose n
   const load = new Load()
   const writer = new ExactlyOnceWriter('idempotent')
   const fleet = await fourServers(t, () => Promise.allSettled([load.close(), writer.stop()]))
-  const { client, kafka, cli } = fleet
+  const { client, service, kafka, cli } = fleet
   const [a] = fleet.servers as Four
   const admin = client.admin()
   assertEnded(await cli(a, ['describe-cluster', '--wait', '180']), 0, /settled/)
@@ -263,8 +261,8 @@ test('a rolling upgrade, a key rotation, a decommission and a replacement lose n
   })
   await load.joinKafka(kafka)
   await writer.start(kafka, client)
-  load.joinNative(client)
-  load.produce('sdk', client)
+  load.joinNative(service)
+  load.produce('sdk', service)
   for (const procedure of [upgrade, rotateKey, decommission]) {
     await procedure(fleet)
     await load.progress(500)

@@ -10,6 +10,14 @@ export const LIMITED = 'limited'
 const TOPICS = [COMPACTED, LIMITED]
 export const LIMIT_BYTES: number = 8 * 2 ** 20
 
+/** The grants for this load, and for the writers that run beside it. */
+export const LOAD_NEEDS = {
+  topics: [...TOPICS, 'moving', 'idempotent', 'transactional', 'transfers'],
+  groups: ['native', 'kafkajs'],
+}
+/** Granted separately, because 0.1.0 has no transactions. */
+export const TRANSACTIONAL_IDS = ['writer-*', 'transfers']
+
 const VALUE_BYTES = 1000
 /** With its key, its framing and a batch header of its own. */
 const RECORD_BYTES_MAX = VALUE_BYTES + 100

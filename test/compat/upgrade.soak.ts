@@ -7,20 +7,29 @@ import { type TestContext, test } from 'node:test'
 import { Kafka, logLevel } from 'kafkajs'
 import { CAPABILITIES } from '../../src/broker/capabilities.ts'
 import { EastGuard } from '../../src/index.ts'
+import { metricsOf } from '../support/broker-process.ts'
+import { ADMIN, CA, Deployment, loginAs, SERVICE } from '../support/deployment.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { pause, within } from '../support/time.ts'
 import { retry } from '../system/clients/matrix/recipes/kafkajs.ts'
 import { buildCommit, load as loadModule, ROLLING_RELEASES, type Sdk } from './checkout.ts'
 import { ExactlyOnceWriter } from './exactly-once-writer.ts'
 import { MovingWriter } from './moving-writer.ts'
-import { COMPACTED, LIMIT_BYTES, LIMITED, Load } from './upgrade-load.ts'
+import {
+  COMPACTED,
+  LIMIT_BYTES,
+  LIMITED,
+  LOAD_NEEDS,
+  Load,
+  TRANSACTIONAL_IDS,
+} from './upgrade-load.ts'
 
 const FLAGS = [SMALL_WAL, '--metadata-shards=8', '--retention-check-ms=1s']
 /** The older release stops at the feature level, or at the first command that it cannot read. */
 const REFUSAL = /supports only level \d|metadata shard \d+ cannot be read/
 
 async function featureLevelAt({ httpPort }: LocalBroker): Promise<number> {
-  const text = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()
+  const text = await metricsOf('127.0.0.1', httpPort, CA)
   return Number(/^eastguard_feature_level(?:\{.*\})? (\d+)/m.exec(text)?.[1])
 }
 
@@ -39,7 +48,12 @@ async function upgrade(
   const release = buildCommit(commit)
   const previous = join(release, 'build/bin/eastguard.js')
   const old = await loadModule<Sdk>(release, 'build/src/index.js')
+  const deployment = new Deployment({
+    ...LOAD_NEEDS,
+    transactionalIds: oldLevel >= 2 ? TRANSACTIONAL_IDS : [],
+  })
   const cluster = await LocalCluster.form({
+    deployment,
     brokers: 3,
     flags: FLAGS,
     kafka: true,
@@ -50,11 +64,15 @@ async function upgrade(
   const moving = new MovingWriter()
   const writers = [new ExactlyOnceWriter('idempotent')]
   if (oldLevel >= 2) writers.push(new ExactlyOnceWriter('transactional'))
-  const oldClient = new old.EastGuard({ seeds: cluster.seeds })
-  const client = new EastGuard({ seeds: cluster.seeds })
+  const oldClient = new old.EastGuard({ ...ADMIN, seeds: cluster.seeds })
+  const client = new EastGuard({ ...ADMIN, seeds: cluster.seeds })
+  const service = { ...SERVICE, seeds: cluster.seeds }
+  const services = { old: new old.EastGuard(service), new: new EastGuard(service) }
   t.after(async () => {
     await Promise.allSettled([load.close(), moving.stop(), ...writers.map((each) => each.stop())])
-    await Promise.allSettled([client.close(), oldClient.close()])
+    await Promise.allSettled(
+      [client, oldClient, services.old, services.new].map((each) => each.close()),
+    )
     await cluster.close()
   })
   const admin = client.admin()
@@ -74,7 +92,7 @@ async function upgrade(
   const limitLag = () => admin.alterTopic(COMPACTED, { maxCompactionLagMs: 4000 })
   const limitRanges = () => admin.alterTopic('transfers', { retentionScope: 'range' })
 
-  const transactional = client.producer({ transactionalId: 'upgrade' })
+  const transactional = services.new.producer({ transactionalId: 'transfers' })
   const transact = (value: string) =>
     transactional.transaction(async (tx) => {
       await tx.send({ topic: 'transfers', value })
@@ -98,10 +116,15 @@ async function upgrade(
     policy: { ...shape, cleanupPolicy: 'compact', segmentMs: 2000, minCleanableRatio: 0.05 },
   })
   const brokers = cluster.brokers.map(({ kafkaPort }) => `127.0.0.1:${kafkaPort}`)
-  const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry })
+  const kafka = new Kafka({
+    ...loginAs('service').kafkajs,
+    brokers,
+    logLevel: logLevel.NOTHING,
+    retry,
+  })
   await load.joinKafka(kafka)
   for (const writer of [moving, ...writers]) await writer.start(kafka, oldClient)
-  for (const [name, one] of Object.entries({ old: oldClient, new: client })) {
+  for (const [name, one] of Object.entries(services)) {
     load.joinNative(one)
     load.produce(name, one)
   }
@@ -123,7 +146,7 @@ async function upgrade(
   await restart(b, undefined, isHeld ? oldLevel : CAPABILITIES.featureLevel)
   if (isHeld) {
     await restart(a, previous, oldLevel)
-    const upgraded = new EastGuard({ seeds: cluster.seeds.slice(1) })
+    const upgraded = new EastGuard({ ...ADMIN, seeds: cluster.seeds.slice(1) })
     t.after(() => upgraded.close())
     await assert.rejects(upgraded.admin().finalizeUpgrade(), /runs an earlier release/)
     await restart(a, undefined, oldLevel)
@@ -131,6 +154,10 @@ async function upgrade(
     await load.progress(4000)
   }
   for (const writer of writers) writer.mayFailToEnd = () => false
+  if (oldLevel < 2)
+    await client
+      .access()
+      .grant('service', [{ operation: 'produce', resource: 'transactional-id', name: 'transfers' }])
   await limitRanges()
   await limitLag()
   await assert.rejects(transact('aborted'), assert.AssertionError)

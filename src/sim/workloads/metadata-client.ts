@@ -9,6 +9,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { type Prng, prng } from '../../base/prng.ts'
 import { sleep } from '../../base/timing.ts'
 import { Cluster } from '../../client/network/cluster.ts'
+import type { LogIn } from '../../client/network/login.ts'
 import type { ClientPorts } from '../../client/ports.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Address } from '../../ports/streams.ts'
@@ -61,6 +62,7 @@ export interface MetadataClientOptions {
   /** Defaults to the broker's simulated address. */
   readonly addressOf?: (broker: number) => Address
   readonly ports: ClientPorts
+  readonly logIn?: LogIn | undefined
   readonly seed: number
   /** A clock shared by all clients. */
   readonly nowMs: () => number
@@ -282,8 +284,9 @@ export class MetadataClient {
   }
 
   private connect(): Cluster {
-    const { host, realm, ports } = this.options
+    const { host, realm, ports, logIn } = this.options
     return new Cluster(ports, {
+      logIn,
       seeds: realm.brokers.map((broker) => this.addressOf(broker)),
       clientName: host,
       connectTimeoutMs: 300,

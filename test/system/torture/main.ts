@@ -15,6 +15,7 @@ import { prng } from '../../../src/base/prng.ts'
 import { wholeNumber } from '../../../src/cli/commands/arguments.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { freePort } from '../../support/broker-process.ts'
+import { ADMIN, Deployment, SERVICE } from '../../support/deployment.ts'
 import { secondsSince } from '../../support/time.ts'
 import { tortureGrow } from './grow/scenario.ts'
 import { tortureMetadata } from './metadata/scenario.ts'
@@ -41,7 +42,9 @@ interface Options {
 }
 
 async function torture(options: Options): Promise<number> {
+  const deployment = new Deployment({ topics: [TOPIC] })
   const ground: Ground = {
+    deployment,
     dataDir: await mkdtemp(join(tmpdir(), 'eastguard-torture-')),
     ports: { port: await freePort(), httpPort: await freePort() },
     seed: options.seed,
@@ -51,15 +54,16 @@ async function torture(options: Options): Promise<number> {
   const { oracle } = ground
   const began = performance.now()
   let broker = await start(ground)
-  const client = new EastGuard({ seeds: [`127.0.0.1:${ground.ports.port}`] })
+  const client = new EastGuard({ ...ADMIN, seeds: [`127.0.0.1:${ground.ports.port}`] })
   const writers = new Writers(ground)
   const clients: EastGuard[] = []
   let [kills, killsInRecovery] = [0, 0]
   try {
     await broker.ready()
+    await deployment.addService([`127.0.0.1:${ground.ports.port}`])
     await client.admin().createTopic(TOPIC, { policy: { partitions: PARTITIONS } })
     for (let i = 0; i < PRODUCERS; i++) {
-      const own = new EastGuard({ seeds: [`127.0.0.1:${ground.ports.port}`] })
+      const own = new EastGuard({ ...SERVICE, seeds: [`127.0.0.1:${ground.ports.port}`] })
       clients.push(own)
       writers.add(own.producer(), i, IN_FLIGHT_EACH)
     }

@@ -4,6 +4,7 @@
 import type { Prng } from '../../../src/base/prng.ts'
 import type { EastGuard, Producer } from '../../../src/index.ts'
 import { type BrokerProcess, spawnBroker, statusOf } from '../../support/broker-process.ts'
+import type { Deployment } from '../../support/deployment.ts'
 import { pause, within } from '../../support/time.ts'
 import type { Oracle } from './oracle.ts'
 import { makeValue, readValue } from './records.ts'
@@ -23,13 +24,17 @@ export const FLAGS: readonly string[] = [
 export interface Ground {
   readonly dataDir: string
   readonly ports: { readonly port: number; readonly httpPort: number }
+  readonly deployment?: Deployment
   readonly seed: number
   readonly random: Prng
   readonly oracle: Oracle
 }
 
 export function start(ground: Ground): Promise<BrokerProcess> {
-  return spawnBroker({ dataDir: ground.dataDir, flags: FLAGS }, ground.ports)
+  return spawnBroker(
+    { dataDir: ground.dataDir, flags: FLAGS, ...ground.deployment?.processOptions(0) },
+    ground.ports,
+  )
 }
 
 /** Each producer keeps several records in flight and sends the next when one is settled, until told to stop. */
@@ -103,7 +108,7 @@ export async function round(
   while (random.below(2) === 0) {
     // Somewhere between the first instruction and readiness; a start takes a few hundred milliseconds.
     await pause(random.below(600))
-    const wasReady = await isReady(next)
+    const wasReady = await isReady(ground)
     await kill(next)
     kills++
     if (!wasReady) killsInRecovery++
@@ -129,8 +134,8 @@ async function kill(broker: BrokerProcess): Promise<void> {
   await broker.exited
 }
 
-async function isReady(broker: BrokerProcess): Promise<boolean> {
-  return (await statusOf('127.0.0.1', broker.httpPort, '/readyz')) === 200
+async function isReady({ ports, deployment }: Ground): Promise<boolean> {
+  return (await statusOf('127.0.0.1', ports.httpPort, '/readyz', deployment?.ca)) === 200
 }
 
 /** Reads each partition from where the last reading ended to its end; returns how many records that were. */

@@ -3,6 +3,7 @@
 
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { EastGuard } from '../../../../src/index.ts'
+import { SERVICE } from '../../../support/deployment.ts'
 import { pause } from '../../../support/time.ts'
 
 const DEADLINE_MS = 10_000
@@ -43,8 +44,8 @@ export class Load {
   }
 
   private async work(name: string, seeds: readonly string[]): Promise<void> {
-    await using client = new EastGuard({ seeds })
-    await using rival = new EastGuard({ seeds: seeds.toReversed() })
+    await using client = new EastGuard({ ...SERVICE, seeds })
+    await using rival = new EastGuard({ ...SERVICE, seeds: seeds.toReversed() })
     for (let n = 1; !this.stopped; n++) {
       if (n % RACE_EVERY === 0) await this.race(client, rival, `${name}-race-${n}`)
       else await this.round(client, `${name}-${n}`, n % 2 === 0)

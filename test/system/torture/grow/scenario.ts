@@ -6,6 +6,7 @@
 
 import type { ClusterInfo } from '../../../../src/client/api.ts'
 import { EastGuard } from '../../../../src/index.ts'
+import { ADMIN, Deployment } from '../../../support/deployment.ts'
 import { LocalCluster } from '../../../support/local-cluster.ts'
 import { secondsSince } from '../../../support/time.ts'
 import { Load } from './load.ts'
@@ -25,12 +26,14 @@ export interface GrowTorture {
 
 /** Resolves with the code to end with. */
 export async function tortureGrow({ rounds, print }: GrowTorture): Promise<number> {
-  const cluster = await LocalCluster.make({ flags: [] })
+  const deployment = new Deployment({ managedTopics: ['worker-*'] })
+  const cluster = await LocalCluster.make({ deployment, flags: [] })
   const load = new Load()
   const run = new Run(cluster, load, print)
   try {
     for (let i = 0; i < BASE; i++) await cluster.add()
     await run.even('three brokers', BASE)
+    await deployment.addService(cluster.seeds)
     for (let i = 0; i < WORKERS; i++) load.add(rotated(cluster.seeds, i))
     for (let n = 1; n <= rounds && load.violations.length === 0; n++) await run.round()
     await load.stop()
@@ -71,7 +74,7 @@ class Run {
     const { cluster } = this
     const leaving = cluster.brokers.splice(BASE)
     const names = new Set(leaving.map(({ name }) => name))
-    await using client = new EastGuard({ seeds: cluster.seeds })
+    await using client = new EastGuard({ ...ADMIN, seeds: cluster.seeds })
     const admin = client.admin()
     const { brokers } = await admin.describeCluster()
     const going = brokers.filter(({ displayName }) => names.has(displayName))
@@ -114,7 +117,7 @@ class Run {
   async verify(): Promise<void> {
     const { cluster, load } = this
     for (const { address } of cluster.brokers) {
-      await using client = new EastGuard({ seeds: [address] })
+      await using client = new EastGuard({ ...ADMIN, seeds: [address] })
       const there = new Set(await client.admin().listTopics())
       const missing = [...load.kept].filter((topic) => !there.has(topic))
       const surplus = [...there].filter((topic) => !load.kept.has(topic))

@@ -10,7 +10,7 @@ export interface Member {
 }
 
 export interface Fault {
-  /** The zone of each broker. An empty name means none. */
+  /** The zone of each broker. */
   readonly zones: readonly string[]
   readonly topics: number
   /** How long the one pause of a topic may last. */
@@ -24,7 +24,7 @@ export interface Fault {
   begin(first: Member, others: readonly Member[]): Promise<unknown>
 }
 
-const THREE_BROKERS = { zones: ['', '', ''], topics: 12, named: [[0]] }
+const THREE_BROKERS = { zones: ['a', 'b', 'c'], topics: 12, named: [[0]] }
 /** A lease, an election, a fence and a roll, and a client that asks the failed broker first. */
 const FAIL_OVER_MS = 10_000
 

@@ -4,6 +4,7 @@ import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:chil
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { type Consumer, Kafka, logLevel, Partitioners, type Producer } from 'kafkajs'
+import { loginAs } from '../../../support/deployment.ts'
 import { pause } from '../../../support/time.ts'
 import { THINK_MS } from '../netns/load.ts'
 
@@ -60,7 +61,11 @@ export abstract class KafkaFlow {
 }
 
 function kafkajs(seeds: readonly string[]): Kafka {
-  return new Kafka({ brokers: [...seeds], logLevel: logLevel.NOTHING })
+  return new Kafka({
+    ...loginAs('service').kafkajs,
+    brokers: [...seeds],
+    logLevel: logLevel.NOTHING,
+  })
 }
 
 async function connectProducer(seeds: readonly string[], idempotent: boolean): Promise<Producer> {
@@ -96,7 +101,7 @@ function kcat(
   seeds: readonly string[],
   ...words: readonly string[]
 ): ChildProcessWithoutNullStreams {
-  const child = spawn('kcat', ['-b', seeds.join(','), ...words])
+  const child = spawn('kcat', ['-b', seeds.join(','), ...loginAs('service').kcat, ...words])
   child.stdin.on('error', () => {})
   return child
 }

@@ -3,6 +3,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { BrokerInfo } from '../../../../src/client/api.ts'
+import { loginAs } from '../../../support/deployment.ts'
 
 const EG_CLI = fileURLToPath(new URL('../../../../bin/eg-cli.js', import.meta.url))
 
@@ -31,8 +32,11 @@ export async function askEach(
 
 function egCli(seeds: readonly string[], words: readonly string[]): Promise<Output> {
   return new Promise((resolve) => {
-    execFile(process.execPath, [EG_CLI, ...words, '--seeds', seeds.join(',')], (error, out, err) =>
-      resolve({ isSuccess: error === null, text: `${out}${err}`.trim() }),
+    execFile(
+      process.execPath,
+      [EG_CLI, ...words, '--seeds', seeds.join(',')],
+      { env: loginAs('admin').env },
+      (error, out, err) => resolve({ isSuccess: error === null, text: `${out}${err}`.trim() }),
     )
   })
 }

@@ -7,6 +7,7 @@
 import type { BrokerInfo } from '../../../../src/client/api.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import { statusOf } from '../../../support/broker-process.ts'
+import { ADMIN, CA, Deployment, SERVICE } from '../../../support/deployment.ts'
 import { LocalCluster, SMALL_WAL } from '../../../support/local-cluster.ts'
 import { pause, within } from '../../../support/time.ts'
 import { Waits } from '../metadata/cpu-starvation.ts'
@@ -37,6 +38,13 @@ const STAGGER_MS = 2000
 const AFTER_STOP_MS = 15_000
 const AFTER_STOP_PAUSE_MS_MAX = 10_000
 
+const NEEDS = {
+  topics: ['topic-*', 'new-*', 'kafkajs-*', 'kcat-*'],
+  managedTopics: ['client-*'],
+  groups: ['first', 'client-*', 'kafkajs-*', 'kcat-*'],
+  transactionalIds: ['client-*'],
+}
+
 export interface Options {
   readonly fault: FaultName
   readonly seconds: number
@@ -48,7 +56,9 @@ export interface Options {
 export async function runHalfFailure(options: Options, parent: string): Promise<number> {
   const fault = FAULTS[options.fault]
   const hosts = await Hosts.make(fault.zones.length)
+  const deployment = new Deployment(NEEDS)
   const cluster = await LocalCluster.form({
+    deployment,
     brokers: fault.zones.length,
     flags: [SMALL_WAL, '--log-level=info'],
     places: hosts.all,
@@ -73,7 +83,7 @@ export async function runHalfFailure(options: Options, parent: string): Promise<
 }
 
 const readInNewGroup: NewClient = async (seeds, topic, group) => {
-  await using client = new EastGuard({ seeds })
+  await using client = new EastGuard({ ...SERVICE, seeds })
   const consumer = client.consumer({ group, topic })
   for await (const _record of consumer) {
     await consumer.commit()
@@ -101,7 +111,7 @@ class Run {
     this.cluster = cluster
     this.members = members
     this.waits = new Waits(() => cluster.brokers.map(({ process }) => process?.child.pid))
-    this.client = new EastGuard({ seeds: cluster.seeds })
+    this.client = new EastGuard({ ...ADMIN, seeds: cluster.seeds })
   }
 
   async all(): Promise<void> {
@@ -159,7 +169,7 @@ class Run {
     )
     const writers = Array.from(
       { length: WRITERS },
-      (_, i) => new EastGuard({ seeds: rotated(cluster.seeds, i) }),
+      (_, i) => new EastGuard({ ...SERVICE, seeds: rotated(cluster.seeds, i) }),
     )
     const topics = await this.createTopics('topic', this.options.topics ?? this.fault.topics)
     for (const [i, topic] of topics.entries())
@@ -228,7 +238,7 @@ class Run {
         '/readyz/connected': i === 0 ? 503 : 200,
       }
       for (const [path, wanted] of Object.entries(expected)) {
-        const status = await statusOf(host.host, broker.httpPort, path)
+        const status = await statusOf(host.host, broker.httpPort, path, CA)
         if (status !== wanted) this.violations.push(`${path} of ${broker.name} answers ${status}`)
       }
     }

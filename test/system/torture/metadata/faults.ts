@@ -3,6 +3,7 @@
 
 import type { Prng } from '../../../../src/base/prng.ts'
 import { EastGuard, EastGuardError } from '../../../../src/index.ts'
+import { ADMIN } from '../../../support/deployment.ts'
 import type { LocalBroker, LocalCluster } from '../../../support/local-cluster.ts'
 import { pause } from '../../../support/time.ts'
 
@@ -85,7 +86,7 @@ async function pauseLeader(scene: Scene): Promise<Struck> {
 
 /** A broker that leads a shard, any, by number. */
 async function leader(cluster: LocalCluster, random: Prng): Promise<number> {
-  await using client = new EastGuard({ seeds: cluster.seeds })
+  await using client = new EastGuard({ ...ADMIN, seeds: cluster.seeds })
   const { brokers } = await client.admin().describeCluster()
   const leading = brokers.filter(({ leads }) => leads > 0)
   const chosen = leading[random.below(Math.max(1, leading.length))]
@@ -120,7 +121,7 @@ async function createAt(
   broker: LocalBroker,
   timeoutMs: number,
 ): Promise<{ readonly code: string; readonly ms: number }> {
-  await using client = new EastGuard({ seeds: [broker.address] })
+  await using client = new EastGuard({ ...ADMIN, seeds: [broker.address] })
   const began = performance.now()
   const code = await client
     .admin()

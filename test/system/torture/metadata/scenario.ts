@@ -7,14 +7,17 @@
 //
 // Each round uses new topic names, so its history is checked independently.
 
+import { clientStreams } from '../../../../src/app/client-tls.ts'
 import { type Prng, prng } from '../../../../src/base/prng.ts'
+import { loginOf } from '../../../../src/client/network/login.ts'
 import { systemClock } from '../../../../src/io/clock/system-clock.ts'
 import { nodeCompute } from '../../../../src/io/compute/node-compute.ts'
 import { pinoLog } from '../../../../src/io/log/pino-log.ts'
 import { systemRandom } from '../../../../src/io/random/system-random.ts'
-import { nodeStreams } from '../../../../src/io/tcp/node-streams.ts'
+import { nodeHashes } from '../../../../src/io/secrets/node-hashes.ts'
 import { checkLinearizable } from '../../../../src/sim/checkers/linear/check.ts'
 import { MetadataClient } from '../../../../src/sim/workloads/metadata-client.ts'
+import { Deployment, SERVICE } from '../../../support/deployment.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../../../support/local-cluster.ts'
 import { pause, secondsSince } from '../../../support/time.ts'
 import { Waits } from './cpu-starvation.ts'
@@ -46,7 +49,8 @@ export async function tortureMetadata(options: MetadataTorture): Promise<number>
   const shards = options.shards ?? (options.brief ? SHARDS_BRIEF : SHARDS)
   const flags = ['--log-level=info', `--metadata-shards=${shards}`]
   if (options.brief) flags.push(SMALL_WAL)
-  const cluster = await LocalCluster.form({ brokers: 3, flags })
+  const deployment = new Deployment({ managedTopics: ['at-*', 'round-*', 'proof-*'] })
+  const cluster = await LocalCluster.form({ deployment, brokers: 3, flags })
   const run = new Run(options, cluster)
   options.print(`three brokers keep all ${shards} shards after ${secondsSince(began)} s`)
   try {
@@ -152,6 +156,7 @@ class Run {
       realm: { name, brokers: cluster.brokers.map((_, i) => i), generation: 1 },
       addressOf: (broker) => ({ host: '127.0.0.1', port: cluster.brokers[broker]?.port ?? 0 }),
       ports: PORTS,
+      logIn: loginOf(PORTS, SERVICE.credentials),
       seed: (options.seed * 1000 + salt) * 100 + number,
       nowMs: () => performance.now(),
       thinkMsMax: THINK_MS_MAX,
@@ -191,7 +196,8 @@ class Run {
 }
 
 const PORTS = {
-  streams: nodeStreams,
+  streams: clientStreams(SERVICE.tls),
+  hashes: nodeHashes,
   clock: systemClock({ keepAlive: true }),
   random: systemRandom(),
   compute: nodeCompute,

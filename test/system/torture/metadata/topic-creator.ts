@@ -2,6 +2,7 @@
 // every broker with the same id. Request timings measure metadata unavailability.
 
 import { EastGuard, EastGuardError } from '../../../../src/index.ts'
+import { SERVICE } from '../../../support/deployment.ts'
 import { pause } from '../../../support/time.ts'
 
 const CREATE_MS = 6000
@@ -76,7 +77,7 @@ export class TopicCreator {
   }
 
   private async work(): Promise<void> {
-    await using client = new EastGuard({ seeds: [this.seed] })
+    await using client = new EastGuard({ ...SERVICE, seeds: [this.seed] })
     while (!this.stopped) {
       const name = `${this.name}-${++this.made}`
       const beganMs = performance.now()
@@ -103,7 +104,7 @@ export class TopicCreator {
 
   /** Verifies the topics on one broker, skipping the first `after`. */
   async verify(seed: string, after: number = 0): Promise<void> {
-    await using client = new EastGuard({ seeds: [seed] })
+    await using client = new EastGuard({ ...SERVICE, seeds: [seed] })
     const asked = [...this.topics].slice(after)
     for (let i = 0; i < asked.length; i += LOOK_TOPICS) {
       const some = asked.slice(i, i + LOOK_TOPICS)

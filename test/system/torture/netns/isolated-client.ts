@@ -3,12 +3,16 @@
 //
 //   parent ── { topic, value, way } ──>   <── { value, ms, offset | code, message } ──
 
+import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
+import { clientStreams } from '../../../../src/app/client-tls.ts'
 import { EastGuard, EastGuardError, type Producer } from '../../../../src/index.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
+import { authenticate } from '../../../../src/wire/native/access.ts'
 import { ACKS_ALL } from '../../../../src/wire/native/produce.ts'
 import { batchOf, RawClient, slotOf } from '../../../support/broker/raw-client.ts'
+import { inheritedLogin } from '../../../support/logins.ts'
 import type { Host } from './hosts.ts'
 
 const PARTITION = 1
@@ -45,12 +49,16 @@ export class IsolatedClient {
   private readonly child: ChildProcess
   private readonly waiting = new Map<string, (told: Told) => void>()
 
-  constructor(host: Host, seeds: readonly string[]) {
+  constructor(host: Host, seeds: readonly string[], login: NodeJS.ProcessEnv) {
     const [command, ...words] = [...host.enter, process.execPath]
     const program = fileURLToPath(new URL('./isolated-client.js', import.meta.url))
     this.child = spawn(command, [...words, program, ...seeds], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+      env: { ...process.env, ...login },
     })
+    this.child.once('exit', (code, signal) =>
+      assert.ok(this.child.killed, `the client on ${host.host} exited with ${code ?? signal}`),
+    )
     this.child.on('message', (told: Told) => {
       this.waiting.get(told.value)?.(told)
       this.waiting.delete(told.value)
@@ -75,7 +83,7 @@ class Writer {
   private readonly patient: Producer
 
   constructor(seeds: readonly string[]) {
-    const client = new EastGuard({ seeds })
+    const client = new EastGuard({ ...inheritedLogin().sdk, seeds })
     this.impatient = client.producer({ acks: 'all', deliveryTimeoutMs: TOLD_MS })
     this.patient = client.producer({ acks: 'all', deliveryTimeoutMs: PATIENT_MS })
   }
@@ -99,9 +107,17 @@ async function sendDirect(
   { host, port, topicId }: Direct,
   value: string,
 ): Promise<{ readonly offset: number }> {
-  const client = await RawClient.ready(port, host)
+  const {
+    tls,
+    credentials: { user, password },
+  } = inheritedLogin().sdk
+  const client = await RawClient.ready(port, host, clientStreams(tls))
   const late = setTimeout(() => client.close(), PATIENT_MS)
   try {
+    await client.ask(authenticate, {
+      mechanism: 'PLAIN',
+      message: Buffer.from(`\0${user}\0${password}`),
+    })
     const slot = slotOf(topicId, PARTITION, batchOf([value], undefined, Date.now()))
     const [result] = await client.produce([slot], ACKS_ALL, PATIENT_MS)
     if (result?.error !== undefined) throw new EastGuardError(result.error, result.message)

@@ -10,6 +10,7 @@ import { type Prng, prng } from '../../../../src/base/prng.ts'
 import type { BrokerInfo, ClusterInfo } from '../../../../src/client/api.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
+import { ADMIN, Deployment, loginAs, SERVICE } from '../../../support/deployment.ts'
 import { type LocalBroker, LocalCluster } from '../../../support/local-cluster.ts'
 import { pause, secondsSince, within } from '../../../support/time.ts'
 import { Waits } from '../metadata/cpu-starvation.ts'
@@ -68,7 +69,14 @@ export async function tortureApart(options: Apart): Promise<number> {
   const violations: string[] = []
   const hosts = await Hosts.make(BROKERS)
   const places = hosts.all
-  const cluster = await LocalCluster.form({ brokers: BROKERS, flags: FLAGS, places, parent })
+  const deployment = new Deployment({ topics: ['apart-*'] })
+  const cluster = await LocalCluster.form({
+    deployment,
+    brokers: BROKERS,
+    flags: FLAGS,
+    places,
+    parent,
+  })
   const run = new Run(options, hosts, cluster, violations)
   try {
     run.begin()
@@ -96,6 +104,7 @@ class Run {
   private readonly violations: string[]
   private readonly random: Prng
   private readonly client: EastGuard
+  private readonly service: EastGuard
   private readonly waits: Waits
   /** The current round's workloads. */
   private loads: readonly TopicLoad[] = []
@@ -112,13 +121,15 @@ class Run {
     this.cluster = cluster
     this.violations = violations
     this.random = prng(options.seed)
-    this.client = new EastGuard({ seeds: cluster.seeds })
+    this.client = new EastGuard({ ...ADMIN, seeds: cluster.seeds })
+    this.service = new EastGuard({ ...SERVICE, seeds: cluster.seeds })
     this.waits = new Waits(() => cluster.brokers.map((broker) => broker.process?.child.pid))
   }
 
   begin(): void {
     const { hosts, cluster, islanders } = this
-    for (const host of hosts.all) islanders.set(host, new IsolatedClient(host, cluster.seeds))
+    for (const host of hosts.all)
+      islanders.set(host, new IsolatedClient(host, cluster.seeds, loginAs('service').env))
   }
 
   async end(): Promise<void> {
@@ -126,7 +137,7 @@ class Run {
     this.waits.stop()
     for (const islander of this.islanders.values()) islander.close()
     for (const load of this.loads) load.stop().catch(() => {})
-    await this.client.close()
+    await Promise.all([this.client.close(), this.service.close()])
   }
 
   async round(n: number, fault: Fault): Promise<void> {
@@ -176,7 +187,7 @@ class Run {
     for (let i = 0; i < TOPICS; i++) {
       const topic = `apart-${++this.made}`
       await client.admin().createTopic(topic, { policy: { partitions: PARTITIONS } })
-      loads.push(new TopicLoad(topic, options.seed * 1000 + this.made, client, isCalm))
+      loads.push(new TopicLoad(topic, options.seed * 1000 + this.made, this.service, isCalm))
     }
     this.loads = loads
     this.told.clear()
@@ -302,7 +313,7 @@ class Run {
   private async verify(): Promise<void> {
     const { cluster, loads } = this
     for (const { name } of cluster.brokers) {
-      await using client = new EastGuard({ seeds: cluster.seeds, hostLabel: name })
+      await using client = new EastGuard({ ...SERVICE, seeds: cluster.seeds, hostLabel: name })
       for (const load of loads) await load.verify(client)
       for (const [topic, told] of this.told) await this.verifyIslanders(client, topic, told, name)
     }

@@ -5,7 +5,6 @@ import { cp, rm, stat } from 'node:fs/promises'
 import { EXIT_DATA_DIR } from '../../../../src/app/broker/exit-codes.ts'
 import type { Prng } from '../../../../src/base/prng.ts'
 import type { ClusterInfo } from '../../../../src/client/api.ts'
-import { EastGuard } from '../../../../src/index.ts'
 import type { LocalBroker, LocalCluster } from '../../../support/local-cluster.ts'
 import { pause, within } from '../../../support/time.ts'
 import { flipBit, isWhole, settledFile } from './bit-flip.ts'
@@ -217,7 +216,7 @@ async function replaced(scene: Scene, follower: LocalBroker, old: string): Promi
     )
   }
   await within(REPLACED_MS, `${old} is replaced in all that it held`, gone)
-  await using client = new EastGuard({ seeds: cluster.seeds })
+  await using client = cluster.connect()
   const { brokers } = await client.admin().describeCluster()
   const node = brokers.find(({ nodeId }) => nodeId === old)?.nodeId
   if (node !== undefined) await client.admin().setBrokerRole(node, 'removed')

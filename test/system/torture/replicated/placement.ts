@@ -2,7 +2,6 @@
 // must be after every fault.
 
 import type { ClusterInfo } from '../../../../src/client/api.ts'
-import { EastGuard } from '../../../../src/index.ts'
 import type { SegmentView, TopicView } from '../../../../src/model/topic/metadata.ts'
 import type { LocalBroker, LocalCluster } from '../../../support/local-cluster.ts'
 import { within } from '../../../support/time.ts'
@@ -19,7 +18,7 @@ export async function placesOf(
   names: readonly string[],
   at: readonly string[] = cluster.seeds,
 ): Promise<Places> {
-  await using client = new EastGuard({ seeds: at })
+  await using client = cluster.connect(at)
   const admin = client.admin()
   const info = await admin.describeCluster()
   const topics = await admin.describeTopics(names)

@@ -4,6 +4,7 @@
 //   passes    after each round, a full read of every partition from each replica
 
 import { EastGuard } from '../../../../src/index.ts'
+import { SERVICE } from '../../../support/deployment.ts'
 import type { LocalBroker } from '../../../support/local-cluster.ts'
 import { within } from '../../../support/time.ts'
 import { readValue } from '../records.ts'
@@ -22,7 +23,7 @@ export class Tailing {
 
   /** `lanes`: all of one topic. */
   constructor(seeds: readonly string[], at: string, lanes: readonly Lane[], seed: number) {
-    this.client = new EastGuard({ seeds, hostLabel: at })
+    this.client = new EastGuard({ ...SERVICE, seeds, hostLabel: at })
     this.lanes = lanes
     this.done = this.read(`who tails at ${at}`, seed)
   }
@@ -80,7 +81,7 @@ export class Passes {
     if (again) this.positions.delete(broker)
     const positions = this.positions.get(broker) ?? new Map<Lane, number>()
     this.positions.set(broker, positions)
-    await using client = new EastGuard({ seeds, hostLabel: broker.name })
+    await using client = new EastGuard({ ...SERVICE, seeds, hostLabel: broker.name })
     const topics = new Set(lanes.map(({ topic }) => topic))
     for (const topic of topics) {
       const mine = lanes.filter((lane) => lane.topic === topic)

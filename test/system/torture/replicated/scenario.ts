@@ -9,6 +9,7 @@
 
 import { type Prng, prng } from '../../../../src/base/prng.ts'
 import { EastGuard } from '../../../../src/index.ts'
+import { ADMIN, Deployment } from '../../../support/deployment.ts'
 import { LocalCluster } from '../../../support/local-cluster.ts'
 import { pause, secondsSince, within } from '../../../support/time.ts'
 import { Waits } from '../metadata/cpu-starvation.ts'
@@ -72,7 +73,8 @@ export async function tortureReplicated(options: ReplicatedTorture): Promise<num
   const began = performance.now()
   const { print, fault, rounds } = options
   const flags = [...FLAGS, `--repair-delay-ms=${options.brief ? '1s' : '4s'}`]
-  const cluster = await LocalCluster.form({ brokers: 3, flags, faulty: true })
+  const deployment = new Deployment({ topics: TOPICS })
+  const cluster = await LocalCluster.form({ deployment, brokers: 3, flags, faulty: true })
   const run = new Run(options, cluster)
   print(`three brokers after ${secondsSince(began)} s`)
   const faults = fault === 'all' ? FAULTS : [fault]
@@ -133,7 +135,7 @@ class Run {
 
   async begin(): Promise<void> {
     const { cluster, lanes, options } = this
-    await using client = new EastGuard({ seeds: cluster.seeds })
+    await using client = new EastGuard({ ...ADMIN, seeds: cluster.seeds })
     for (const topic of TOPICS) {
       const partitions = lanes.filter((lane) => lane.topic === topic).length
       await client.admin().createTopic(topic, { policy: { partitions, replicationFactor: 3 } })
@@ -269,7 +271,7 @@ class Run {
 
   /** More than their caches take, in a topic of its own. */
   private async forgetful(): Promise<void> {
-    await using client = new EastGuard({ seeds: this.cluster.seeds })
+    await using client = new EastGuard({ ...ADMIN, seeds: this.cluster.seeds })
     const policy = { partitions: 1, replicationFactor: 3 }
     await client.admin().createTopic(FILLER, { policy, ifNotExists: true })
     const producer = client.producer({ acks: 'all' })

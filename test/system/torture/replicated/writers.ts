@@ -2,6 +2,7 @@
 // recreated, so idempotent sequence numbers continue across rounds.
 
 import { EastGuard, type Producer } from '../../../../src/index.ts'
+import { SERVICE } from '../../../support/deployment.ts'
 import { pause } from '../../../support/time.ts'
 import { makeValue } from '../records.ts'
 import type { Gaps } from './ack-gaps.ts'
@@ -34,7 +35,7 @@ export class Writers {
     gaps: Gaps,
     brief: boolean,
   ) {
-    this.client = new EastGuard({ seeds })
+    this.client = new EastGuard({ ...SERVICE, seeds })
     this.lanes = lanes
     this.seed = seed
     this.gaps = gaps
