@@ -1,6 +1,6 @@
 # Everything a developer types. `make help` lists it.
 
-.PHONY: help lint check test test-long test-all soak test-install test-clients test-keycloak test-chart chart build run stop bench clean
+.PHONY: help lint check test test-long test-all soak release-check test-install test-clients test-keycloak test-chart chart build run stop bench clean
 
 MINUTES ?= 30
 
@@ -26,6 +26,9 @@ test-all: lint ## test and test-long in one run
 
 soak: build ## long tests, fresh seeds, torture and network partitions for MINUTES (30)
 	npm run -s soak -- --minutes $(MINUTES)
+
+release-check: build ## every suite on one commit; continues where it stopped. Some jobs: JOBS="torture compat"
+	bash scripts/with-node.sh 26 node --enable-source-maps build/test/soak/release/main.js $(JOBS)
 
 test-install: build ## install the last commit into an empty project and use it
 	node --enable-source-maps --test-reporter=spec build/test/system/package/main.js

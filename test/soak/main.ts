@@ -11,13 +11,19 @@ import { join } from 'node:path'
 import { Command } from 'commander'
 import { wholeNumber } from '../../src/cli/commands/arguments.ts'
 import { MUTANTS, PLANTED_BUGS, selectorOf, shellWords } from '../mutations/sets.ts'
-import { SCENARIOS } from '../sim/scenarios.ts'
-import { printResult, runNode } from '../support/run-node.ts'
-import { compiled, filesEndingIn, isShortened } from '../support/test-files.ts'
+import { printResult, runProgram } from '../support/run-node.ts'
+import { compiled, hasTestsIn, isRandomized } from '../support/test-files.ts'
 import { sandboxUnavailable } from '../system/torture/netns/sandbox.ts'
-
-/** Arguments for `node`. */
-type Job = readonly string[]
+import {
+  freshSeed,
+  type Job,
+  PARTITIONS,
+  SIMULATORS,
+  SOAK_FILES,
+  soakCommand,
+  TORTURE,
+  testFiles,
+} from './jobs.ts'
 
 const JOB_TIMEOUT_MS = 30 * 60_000
 const SIMULATOR_TURN_SECONDS = 20
@@ -45,33 +51,13 @@ function select(jobs: readonly Job[]): Job[] {
   return selected
 }
 
-/** The file of the scenarios would take hours, so each scenario is a job. */
-function jobsOf(name: string): Job[] {
-  const filters =
-    name === 'sim/scenarios.test.ts'
-      ? Object.keys(SCENARIOS).map((each) => [`--scenario=${each}`])
-      : [[]]
-  return filters.map((filter) => ['--test-reporter=spec', compiled(name), ...filter])
-}
-
 const noNamespaces = sandboxUnavailable()
-const tests = select(
-  [...filesEndingIn('.soak.ts'), ...filesEndingIn('.test.ts').filter(isShortened)].flatMap(jobsOf),
-)
-const torture = select([
-  ...Object.entries({ records: 10, metadata: 5, grow: 1, replicated: 1 }).map(([name, rounds]) => [
-    compiled('system/torture/main.ts'),
-    `--scenario=${name}`,
-    `--rounds=${rounds}`,
-  ]),
-  ...(noNamespaces === undefined ? [[compiled('system/torture/netns/main.ts'), '--brief']] : []),
+const tests = select([
+  ...SOAK_FILES,
+  ...testFiles((name) => hasTestsIn('long', name) || isRandomized(name)),
 ])
-const simulators = select([
-  ...Object.keys(SCENARIOS).map((name) => [compiled('sim/main.ts'), `--scenario=${name}`]),
-  ...filesEndingIn('/main.ts')
-    .filter((name) => name.startsWith('unit/'))
-    .map((name) => [compiled(name)]),
-])
+const torture = select(noNamespaces === undefined ? [...TORTURE, PARTITIONS] : TORTURE)
+const simulators = select(SIMULATORS)
 
 /** In a fixed order that mixes the sets. */
 const plantedBugs = PLANTED_BUGS.map((bug) => ({
@@ -95,14 +81,15 @@ function* schedule(jobs: readonly Job[], rounds = Number.POSITIVE_INFINITY): Gen
 
 /** Returns the job's duration in seconds. */
 async function run(job: Job): Promise<number> {
-  const result = await runNode([...process.execArgv, ...job], JOB_TIMEOUT_MS)
+  const words = soakCommand(job, freshSeed())
+  const result = await runProgram(words, JOB_TIMEOUT_MS)
   printResult(shellWords(job), result)
-  if (result.failure !== undefined) failed.push(shellWords(job))
+  if (result.failure !== undefined) failed.push(shellWords(words))
   return result.seconds
 }
 
 function withFreshSeed(job: Job): Job {
-  return [...job, '--seed', String(randomInt(10_000, 1_000_000_000))]
+  return [...job, '--seed', String(freshSeed())]
 }
 
 async function runTestsThenTorture(): Promise<void> {
@@ -142,7 +129,6 @@ if (list) {
   for (const line of all.map(shellWords).sort()) console.log(line)
 } else {
   console.log(`Running ${all.length} jobs for up to ${minutes} min`)
-  process.env['EASTGUARD_SOAK'] = '1'
   await Promise.all([runTestsThenTorture(), runSimulatorsAndBugs()])
   for (const job of [...tests, ...torture, ...simulators])
     if (!started.has(job)) console.log(`not run: ${shellWords(job)}`)
@@ -150,6 +136,6 @@ if (list) {
     `${plantedBugs.filter((job) => started.has(job)).length} of ${plantedBugs.length} bugs were planted`,
   )
   console.log(`\n${started.size} of ${all.length} jobs ran, ${failed.length} failed`)
-  for (const job of failed) console.log(`Run it again: EASTGUARD_SOAK=1 node ${job}`)
+  for (const job of failed) console.log(`Run it again: ${job}`)
   if (failed.length > 0) process.exitCode = 1
 }

@@ -1,4 +1,4 @@
-// Runs a Node program in its own process group, so a timeout or Ctrl-C also stops its brokers.
+// Runs a program in its own process group, so a timeout or Ctrl-C also stops its brokers.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { constants } from 'node:os'
@@ -26,8 +26,16 @@ export function runNode(
   timeoutMs: number,
   env: NodeJS.ProcessEnv = {},
 ): Promise<RunResult> {
+  return runProgram([process.execPath, ...args], timeoutMs, env)
+}
+
+export function runProgram(
+  [program = '', ...args]: readonly string[],
+  timeoutMs: number,
+  env: NodeJS.ProcessEnv = {},
+): Promise<RunResult> {
   const began = performance.now()
-  const child = spawn(process.execPath, args, {
+  const child = spawn(program, args, {
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
     // With extra certificates, each of several hundred processes loads the whole trust store.

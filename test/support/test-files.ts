@@ -9,7 +9,7 @@ const SLOW_FOLDER = /^(compat|sim|system)\//
 const LEVEL = /^(unit|integration|system)\//
 /** Hooks at the top level apply to every test of a process, as do changes to it or its modules. */
 const NEEDS_OWN_PROCESS =
-  /^(before|after)(Each)?\(|process\.(env\S* = |on\(|once\(|chdir)|setFlagsFromString|memoryUsage|Instrumentation/m
+  /^(before|after)(Each)?\(|process\.(env\S* = |on\(|once\(|chdir|seteuid)|setFlagsFromString|memoryUsage|Instrumentation/m
 
 /** Starts the title of the test with which run-files.ts ends each file. */
 export const END_OF_FILE = 'end of'
@@ -51,9 +51,9 @@ export function flagsFor(part: Part, name: string): string[] {
   return [`--test-name-pattern=${pattern}`]
 }
 
-/** Whether `make test` runs only a part of the file, none of it, or only fixed seeds. */
-export function isShortened(name: string): boolean {
-  return hasTestsIn('long', name) || /\/(seed-count|fast-check)\.ts'/.test(source(name))
+/** Whether `make test` runs only a sample of the file's seeds. */
+export function isRandomized(name: string): boolean {
+  return /\/(seed-count|fast-check)\.ts'/.test(source(name))
 }
 
 /**

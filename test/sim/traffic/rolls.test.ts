@@ -103,11 +103,9 @@ async function killReturnAndStop(run: RollRun, topics: number): Promise<void> {
 test('a kill, a return and a graceful stop each cost one cheap roll per range', () =>
   onSeeds(seedCount(12, 2), (run) => killReturnAndStop(run, TOPICS)))
 
-test(
-  'the limits of a kill, a return and a stop hold for ten times as many ranges',
-  { skip: !SOAK },
-  () => onSeeds(2, (run) => killReturnAndStop(run, 10 * TOPICS)),
-)
+if (SOAK)
+  test('the limits of a kill, a return and a stop hold for ten times as many ranges', () =>
+    onSeeds(2, (run) => killReturnAndStop(run, 10 * TOPICS)))
 
 test('the rolls of 1,000 ranges share their syncs [long]', () =>
   onSeeds(seedCount(3, 1), async (run) => {

@@ -48,10 +48,13 @@ const PARTS = [
   'docs',
 ]
 
-const { args } = new Command('test-clients')
+const command = new Command('test-clients')
+  .option('--list', 'print the parts without running them')
   .addArgument(new Argument('[part...]', 'the parts to run; default: all').choices(PARTS))
   .parse()
-const wanted = new Set(args.length === 0 ? PARTS : args)
+const isListing = command.opts<{ list?: true }>().list === true
+if (isListing) console.log(PARTS.join('\n'))
+const wanted = new Set(isListing ? [] : command.args.length === 0 ? PARTS : command.args)
 
 if (wanted.has('matrix')) {
   const { MATRIX_ROWS: rows, MATRIX_EVENTS: events, MATRIX_CLUSTERS: clusters } = process.env

@@ -86,7 +86,9 @@ test('the DNS cache picks up a name that appears late or changes its address', a
   assert.deepEqual(await resolve(), await state.answer())
 })
 
-test('an IPv6 socket reaches IPv4 peers by address and by name', { skip: !HAS_IPV6 }, async (t) => {
+test('an IPv6 socket reaches IPv4 peers by address and by name', {
+  skip: !HAS_IPV6 && 'there is no IPv6',
+}, async (t) => {
   const { bind, senders } = setUp(t)
   const [v4, v6] = [await bind(HOST), await bind(`::ffff:${HOST}`)]
   v6.send(PACKET, v4.address)
@@ -99,7 +101,9 @@ test('an IPv6 socket reaches IPv4 peers by address and by name', { skip: !HAS_IP
   )
 })
 
-test('a peer in an unreachable IP family is logged once', { skip: !HAS_IPV6 }, async (t) => {
+test('a peer in an unreachable IP family is logged once', {
+  skip: !HAS_IPV6 && 'there is no IPv6',
+}, async (t) => {
   const { bind, logged } = setUp(t)
   const [v4, v6] = [await bind(HOST), await bind('::1')]
   for (let i = 0; i < 3; i++) v4.send(PACKET, v6.address)

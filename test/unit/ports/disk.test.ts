@@ -84,17 +84,20 @@ test('the disk lock can be taken when its directory exists but is empty', () =>
     await (await fileDisk(dir).lock('lock')).release()
   }))
 
-test(
-  'opening or locking in a directory without write permission fails as denied',
-  { skip: process.getuid?.() === 0 },
-  () =>
-    inTempDir(async (dir) => {
-      await chmod(dir, 0o555)
+test('opening or locking in a directory without write permission fails as denied', () =>
+  inTempDir(async (dir) => {
+    await chmod(dir, 0o555)
+    // Permissions do not apply to root.
+    const isRoot = process.getuid?.() === 0
+    if (isRoot) process.seteuid?.('nobody')
+    try {
       await refused('denied', fileDisk(dir).open('a', { mode: 'create' }))
       await refused('denied', fileDisk(dir).lock('lock'))
-      await chmod(dir, 0o755)
-    }),
-)
+    } finally {
+      if (isRoot) process.seteuid?.(0)
+    }
+    await chmod(dir, 0o755)
+  }))
 
 test('the disk lock never has two owners under contention', () =>
   inTempDir(async (dir) => {

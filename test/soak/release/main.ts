@@ -1,0 +1,58 @@
+// `make release-check`: every suite on one commit. Jobs run one at a time, because many of them judge
+// the clients' pauses. Exits with 0 only if every selected job has passed on the current commit.
+
+import { execFileSync } from 'node:child_process'
+import { delimiter, resolve } from 'node:path'
+import { Command } from 'commander'
+import { wholeNumber } from '../../../src/cli/commands/arguments.ts'
+import { TOOLS } from '../../system/chart/programs.ts'
+import { ReleaseCheck, titleOf } from './check.ts'
+import { releaseJobs } from './plan.ts'
+
+const command = new Command('release-check')
+  .argument('[filter...]', 'run only the jobs whose title contains a filter')
+  .option('--minutes <n>', 'start no job after this time; 0 only prints the table', wholeNumber(0))
+  .option('--list', 'print each job with its result, without running any', false)
+  .parse()
+const { minutes = Infinity, list } = command.opts<{ minutes?: number; list: boolean }>()
+const deadline = performance.now() + minutes * 60_000
+
+const git = (...words: string[]): string => execFileSync('git', words, { encoding: 'utf8' }).trim()
+const commit = git('rev-parse', 'HEAD')
+
+function requireUnchanged(): void {
+  const changes = git('status', '--short')
+  if (changes !== '')
+    command.error(`results belong to a commit, so commit these changes first:\n${changes}`, {
+      exitCode: 2,
+    })
+  if (git('rev-parse', 'HEAD') !== commit)
+    command.error('the commit has changed: run make release-check again', { exitCode: 2 })
+}
+
+const all = releaseJobs()
+const selected = all.filter(
+  (job) =>
+    command.args.length === 0 || command.args.some((filter) => titleOf(job).includes(filter)),
+)
+if (selected.length === 0) command.error('no job matches; see --list', { exitCode: 2 })
+const check = new ReleaseCheck('.release-check', commit)
+
+if (list) {
+  for (const job of selected) console.log(`${check.statusOf(job).padEnd(8)} ${titleOf(job)}`)
+} else {
+  process.env['PATH'] = [process.env['PATH'], resolve(TOOLS, 'bin'), resolve('build/clients')].join(
+    delimiter,
+  )
+  // Also after Ctrl-C.
+  process.once('exit', (code) => code !== 2 && console.log(`\n${check.report(all)}`))
+  const remaining = check.remaining(selected)
+  for (const [i, job] of remaining.entries()) {
+    if (performance.now() >= deadline) break
+    requireUnchanged()
+    process.stdout.write(`[${i + 1}/${remaining.length}] ${titleOf(job)} ... `)
+    const { status, seconds, log } = await check.run(job, requireUnchanged)
+    console.log(`${status} in ${seconds.toFixed(0)} s${status === 'passed' ? '' : `: see ${log}`}`)
+  }
+  if (check.remaining(selected).length > 0) process.exitCode = 1
+}
