@@ -17,7 +17,6 @@ const HOSTS = ['127.0.0', '10.77.0'].flatMap((network) =>
   [1, 2, 3, 4, 5].map((host) => `${network}.${host}`),
 )
 const ZONES = 3
-const SET_UP = { timeoutMs: 60_000 }
 
 const secrets = tempDir('secrets')
 const { ca, config } = await secureConfig(secrets, HOSTS)
@@ -65,14 +64,14 @@ export async function addService(
       operations.map((operation) => ({ ...topicGrant(operation, name), resource })),
     )
   await using client = new EastGuard({ ...ADMIN, seeds })
-  await client.access().createUser(user, PASSWORD, SET_UP)
+  await client.access().createUser(user, PASSWORD)
   const grants = [
     ...on('topic', needs.topics, 'produce', 'consume'),
-    ...on('topic', needs.managedTopics, 'create', 'alter', 'delete'),
+    ...on('topic', needs.managedTopics, 'create', 'reshape', 'delete'),
     ...on('group', needs.groups, 'consume'),
     ...on('transactional-id', needs.transactionalIds, 'produce'),
   ]
-  await client.access().grant(user, grants, SET_UP)
+  await client.access().grant(user, grants)
 }
 
 /** The settings of one cluster. */
