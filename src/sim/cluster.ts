@@ -209,7 +209,7 @@ export class Cluster {
       settings: () =>
         Object.assign(
           brokerSettings(host, SIZES),
-          { membership: membershipOf([0], REPLACE_MS) },
+          { membership: membershipOf([this.machine(0).host], REPLACE_MS) },
           settingsOf(layers, broker),
         ),
       onFatal: (error) => {

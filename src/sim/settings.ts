@@ -100,11 +100,11 @@ const SWIM: Required<MembershipSettings>['swim'] = {
   leaveMs: 1000,
 }
 
-/** `seeds` are broker indexes. */
-export function membershipOf(seeds: readonly number[], replaceMs: number): MembershipSettings {
+/** `seeds` are broker indexes or hosts. */
+export function membershipOf(seeds: readonly (number | string)[], replaceMs: number): MembershipSettings {
   return {
     port: CLUSTER_PORT,
-    seeds: seeds.map((seed) => ({ host: brokerHost(seed), port: CLUSTER_PORT })),
+    seeds: seeds.map((seed) => ({ host: typeof seed === 'string' ? seed : brokerHost(seed), port: CLUSTER_PORT })),
     rackLabel: '',
     metadataReplicationFactor: REPLICAS,
     vnodesPerNode: VNODES,

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import type { DatagramSocket } from '../../src/ports/datagrams.ts'
 import { FaultInjector } from '../../src/sim/faults/injector.ts'
 import type { Fault } from '../../src/sim/faults/steps.ts'
-import { SMALL_FILES } from '../../src/sim/settings.ts'
+import { membershipOf, SMALL_FILES } from '../../src/sim/settings.ts'
 import { driven, settle } from '../support/virtual-time.ts'
 import { testContext } from './context.ts'
 
@@ -13,7 +13,8 @@ async function rig() {
   const context = testContext(1, {
     brokers: 3,
     expectsFatal: true,
-    settings: { ...SMALL_FILES, membership: undefined },
+    // Each broker is a cluster of its own, so that it starts whatever happens to the others.
+    settings: (broker) => ({ ...SMALL_FILES, membership: membershipOf([broker], 60_000) }),
   })
   const { world } = context
   const faults = new FaultInjector(context)

@@ -1,4 +1,4 @@
-// Recovery, persistence and deletion on a stand-alone broker.
+// Recovery, persistence and deletion on a single broker.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

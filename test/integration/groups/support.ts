@@ -24,7 +24,6 @@ export const ONE_BROKER: TestSetup = {
   brokers: 1,
   host: BROKER_HOST,
   diskLatencyMs: 2,
-  settings: { membership: undefined },
   // Member ids, and so some assignments, depend on the order in which processes start.
   prepare: (c) => void c.ports,
 }

@@ -1,4 +1,4 @@
-// Setups and steps for tests of a simulated cluster that consists of one stand-alone broker.
+// Setups and steps for tests of a simulated cluster that consists of one broker.
 
 import assert from 'node:assert/strict'
 import type { NativeListenerSettings } from '../../../src/listeners/native/settings.ts'
@@ -31,7 +31,6 @@ export const LONE: TestSetup = {
   settings: {
     ...LISTENER_LIMITS,
     ...SMALL_FILES,
-    membership: undefined,
     metadataShards: 1,
   },
 }
@@ -48,7 +47,6 @@ export const TINY_FILES: TestSetup = {
   deadlineMs: 24 * 3_600_000,
   settings: {
     ...atLevel(1),
-    membership: undefined,
     metadataShards: 2,
     metadataEntriesKept: 8,
     journalFileBytes: 16 * 1024,
