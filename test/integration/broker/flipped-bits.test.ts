@@ -7,12 +7,14 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { getU32 } from '../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { openOf, segmentsOf } from '../../../src/core/metadata/lookup.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import type { Machine } from '../../../src/sim/machine.ts'
 import type { SimDisk } from '../../../src/sim/ports/disk.ts'
 import { type DiskImage, simDisk } from '../../../src/sim/ports/disk.ts'
+import { decodeDirectory, LENGTH_BYTES } from '../../../src/storage/pack/format.ts'
 import { HEADER_PAGE_BYTES } from '../../../src/storage/segment/format.ts'
 import {
   type Expected,
@@ -38,9 +40,13 @@ interface Written {
   readonly open: ReadonlySet<string>
 }
 
-/** Two topics: one with sealed segments, all in files; one whose entries only the WAL has. */
+/** Three topics, with their entries in a pack, in segment files, and only in the WAL. */
 async function written(cluster: Cluster): Promise<Written> {
   const sim = simDisk()
+  const packing = await startOn(cluster, sim, { settings: { packSegmentsMin: 1 } })
+  const packed = await makeTopic(packing, 'packed', { partitions: 1, segmentEntries: 2 })
+  await fill(packing, packed, 1, 4)
+  await packing.stop()
   const first = await startOn(cluster, sim)
   const rolled = await makeTopic(first, 'rolled', { partitions: 2, segmentEntries: 5 })
   const young = await makeTopic(first, 'young', { partitions: 1 })
@@ -52,6 +58,7 @@ async function written(cluster: Cluster): Promise<Written> {
   // The last mark is on disk: damage to the last group is known as such.
   await cluster.sleep(25)
   const truth = [
+    await expectedOf(running, 'packed', packed, 1),
     await expectedOf(running, 'rolled', rolled, 2),
     await expectedOf(running, 'young', young, 1),
   ]
@@ -110,7 +117,7 @@ async function start(
     running.internals.parts.metadata.localTopics().values(),
     ({ name }) => name,
   ).sort()
-  assert.deepEqual(names, ['rolled', 'young'], at)
+  assert.deepEqual(names, ['packed', 'rolled', 'young'], at)
   const damaged = new Set<string>()
   for (const { topicId, name, batches } of written.truth) {
     const topic = running.internals.parts.metadata.localTopics().get(topicId)
@@ -142,7 +149,28 @@ function compare(read: ReadPartition, expected: readonly ReadBatch[], at: string
 }
 
 /** The segments that a flip in this file may cost. */
-function mayCost({ open }: Written, path: string, byte: number): (segment: string) => boolean {
+function mayCost(
+  { image, open, truth }: Written,
+  path: string,
+  byte: number,
+): (segment: string) => boolean {
+  const bytes = Buffer.from(simDisk({ image }).bytesOf(path))
+  if (path.endsWith('.pack')) {
+    const entries = decodeDirectory(
+      bytes.subarray(LENGTH_BYTES, LENGTH_BYTES + getU32(bytes, 0)),
+      path,
+    )
+    const hit = entries?.find(
+      (entry) => byte >= entry.position && byte < entry.position + entry.bytes,
+    )
+    return (one) => one === `${hit?.topicName} ${hit?.key.segment}`
+  }
+  if (path.endsWith('.stage')) {
+    // Every record begins with the same four bytes, and has its topic id at byte 14.
+    const at = bytes.lastIndexOf(bytes.subarray(0, 4), byte) + 14
+    const hit = truth.find(({ topicId }) => topicId === bytes.toString('hex', at, at + 16))
+    return (one) => open.has(one) && one.startsWith(`${hit?.name} `)
+  }
   const file = /^topics\/(\w+)-[0-9a-f]+\/range-0\/0*(\d+)\.(.+)$/.exec(path)
   if (file === null) return (segment) => path.startsWith('wal/') && open.has(segment)
   const [, name, segment, extension] = file
@@ -174,4 +202,9 @@ test('after any bit flip in a data directory, the broker serves correct records 
     for (const [said, times] of outcomes) t.diagnostic(`${times} x ${said}`)
     const kinds = new Set([...outcomes.keys()].map((said) => said.split(/[ :]/)[1]))
     assert.deepEqual(kinds, new Set(['damaged', 'refused', 'right']), 'the test reached all of it')
+    for (const extension of ['log', 'pack', 'stage', 'wal'])
+      assert.ok(
+        [...outcomes.keys()].some((said) => said.includes(`.${extension} damaged`)),
+        extension,
+      )
   }))

@@ -8,7 +8,7 @@ import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import { DiskError } from '../../../src/ports/disk.ts'
-import { type BrokerSetup, type Cluster } from '../../../src/sim/cluster.ts'
+import { type BrokerSetup, type Cluster, type Settings } from '../../../src/sim/cluster.ts'
 import type { Machine } from '../../../src/sim/machine.ts'
 import { type DiskImage, type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
 import type { DataDirScan } from '../../../src/storage/repair/scan-data-dir.ts'
@@ -39,13 +39,9 @@ interface Written {
 }
 
 /** Sealed segments, an open one that is in its file in part, and one that only the WAL has. */
-async function written(
-  cluster: Cluster,
-  featureLevel: number = 1,
-  packSegmentsMin?: number,
-): Promise<Written> {
+async function written(cluster: Cluster, settings: Settings = {}): Promise<Written> {
   const sim = simDisk()
-  const setup = { settings: { ...atLevel(featureLevel), packSegmentsMin } }
+  const setup = { settings }
   const first = await startOn(cluster, sim, setup)
   const rolled = await makeTopic(first, 'rolled', { partitions: 2, segmentEntries: 8 })
   await fill(first, rolled, 2, 20)
@@ -288,8 +284,8 @@ test('range states go to the staging log from feature level 2, and repair finds 
       simDisk({ image })
         .paths()
         .flatMap((path) => /\.(state|stage)$/.exec(path)?.[1] ?? [])
-    assert.deepEqual(stagedIn(await written(cluster, 1)), ['state'])
-    const all = await written(cluster, 2)
+    assert.deepEqual(stagedIn(await written(cluster, atLevel(1))), ['state'])
+    const all = await written(cluster)
     assert.deepEqual(stagedIn(all), ['stage'])
     const sim = simDisk({ image: all.image })
     assert.deepEqual((await repair(cluster, sim, false)).losses, [])
@@ -304,7 +300,7 @@ test('range states go to the staging log from feature level 2, and repair finds 
 
 test('repair reports the exact loss after a bit flip or a bad sector in a pack [long]', () =>
   simulate(TINY_FILES, async (cluster) => {
-    const all = await written(cluster, 2, 1)
+    const all = await written(cluster, { packSegmentsMin: 1 })
     const whole = simDisk({ image: all.image })
     const path = whole.paths().find((each) => each.endsWith('.pack')) ?? assert.fail('no pack')
     const { length } = whole.bytesOf(path)
@@ -336,7 +332,7 @@ const HURTS: Readonly<Record<string, (sim: SimDisk, truth: readonly Expected[]) 
     flipEntry(sim, truth[1] as Expected, 'last'),
   'a write-ahead log entry that later entries follow': (sim, truth) =>
     flipEntry(sim, truth[1] as Expected, 'first'),
-  'a range state': (sim) => flipIn(sim, /rolled.*\.state$/, -1),
+  'a range state': (sim) => flipIn(sim, /\.stage$/, -1),
   'a whole segment file': (sim) => {
     for (let page = 0; page < 3; page++) flipIn(sim, /rolled.*1\.log$/, page * 4096 + 1)
   },

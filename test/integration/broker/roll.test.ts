@@ -7,7 +7,7 @@ import { type Disk, DiskError, type DiskFile } from '../../../src/ports/disk.ts'
 import type { BrokerSetup, Cluster } from '../../../src/sim/cluster.ts'
 import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
 import { makeTopic, plainBatch, produce, readAll } from '../../support/broker/batches.ts'
-import { startOn, TINY_FILES } from '../../support/broker/lone-broker.ts'
+import { stageLargeState, startOn, TINY_FILES } from '../../support/broker/lone-broker.ts'
 import { batchOf } from '../../support/broker/raw-client.ts'
 import { simulate } from '../../support/simulate.ts'
 
@@ -42,6 +42,7 @@ test('a failed cleanup of old range states during the next roll loses no acknowl
     const sim = simDisk()
     const running = await startOn(cluster, sim, SLOW_EXIT)
     const topic = await makeTopic(running, 't', { partitions: 1, segmentEntries: ENTRIES })
+    await stageLargeState(running, topic)
     const held: { list?: () => void; journal?: () => void } = {}
     sim.before = ({ kind, path }) => {
       const list = kind === 'list' && path.endsWith('range-0') && held.list === undefined

@@ -10,7 +10,7 @@ import type { Cluster } from '../../../src/sim/cluster.ts'
 import { simDisk } from '../../../src/sim/ports/disk.ts'
 import { RECORDS_AT } from '../../../src/storage/wal/header.ts'
 import { makeTopic, plainBatch, produce, readAll } from '../../support/broker/batches.ts'
-import { startOn, TINY_FILES } from '../../support/broker/lone-broker.ts'
+import { stageLargeState, startOn, TINY_FILES } from '../../support/broker/lone-broker.ts'
 import { simulate } from '../../support/simulate.ts'
 import { LISTENER } from '../../support/storage/segments.ts'
 import { deferred } from '../../support/time.ts'
@@ -190,6 +190,7 @@ test('range states and empty directories of a deleted topic left by a crash are 
     const topic = await makeTopic(first, 'gone', { partitions: 1, segmentEntries: 2 })
     for (let i = 0; i < 3; i++) await produce(first, topic, 0, BATCH.slice())
     await cluster.sleep(1)
+    await stageLargeState(first, topic)
     const states = sim
       .paths()
       .filter((path) => path.endsWith('.state'))

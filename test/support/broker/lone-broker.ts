@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import type { NativeListenerSettings } from '../../../src/listeners/native/settings.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
+import { SMALL_SNAPSHOT_BYTES_MAX } from '../../../src/model/limits.ts'
 import { MIB, type TopicPolicy } from '../../../src/model/topic/policy.ts'
 import { repairDataDir } from '../../../src/server/offline-repair.ts'
 import { type BrokerSetup, type Cluster } from '../../../src/sim/cluster.ts'
@@ -11,7 +12,6 @@ import type { SimDisk } from '../../../src/sim/ports/disk.ts'
 import { CLIENT_PORT, SMALL_FILES } from '../../../src/sim/settings.ts'
 import type { DataDirScan } from '../../../src/storage/repair/scan-data-dir.ts'
 import type { SegmentLog } from '../../../src/storage/types.ts'
-import { atLevel } from '../setups.ts'
 import { simulate, type TestSetup } from '../simulate.ts'
 import { RawClient } from './raw-client.ts'
 
@@ -37,16 +37,12 @@ export const LONE: TestSetup = {
 
 export const TINY_WAL_FILE_BYTES: number = 20 * 1024
 
-/**
- * Files so small that a test can visit every byte of them. At feature level 1, each segment and
- * range state has a file of its own. The test starts the broker, as often as it needs.
- */
+/** Files so small that a test can visit every byte. The test starts the broker, as often as it needs. */
 export const TINY_FILES: TestSetup = {
   brokers: 0,
   prepare: (cluster) => cluster.add(),
   deadlineMs: 24 * 3_600_000,
   settings: {
-    ...atLevel(1),
     metadataShards: 2,
     metadataEntriesKept: 8,
     journalFileBytes: 16 * 1024,
@@ -71,6 +67,12 @@ export async function startOn(
   machine.disk = disk
   await cluster.start(0, changes)
   return machine
+}
+
+/** Stages a range state that is too large for the staging log, and so gets a file. No roll uses it. */
+export function stageLargeState({ internals }: Machine, topicId: TopicId): Promise<void> {
+  const state = new Uint8Array(SMALL_SNAPSHOT_BYTES_MAX + 1)
+  return internals.parts.store.stageState({ topicId, range: 0, segment: 2 }, 'ab'.repeat(8), state)
 }
 
 /** Runs `eastguard repair` on a disk that no broker is using, and returns its report. */
