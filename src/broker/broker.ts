@@ -63,7 +63,6 @@ import { Stager } from './staging/stager.ts'
 import { SystemTopics } from './system/system-topics.ts'
 import { TopicLifecycle } from './topic-lifecycle.ts'
 import { Transactions } from './transactions/transactions.ts'
-import { NO_PEERS } from './transport/data/types.ts'
 
 type SharedDeps = Omit<BrokerParts, 'control'> &
   Pick<ServiceDeps, 'options' | 'context' | 'control' | 'records' | 'totals'>
@@ -80,8 +79,7 @@ export class Broker {
   )
   readonly replicas: Replicas
   readonly data: DataPlane
-  /** Undefined without `parts.placement`. */
-  readonly margins: Margins | undefined
+  readonly margins: Margins
   private readonly control: CoordinatorClient
   private readonly context: RangeContext
   private readonly kafkaGroups: KafkaGroupCoordinator
@@ -112,7 +110,7 @@ export class Broker {
     this.scope = scope
     this.options = options
     this.parts = parts
-    const { data = NO_PEERS, ports, metadata, wallClocks, placement } = parts
+    const { data, ports, metadata, wallClocks } = parts
     const { clock } = ports
     const config = new DynamicConfig(scope, options, parts)
     this.config = config
@@ -181,12 +179,15 @@ export class Broker {
     const totals = new TopicTotals(parts.metadata)
     const shared = { ...parts, scope, options, context, control: this.control, records, totals }
     serveShardTotals(shared)
-    this.margins =
-      placement &&
-      startMargins({ ...shared, placement, calls, repairs, cluster: () => this.monitor.cluster() })
+    this.margins = startMargins({
+      ...shared,
+      calls,
+      repairs,
+      cluster: () => this.monitor.cluster(),
+    })
     this.monitor = new Monitor({
       ...shared,
-      margin: this.margins?.meter,
+      margin: this.margins.meter,
       runtimes,
       offsets,
       objectStorage: () => objectStorage.state(),
@@ -345,7 +346,7 @@ export class Broker {
       clusterUsage: clusterUsage(listing, (topicIds, total) => topicUsage.usage(topicIds, total)),
       scrubber: this.scrubber,
       monitor: this.monitor,
-      margin: this.margins?.meter,
+      margin: this.margins.meter,
       recovery: this.recovery,
       dropping: this.lifecycle.dropping,
     }

@@ -42,7 +42,7 @@ export class DataPlane {
       context.ticker.detector.onLinkChanged(node, up, context.clock.monotonic())
       this.dialled(node, up, boot)
     })
-    links.onDialRefused?.((node) =>
+    links.onDialRefused((node) =>
       context.ticker.detector.onDialRefused(node, context.clock.monotonic()),
     )
   }

@@ -16,8 +16,8 @@ import type { DataLinks } from './transport/data/types.ts'
 export interface BrokerParts extends Uses<'ports' | 'wallClocks' | 'metadata' | 'store'> {
   /** Absent: clients are neither authenticated nor authorised. */
   readonly auth?: AuthOptions | undefined
-  /** The data port transport, which must deliver to `Broker.onDataMessage`. A stand-alone broker has none. */
-  readonly data?: DataLinks
+  /** The data port transport, which must deliver to `Broker.onDataMessage`. */
+  readonly data: DataLinks
   /** Creates the control plane for this broker's replicas. */
   readonly control: (
     scope: Scope,
@@ -28,8 +28,7 @@ export interface BrokerParts extends Uses<'ports' | 'wallClocks' | 'metadata' | 
   readonly memory: MemoryBudget
   /** The budget that `store` was opened with. */
   readonly budget: BackgroundBudget
-  /** Absent on a stand-alone broker, and if the caller manages the members of the shards. */
-  readonly placement?: VoterPlacement | undefined
+  readonly placement: VoterPlacement
   readonly recovery: RecoveryParts
   /** The store at `options.objectStore.url`. */
   readonly objectStore?: ObjectStore | undefined

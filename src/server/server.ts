@@ -93,7 +93,7 @@ async function runPhases(startup: Startup): Promise<RunningBroker> {
     ...listeners.addresses,
     http,
     cluster: metadata.cluster,
-    data: discovery.data?.address,
+    data: discovery.data.address,
     shards: metadata.log.shards,
     memory: startup.memory,
     nodeId: dataDir.nodeId,
@@ -206,10 +206,10 @@ async function catchUpMetadata(startup: Startup, member: MetadataOptions): Promi
   const { dataDir, discovery } = member
   const metadata = await openMetadata(member)
   startup.shutdown.onStop(() => whileLeaving(discovery, () => metadata.close()))
-  const { log, cluster } = metadata
+  const { log } = metadata
   startup.ports.log.control?.nameBrokers(brokerNames(startup.settings, dataDir, discovery, log))
   startup.notReady = 'the broker is waiting for a metadata quorum'
-  startup.hooks.onMetadata?.({ nodeId: dataDir.nodeId, cluster, shards: log.shards })
+  startup.hooks.onMetadata?.({ nodeId: dataDir.nodeId, shards: log.shards })
   await offerCores(startup, member, log)
   const countTopics = (): void => startup.hooks.onTopicCount?.(log.localTopics().size)
   countTopics()
@@ -253,7 +253,7 @@ async function serve(
   listeners.all.open(started.broker.api)
   startup.httpApi?.open(started.broker.api)
   discovery.advertiseListeners(listeners.addresses)
-  startup.arrival = started.broker.margins?.arrival
+  startup.arrival = started.broker.margins.arrival
   startup.contact = metadata.log.shards.contact
   startup.hasBrokenLink = () => metadata.degraded.isExcludedForLink(dataDir.nodeId)
   startup.removal = watchRemoval(startup, dataDir, metadata.log)

@@ -6,7 +6,6 @@ import type { Capabilities } from '../broker/capabilities.ts'
 import type {
   BrokerOptions,
   BrokerPorts,
-  PeerInfo,
   ReloadableOptions,
   ReplicationOptions,
 } from '../broker/common/options.ts'
@@ -88,7 +87,7 @@ export interface ServerSettings
   readonly advertisePorts?: Readonly<Record<'client' | 'cluster' | 'data', number>>
   /** -1: off, which needs a native listener in `listeners`. */
   readonly clientPort: number
-  /** The replication port. A stand-alone broker does not bind it. */
+  /** The replication port. */
   readonly dataPort: number
   readonly httpPort: number
   /** The budgets that have no setting of their own. Absent: those of 2 GiB. */
@@ -124,10 +123,7 @@ export interface ServerSettings
   readonly watchLimits?: WatchLimits
   /** Lets tests run a broker as another release. Default: CAPABILITIES. */
   readonly capabilities?: Capabilities
-  /** Gossip membership. If absent, the broker uses `cluster` or runs stand-alone. */
-  readonly membership?: MembershipSettings
-  /** A static peer list, for tests. The caller then manages shard members too. */
-  readonly cluster?: ClusterSettings
+  readonly membership: MembershipSettings
 }
 
 /** A native and a Kafka listener may have the same name. */
@@ -171,14 +167,6 @@ export interface MembershipSettings {
   readonly clusterKeys?: readonly Uint8Array[]
   /** Reads the key file again, and rejects if it is invalid. Absent: the keys never change. */
   readonly readClusterKeys?: (() => Promise<readonly Uint8Array[]>) | undefined
-}
-
-interface ClusterSettings {
-  readonly port: number
-  /** The cluster that a new broker joins. If absent, it founds one. */
-  readonly joins?: ClusterId
-  /** All known brokers, possibly including this one. Called frequently. */
-  neighbours(): readonly PeerInfo[]
 }
 
 /** The shard operations exposed to the caller of `startServer`. */
@@ -225,11 +213,7 @@ export interface BrokerHooks {
   /** Awaited before the broker looks for a metadata quorum, which may need the server's other cores. */
   onCores?(host: CoreHost): Promise<void> | undefined
   /** Called when the metadata shards are open, before they have caught up. */
-  onMetadata?(part: {
-    readonly nodeId: NodeId
-    readonly cluster: Address | undefined
-    readonly shards: ShardsControl
-  }): void
+  onMetadata?(part: { readonly nodeId: NodeId; readonly shards: ShardsControl }): void
   /** Called when the log is recovered, before any request is served. Lets a simulation inspect the broker. */
   onBroker?(broker: Broker): void
 }
@@ -260,9 +244,9 @@ export interface ListenerAddresses {
 export interface RunningBroker extends ListenerAddresses {
   /** The health, readiness and metrics listener. Undefined if disabled. */
   readonly http: Address | undefined
-  /** The cluster port and the replication port. Undefined for a stand-alone broker. */
-  readonly cluster: Address | undefined
-  readonly data: Address | undefined
+  /** The cluster port and the replication port. */
+  readonly cluster: Address
+  readonly data: Address
   readonly shards: ShardsControl
   readonly memory: MemoryBudget
   readonly nodeId: NodeId

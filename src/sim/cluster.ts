@@ -13,21 +13,17 @@ import type { Access } from '../client/admin/access-api.ts'
 import type { Admin, ClientOptions } from '../client/api.ts'
 import { EastGuardClient } from '../client/client.ts'
 import type { ClientPorts } from '../client/ports.ts'
-import type { MembershipSettings, RunningBroker, ServerSettings } from '../server/types.ts'
+import type { RunningBroker, ServerSettings } from '../server/types.ts'
 import { Machine, type MachineOptions, type Watcher } from './machine.ts'
 import type { LogLine } from './ports/log.ts'
 import { SimObjectStore } from './ports/object-store.ts'
 import type { ProcessPorts, SimProcess } from './process.ts'
-import { brokerHost, brokerSettings, CLIENT_PORT, membershipOf, SIZES } from './settings.ts'
+import { brokerHost, brokerSettings, CLIENT_PORT, SIZES } from './settings.ts'
 import { type Truthy, until, type Wait } from './until.ts'
 import type { World } from './world.ts'
 
-const REPLACE_MS = 60_000
-
-/** By default brokers gossip and the first founds the cluster. `membership: undefined` turns that off. */
-export type Settings = Partial<Omit<ServerSettings, 'membership'>> & {
-  readonly membership?: MembershipSettings | undefined
-}
+/** By default the first broker founds the cluster. */
+export type Settings = Partial<ServerSettings>
 
 /** By default a start may take any time, and object stores are those of `storeAt`. */
 export interface BrokerSetup extends Partial<Omit<MachineOptions, 'settings'>> {
@@ -206,12 +202,10 @@ export class Cluster {
       openObjectStore: (url, clock) => this.storeAt(url).connect(clock),
       ...setup,
       host,
-      settings: () =>
-        Object.assign(
-          brokerSettings(host, SIZES),
-          { membership: membershipOf([this.machine(0).host], REPLACE_MS) },
-          settingsOf(layers, broker),
-        ),
+      settings: () => ({
+        ...brokerSettings(host, SIZES, this.machine(0).host),
+        ...settingsOf(layers, broker),
+      }),
       onFatal: (error) => {
         if (setup.expectsFatal !== true) this.watcher.violation(`${host} failed: ${error.message}`)
         setup.onFatal?.(error)

@@ -99,7 +99,7 @@ export class Server {
       advertiseHost: host,
       displayName: `${own.displayName}/${core + 1}`,
       ...(own.kafka && { kafka: { ...own.kafka, advertiseHost: host } }),
-      ...(own.membership && { membership: { ...own.membership, seeds } }),
+      membership: { ...own.membership, seeds },
     }
     return this.withPlace(settings, core)
   }

@@ -59,7 +59,11 @@ export function brokerHost(index: number): string {
   return `b${index + 1}`
 }
 
-export function brokerSettings(host: string, sizes: SizeSettings): ServerSettings {
+export function brokerSettings(
+  host: string,
+  sizes: SizeSettings,
+  founder: string = host,
+): ServerSettings {
   return {
     ...sizes,
     host,
@@ -81,6 +85,7 @@ export function brokerSettings(host: string, sizes: SizeSettings): ServerSetting
     metadataShards: 4,
     metadataTiming: { electionTimeoutMs: 1000, heartbeatMs: 200, timeoutMs: 8000 },
     reserveBytes: 256 * 1024,
+    membership: membershipOf([founder], REPLACE_MS),
     ...REPLICATION_DEFAULTS,
     ...LISTENER_SETTINGS,
   }
@@ -89,6 +94,7 @@ export function brokerSettings(host: string, sizes: SizeSettings): ServerSetting
 export const REPLICAS = 3
 export const VNODES = 64
 const STABLE_MS = 1000
+const REPLACE_MS = 60_000
 /** Shortened SWIM timings, to keep runs brief. */
 const SWIM: Required<MembershipSettings>['swim'] = {
   syncEveryMs: 10_000,
@@ -101,10 +107,16 @@ const SWIM: Required<MembershipSettings>['swim'] = {
 }
 
 /** `seeds` are broker indexes or hosts. */
-export function membershipOf(seeds: readonly (number | string)[], replaceMs: number): MembershipSettings {
+export function membershipOf(
+  seeds: readonly (number | string)[],
+  replaceMs: number,
+): MembershipSettings {
   return {
     port: CLUSTER_PORT,
-    seeds: seeds.map((seed) => ({ host: typeof seed === 'string' ? seed : brokerHost(seed), port: CLUSTER_PORT })),
+    seeds: seeds.map((seed) => ({
+      host: typeof seed === 'string' ? seed : brokerHost(seed),
+      port: CLUSTER_PORT,
+    })),
     rackLabel: '',
     metadataReplicationFactor: REPLICAS,
     vnodesPerNode: VNODES,

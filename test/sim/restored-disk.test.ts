@@ -3,8 +3,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Settings } from '../../src/sim/cluster.ts'
-import { ScriptedPlacement, staticPeers } from '../../src/sim/faults/placement.ts'
 import type { Machine } from '../../src/sim/machine.ts'
 import type { DiskImage } from '../../src/sim/ports/disk.ts'
 import { CLIENT_PORT, SMALL_FILES } from '../../src/sim/settings.ts'
@@ -16,18 +14,13 @@ const WITHIN_MS = 60_000
 
 type Broker = 1 | 2 | 3
 
-/** Three brokers with a static peer list. */
+/** Three brokers. */
 class Rig {
   readonly context: TestContext
-  private clusterId: string | undefined
   private topics = 0
 
   constructor(seed: number) {
-    const settings = (): Settings => ({
-      ...SMALL_FILES,
-      ...staticPeers(this.context.cluster, this.clusterId),
-    })
-    this.context = testContext(seed, { brokers: 3, expectsFatal: true, settings })
+    this.context = testContext(seed, { brokers: 3, expectsFatal: true, settings: SMALL_FILES })
   }
 
   machine(number: Broker): Machine {
@@ -36,12 +29,10 @@ class Rig {
 
   async start(): Promise<void> {
     const { cluster } = this.context
-    await cluster.start(0)
-    this.clusterId = this.machine(1).clusterId
-    for (const machine of cluster.machines) machine.start()
-    const placement = new ScriptedPlacement(cluster, this.context)
-    placement.start()
-    await this.until('all are up', () => cluster.ready && placement.settled)
+    await cluster.startAll()
+    await this.until('all have caught up', () =>
+      cluster.machines.every(({ notCaughtUp }) => notCaughtUp === undefined),
+    )
   }
 
   async restart(number: Broker): Promise<void> {

@@ -15,7 +15,6 @@ type FileSizes = Pick<ServerSettings, 'walFilesMax' | 'walFileBytes' | 'journalF
 
 /** Small, so that little work turns every file over many times. */
 const SETTINGS: Settings & FileSizes = {
-  membership: undefined,
   packSegmentsMin: undefined,
   retentionCheckMs: 60_000,
   producerIdExpiryMs: 24 * HOUR_MS,

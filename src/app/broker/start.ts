@@ -145,7 +145,7 @@ function directIoOf(config: ResolvedConfig, log: Log, dir: string): DirectIo | u
   )
 }
 
-export function membershipOf(config: ResolvedConfig): NonNullable<ServerSettings['membership']> {
+function membershipOf(config: ResolvedConfig): ServerSettings['membership'] {
   return {
     port: config.clusterPort,
     seeds: config.joinSeedNodes.flatMap((seed) => parseAddress(seed, CLUSTER_PORT_DEFAULT) ?? []),
@@ -164,6 +164,7 @@ export function settingsOf(
 ): ServerSettings {
   return {
     ...portSettings(config),
+    membership: membershipOf(config),
     nodeNumber: config.nodeNumber,
     displayName: config.displayName,
     hostLabel: config.hostLabel,

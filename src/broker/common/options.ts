@@ -43,8 +43,8 @@ export interface PeerInfo extends Omit<Profile, 'name' | 'capacityBytes' | 'load
   readonly nodeId: NodeId
   readonly displayName: string
   readonly state: MemberState
-  /** The peer's boot count, if known. */
-  readonly boot: number | undefined
+  /** The peer's boot count. */
+  readonly boot: number
 }
 
 /** This broker's connectivity, judged by the TCP messages that it receives from its peers. */

@@ -26,7 +26,7 @@ export interface SeenBroker extends RingNode {
   /** SWIM suspects that the broker has failed. */
   readonly suspect?: boolean
   /** Latest known boot count. */
-  readonly boot: number | undefined
+  readonly boot: number
 }
 
 type ControlPorts = Pick<BrokerPorts, 'clock' | 'random' | 'log' | 'metrics'>

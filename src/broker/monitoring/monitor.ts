@@ -61,7 +61,7 @@ interface Dependencies
   readonly context: Pick<RangeContext, 'replicaIndex' | 'traffic'>
   readonly offsets: OffsetCoordinator
   readonly records: RecordsApi
-  readonly margin: { readonly state: MarginState | undefined; measure(): Promise<void> } | undefined
+  readonly margin: { readonly state: MarginState | undefined; measure(): Promise<void> }
   space(): Promise<DiskSpace>
   objectStorage(): ObjectStorageState
 }
@@ -136,7 +136,7 @@ export class Monitor {
     const conditions = [
       ...clusterConditions(cluster),
       ...faultConditions(cluster),
-      ...marginConditions(this.deps.margin?.state),
+      ...marginConditions(this.deps.margin.state),
       ...brokerConditions({
         number,
         queue: { depth: this.queueDepth(), rises: this.queueTrend.rises },
@@ -196,7 +196,7 @@ export class Monitor {
     this.traffic.forgetDeleted()
     this.alerts()
     void this.measureDisk()
-    void this.deps.margin?.measure()
+    void this.deps.margin.measure()
     if (!this.isMeasuringLag) void this.measureLag()
   }
 

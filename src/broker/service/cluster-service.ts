@@ -113,10 +113,7 @@ export function clusterApi(deps: ServiceDeps, discardProgress: DiscardProgress):
       current: featureLevel(metadata.state),
       supported: options.supportedLevel,
     }),
-    async margin(_context, stopping) {
-      if (deps.margin !== undefined) return await deps.margin.describe(stopping)
-      throw new EastGuardError('UNKNOWN_OPERATION', 'a broker without membership has no margin')
-    },
+    margin: (_context, stopping) => deps.margin.describe(stopping),
     async usage() {
       const nodes = [...metadata.state.nodes].filter(([, { role }]) => role !== 'removed')
       return nodes.map(([node]) => control.usageOf(node))

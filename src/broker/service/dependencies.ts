@@ -46,7 +46,7 @@ export interface ServiceDeps
   readonly monitor: Monitor
   readonly process: ProcessParts
   readonly recovery: Recovery
-  readonly margin: MarginMeter | undefined
+  readonly margin: MarginMeter
   /** Deleted topics whose local files have not been removed yet. */
   readonly dropping: ReadonlyMap<TopicId, Promise<void>>
   space(): Promise<DiskSpace>

@@ -85,7 +85,7 @@ export async function startBroker(
   const links = dataLinks(member, opened, onConnectionFailed, (from, boot, message) =>
     broker?.onDataMessage(from, boot, message),
   )
-  if (links !== undefined) shutdown.onStop(() => links.stop())
+  shutdown.onStop(() => links.stop())
   let control: ReturnType<typeof openControl> | undefined
   let monitor: DegradationMonitor | undefined
   const parts: BrokerParts = {
@@ -101,7 +101,7 @@ export async function startBroker(
     recovery: recoveryParts(startup, member, metadata),
     objectStore,
     space: () => ports.disk.space(),
-    ...(links !== undefined && { data: links }),
+    data: links,
     control: (scope, replicas, autoBalance) =>
       (control = openControl(member, opened, store, replicas, {
         scope,
@@ -122,7 +122,7 @@ export async function startBroker(
   return {
     broker,
     async listenForPeers() {
-      if (discovery.data !== undefined) await links?.listen(discovery.data.address)
+      await links.listen(discovery.data.address)
     },
     async drain() {
       flushDeadline = deadlineIn(ports.clock, 2 * settings.drainTimeoutMs + LAST_FLUSH_MS_MIN)
@@ -156,16 +156,14 @@ function brokerOptions(
     displayName: settings.displayName,
     hostLabel: settings.hostLabel,
     server: settings.server?.id,
-    rackLabel: settings.membership?.rackLabel ?? '',
+    rackLabel: settings.membership.rackLabel,
     shards: () => metadata.shards.memberships(),
     contact: metadata.shards.contact,
     isShardStale: (shard) => metadata.shards.isStale(shard),
     links: degraded,
     quorum() {
       const addresses = new Map(discovery.known().map((peer) => [peer.nodeId, peer.cluster]))
-      const port = discovery.address?.port
-      if (port !== undefined)
-        addresses.set(dataDir.nodeId, advertisedAddress(settings, 'cluster', port))
+      addresses.set(dataDir.nodeId, advertisedAddress(settings, 'cluster', discovery.address.port))
       return { raft: metadata.shards.status(CLUSTER_SHARD), addresses }
     },
     version,
@@ -237,18 +235,16 @@ function openStore(
   })
 }
 
-/** Undefined for a stand-alone broker. Call its `listen` only once the Broker exists. */
+/** Call its `listen` only once the Broker exists. */
 function dataLinks(
   options: MetadataOptions,
   { isBanned }: OpenedMetadata,
   onConnectionFailed: ConnectionFailureListener,
   receive: DataReceiver,
-): DataTransport | undefined {
+): DataTransport {
   const { ports, discovery, cluster, dataDir } = options
-  const { data } = discovery
-  if (data === undefined) return undefined
   return new DataTransport({
-    ports: { ...ports, streams: data.streams },
+    ports: { ...ports, streams: discovery.data.streams },
     identity: { clusterId: cluster.id, nodeId: dataDir.nodeId, starts: dataDir.starts },
     directory: { addressOf: (node) => discovery.dataAddressOf(node) },
     settings: DATA_SETTINGS,

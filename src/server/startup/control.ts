@@ -18,7 +18,7 @@ export function openControl(
 ): ControlPlane {
   const { nodeId, bootCount: boot } = dataDir
   const { hostLabel, membership } = settings
-  const rackLabel = membership?.rackLabel ?? ''
+  const { rackLabel } = membership
   const server = settings.server?.id
   const own: SeenBroker = { node: nodeId, server, hostLabel, rackLabel, alive: true, boot }
   const { log: metadata } = part

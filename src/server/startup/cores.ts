@@ -15,7 +15,7 @@ export async function offerCores(
   { dataDir, discovery }: MetadataOptions,
   metadata: MetadataLog,
 ): Promise<void> {
-  if (hooks.onCores === undefined || discovery.address === undefined) return
+  if (hooks.onCores === undefined) return
   const opened = hooks.onCores({
     dirs: dataDir.cores,
     stored: await dataDir.cores.prepare(),

@@ -1,7 +1,6 @@
 // Peer discovery. A broker joins through seeds or founds a cluster, then learns about peers by
-// gossip (broker/membership). Tests can supply a static peer list instead.
+// gossip (broker/membership).
 
-import { toHex } from '../../base/bytes.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import type { PeerInfo } from '../../broker/common/options.ts'
@@ -14,7 +13,7 @@ import { ClusterKeys } from '../../broker/transport/encryption/cluster-keys.ts'
 import { KeyReloader } from '../../broker/transport/encryption/key-reloader.ts'
 import { serverOfPeer } from '../../model/cluster/servers.ts'
 import type { Profile, ShardHint } from '../../model/cluster/swim.ts'
-import { clusterId, type NodeId } from '../../model/ids.ts'
+import type { NodeId } from '../../model/ids.ts'
 import type { Address, Streams } from '../../ports/streams.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import type {
@@ -28,15 +27,15 @@ import { awaitBrokers, LoneFounderGuard } from './founding.ts'
 import { PeerAddressStore } from './peer-address-store.ts'
 
 export interface Discovery {
-  /** The cluster port. Undefined for a stand-alone broker. */
-  readonly address: Address | undefined
+  /** The cluster port. */
+  readonly address: Address
   /** The network for connections between brokers. */
   readonly streams: Streams
   readonly keys?: ClusterKeys | undefined
   readonly keyReloader?: KeyReloader | undefined
   addressOf(node: NodeId): Address | undefined
-  /** The data port, bound and advertised before it is served. Undefined when stand-alone. */
-  readonly data: DataPort | undefined
+  /** The data port, bound and advertised before it is served. */
+  readonly data: DataPort
   dataAddressOf(node: NodeId): Address | undefined
   /** The known peers on other servers. */
   remote(): readonly PeerInfo[]
@@ -46,8 +45,8 @@ export interface Discovery {
   activePeers(): readonly PeerInfo[]
   /** All known peers, including those that left. */
   known(): readonly PeerInfo[]
-  /** The membership view used to rebalance shards. Undefined with a static peer list. */
-  membershipView(): LiveBrokers | undefined
+  /** The membership view used to rebalance shards. */
+  membershipView(): LiveBrokers
   lead(shard: number, term: number): void
   /** Advertises the ports of the client listeners. */
   advertiseListeners(bound: ListenerAddresses): void
@@ -74,54 +73,8 @@ export interface DiscoveryOptions {
 
 /** Resolves once the cluster id is stored. A new broker may have to wait for its seeds. */
 export async function openDiscovery(options: DiscoveryOptions): Promise<Discovery> {
-  const { membership } = options.settings
-  return membership === undefined ? staticDiscovery(options) : gossipDiscovery(options, membership)
-}
-
-// Static peer list, or a stand-alone broker.
-
-async function staticDiscovery({ ports, settings, dataDir }: DiscoveryOptions): Promise<Discovery> {
-  const { cluster, metadataShards: shards } = settings
-  if (dataDir.cluster === undefined) {
-    const joins = cluster?.joins
-    await dataDir.saveCluster({
-      id: joins ?? clusterId(toHex(ports.random.bytes(16))),
-      foundedMs: ports.clock.wall(),
-      shards,
-      founder: joins === undefined,
-    })
-  }
-  const neighbours = (): readonly PeerInfo[] =>
-    cluster?.neighbours().filter(({ nodeId }) => nodeId !== dataDir.nodeId) ?? []
-  const data =
-    cluster === undefined ? undefined : await openDataPort(ports.streams, dataAddress(settings))
-  return {
-    address: cluster === undefined ? undefined : { host: settings.host, port: cluster.port },
-    streams: ports.streams,
-    addressOf: (node) => neighbours().find(({ nodeId }) => nodeId === node)?.cluster,
-    data,
-    dataAddressOf: (node) => neighbours().find(({ nodeId }) => nodeId === node)?.data,
-    remote: neighbours,
-    serverOf: (node) => node,
-    activePeers: neighbours,
-    known: neighbours,
-    membershipView: () => undefined,
-    lead: () => {},
-    advertiseListeners: () => {},
-    onHint: () => {},
-    metadataLoaded: async () => {},
-    leave: async () => {},
-    stop: async () => data?.close(),
-  }
-}
-
-// Gossip membership.
-
-async function gossipDiscovery(
-  options: DiscoveryOptions,
-  membership: MembershipSettings,
-): Promise<Discovery> {
   const { ports, settings, dataDir } = options
+  const { membership } = settings
   let listener: (hint: ShardHint) => void = () => {}
   const guard = new LoneFounderGuard(ports.log, membership.seeds, (error) => options.onFatal(error))
   const keys = keysOf(ports, membership)
@@ -132,7 +85,7 @@ async function gossipDiscovery(
     cluster: dataDir.cluster,
     peers: dataDir.peers,
     metadataShards: settings.metadataShards,
-    profile: profileOf(settings, membership),
+    profile: profileOf(settings),
     ...(membership.swim !== undefined && { settings: membership.swim }),
     clusterKeys: keys,
     hooks: {
@@ -224,8 +177,8 @@ function clientAddresses(
   return kafka === undefined ? { client } : { client, kafka }
 }
 
-function profileOf(settings: ServerSettings, membership: MembershipSettings): Profile {
-  const { displayName: name, hostLabel, server } = settings
+function profileOf(settings: ServerSettings): Profile {
+  const { displayName: name, hostLabel, membership, server } = settings
   return {
     name,
     cluster: advertisedAddress(settings, 'cluster', membership.port),

@@ -64,10 +64,9 @@ interface Control {
 
 export interface OpenedMetadata {
   readonly log: ShardedLog
-  /** Undefined without gossip membership. */
-  readonly placement: VoterPlacement | undefined
-  /** The cluster port. Undefined for a stand-alone broker. */
-  readonly cluster: Address | undefined
+  readonly placement: VoterPlacement
+  /** The cluster port. */
+  readonly cluster: Address
   readonly degraded: DegradedBrokers
   /** Whether a recovery has declared the broker lost. */
   readonly isBanned: (node: NodeId) => boolean
@@ -89,7 +88,6 @@ export interface OpenedMetadata {
 /** Takes ownership of the journal: it is closed on failure, or by `close`. */
 export async function openMetadata(options: MetadataOptions): Promise<OpenedMetadata> {
   const { dataDir, journal, discovery } = options
-  const { address } = discovery
   let log: ShardedLog | undefined
   const rebalancing = new Scope(options.ports.clock)
   let control: Control | undefined
@@ -98,13 +96,12 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     options.recovery.isBanned(node) || log?.state.cluster?.recovery?.banned.includes(node) === true
   const receive: Receive = (from, messages) => {
     if (isBanned(from)) return
-    peers?.send(from, answersToProbes(messages))
+    peers.send(from, answersToProbes(messages))
     log?.shards.receive(from, messages)
     control?.receive(from, messages)
   }
   let onConnectionFailed: ConnectionFailureListener = () => {}
-  const peers =
-    address && linksOf(options, isBanned, receive, (node, ms) => onConnectionFailed(node, ms))
+  const peers = linksOf(options, isBanned, receive, (node, ms) => onConnectionFailed(node, ms))
   const transferLeadership = async (): Promise<void> => {
     void rebalancing.stop()
     await log?.shards.transferAllLeaderships(SHARD_HANDOVER_MS)
@@ -112,14 +109,14 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
   const close = async (): Promise<void> => {
     await transferLeadership()
     await (log ?? journal).close()
-    await peers?.stop()
+    await peers.stop()
   }
   try {
     await dataDir.confirm('journal')
     const opened = shardsOf(options, peers)
     log = opened
     discovery.onHint(({ shard, leader, term }) => opened.shards.onLeaderHint(shard, leader, term))
-    const bound = address === undefined ? undefined : await peers?.listen(address)
+    const bound = await peers.listen(discovery.address)
     const rebalancer = createRebalancer(
       rebalancing,
       options,
@@ -127,21 +124,21 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
       degraded,
       (node) => control?.isServing(node) !== false,
     )
-    const voters = options.settings.membership?.metadataReplicationFactor ?? 0
+    const voters = options.settings.membership.metadataReplicationFactor
     return {
       log,
-      placement: rebalancer && voterPlacement(opened, rebalancer, degraded, dataDir.nodeId, voters),
-      cluster: bound?.address,
+      placement: voterPlacement(opened, rebalancer, degraded, dataDir.nodeId, voters),
+      cluster: bound.address,
       degraded,
       isBanned,
       send: (to, messages) => {
-        peers?.send(to, messages)
+        peers.send(to, messages)
       },
       attach: (attached) => {
         control = attached
       },
-      isUnreachable: (node) => peers?.isUnreachable(node) === true,
-      receivedAtMs: (node) => peers?.receivedAtMs.get(node),
+      isUnreachable: (node) => peers.isUnreachable(node),
+      receivedAtMs: (node) => peers.receivedAtMs.get(node),
       onConnectionFailed: (listener) => {
         onConnectionFailed = listener
       },
@@ -208,7 +205,7 @@ export function memoryOf(
   }
 }
 
-function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined): ShardedLog {
+function shardsOf(options: MetadataOptions, peers: ControlTransport): ShardedLog {
   const { ports, settings, dataDir, journal, cluster, discovery } = options
   const { nodeId } = dataDir
   const { founder, shards } = cluster
@@ -228,25 +225,23 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined)
     entriesKept: settings.metadataEntriesKept ?? ENTRIES_KEPT,
     views: mayFilter ? (settings.watchLimits ?? WATCH_LIMITS) : undefined,
     send: (to, messages) => {
-      peers?.send(to, messages)
+      peers.send(to, messages)
     },
-    isConnected: (node) => peers?.isConnected(node) === true,
+    isConnected: (node) => peers.isConnected(node),
     others,
     onLead: (shard, term) => discovery.lead(shard, term),
     onFailed: (error) => options.onFailed(error),
   })
 }
 
-/** Undefined without gossip membership; the caller then manages shard members. */
 function createRebalancer(
   scope: Scope,
   { ports, settings, dataDir, discovery }: MetadataOptions,
   log: ShardedLog,
   degraded: DegradedBrokers,
   mayLead: Control['isServing'],
-): ShardRebalancer | undefined {
+): ShardRebalancer {
   const { membership } = settings
-  if (membership === undefined) return undefined
   return new ShardRebalancer({
     scope,
     clock: ports.clock,
@@ -257,7 +252,7 @@ function createRebalancer(
     vnodes: membership.vnodesPerNode,
     stableMs: membership.stableMs,
     replaceMs: membership.replaceMs,
-    liveBrokers: () => discovery.membershipView() ?? EMPTY_VIEW,
+    liveBrokers: () => discovery.membershipView(),
     hasTopics: (shard) => log.shards.stateMachineOf(shard).state.topics.size > 0,
     hasLocalTopics: () => log.localTopics().size > 0,
     degraded,
@@ -266,8 +261,6 @@ function createRebalancer(
     setVoters: (voters) => log.propose({ kind: 'SetVoters', voters }),
   })
 }
-
-const EMPTY_VIEW = { stableSince: undefined, brokers: [] }
 
 /**
  * Resolves when the metadata has caught up and this broker has its node number. Shards without a

@@ -1,20 +1,18 @@
-// Scripted shard placement, replacing gossip and the hash ring. Each shard's leader is given one
-// Raft membership change at a time until the shard has its target members.
+// Scripted shard placement, which moves shards at moments when the rebalancer would wait. Each shard's
+// leader is given one Raft membership change at a time until the shard has its target members.
 //
 //   missing ──add-learner──> learner ──promote──> voter      surplus ──remove──> gone
 //
 // A broker that loses its disk returns as a new node. The old node is removed first: with both as
 // members, one more failure would lose the quorum.
 
-import type { PeerInfo } from '../../broker/common/options.ts'
 import type { ShardView } from '../../broker/metadata/shards/types.ts'
 import type { MembersChange } from '../../core/raft/types.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { clusterId } from '../../model/ids.ts'
 import type { Cluster, Settings } from '../cluster.ts'
 import { METADATA_TIMING } from '../context.ts'
 import type { Machine, Watcher } from '../machine.ts'
-import { CLIENT_PORT, CLUSTER_PORT, DATA_PORT } from '../settings.ts'
+import { membershipOf } from '../settings.ts'
 import type { World } from '../world.ts'
 import { SHARDS } from './steps.ts'
 
@@ -144,34 +142,10 @@ export class ScriptedPlacement {
   }
 }
 
-/** The settings of a broker with a static peer list. It founds a cluster unless it `joins` one. */
-export function staticPeers({ machines }: Cluster, joins: string | undefined): Settings {
-  const neighbours = (): readonly PeerInfo[] => {
-    const all: PeerInfo[] = []
-    for (const { nodeId, host } of machines) {
-      if (nodeId === undefined) continue
-      all.push({
-        nodeId,
-        displayName: host,
-        hostLabel: host,
-        rackLabel: '',
-        state: 'alive',
-        boot: undefined,
-        cluster: { host, port: CLUSTER_PORT },
-        client: { host, port: CLIENT_PORT },
-        data: { host, port: DATA_PORT },
-      })
-    }
-    return all
-  }
-
+/** Settings under which the rebalancer leaves the members of shards to the script. */
+export function scriptedSettings(seeds: readonly number[]): Settings {
   return {
     metadataTiming: METADATA_TIMING,
-    membership: undefined,
-    cluster: {
-      port: CLUSTER_PORT,
-      neighbours,
-      ...(joins !== undefined && { joins: clusterId(joins) }),
-    },
+    membership: { ...membershipOf(seeds, 60_000), stableMs: Number.POSITIVE_INFINITY },
   }
 }

@@ -276,7 +276,7 @@ async function inNewCluster(
     brokers: 1,
     host,
     startMsMax: 20_000,
-    settings: { ...SMALL_FILES, membership: undefined, objectStore: OBJECT_STORE },
+    settings: { ...SMALL_FILES, objectStore: OBJECT_STORE },
     openObjectStore: (url, clock) =>
       (url === OBJECT_STORE.url ? cluster.storeAt(url) : source).connect(clock),
   })

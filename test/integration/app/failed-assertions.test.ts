@@ -6,9 +6,9 @@ import { startBroker } from '../../../src/app/broker/embedded.ts'
 import { EastGuard } from '../../../src/app/client.ts'
 import { assert as invariant } from '../../../src/base/assert.ts'
 import { CallServer } from '../../../src/broker/rpc/call-server.ts'
-import { NO_PEERS } from '../../../src/broker/transport/data/types.ts'
 import { ThreadWorker } from '../../../src/io/worker/thread-worker.ts'
 import type { NodeId } from '../../../src/model/ids.ts'
+import { NO_PEERS } from '../../support/broker/no-peers.ts'
 
 async function failInPeerCall(): Promise<void> {
   const server = new CallServer(NO_PEERS)

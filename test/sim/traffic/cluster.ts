@@ -1,7 +1,7 @@
 // A simulated cluster with the default timings, whose messages and disk operations are counted.
 
 import assert from 'node:assert/strict'
-import { membershipOf, settingsOf } from '../../../src/app/broker/start.ts'
+import { settingsOf } from '../../../src/app/broker/start.ts'
 import { configOf } from '../../../src/app/config/load.ts'
 import { WATCH_LIMITS } from '../../../src/broker/metadata/shards/views/watches.ts'
 import type { EastGuardClient } from '../../../src/client/client.ts'
@@ -79,7 +79,6 @@ export class TappedCluster extends Simulation {
       }),
       settings: {
         ...settingsOf(config),
-        membership: membershipOf(config),
         packSegmentsMin: undefined,
         walFileBytes: 2 * MIB,
         journalFileBytes: MIB,

@@ -56,17 +56,8 @@ export interface Lane {
    */
   send(to: NodeId, message: DataControlMessage): boolean
   onLink(listener: DataLinkListener): void
-  onDialRefused?(listener: (node: NodeId) => void): void
+  onDialRefused(listener: (node: NodeId) => void): void
 }
 
 /** Handles a received message. It may retain the entries. */
 export type DataReceiver = (from: NodeId, boot: number, message: DataMessage) => void
-
-/** The data transport of a stand-alone broker. No link ever comes up, so every peer is unreachable. */
-export const NO_PEERS: DataLinks = {
-  listen: () => Promise.reject(new Error('a stand-alone broker has no data port')),
-  stop: () => Promise.resolve(),
-  flow: () => ({ ready: () => {}, close: () => {} }),
-  send: () => false,
-  onLink: () => {},
-}

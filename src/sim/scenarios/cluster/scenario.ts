@@ -11,7 +11,7 @@ import { ViewChecker } from '../../checkers/views.ts'
 import type { Settings } from '../../cluster.ts'
 import { addBroker } from '../../context.ts'
 import { FaultInjector } from '../../faults/injector.ts'
-import { ScriptedPlacement, staticPeers } from '../../faults/placement.ts'
+import { ScriptedPlacement, scriptedSettings } from '../../faults/placement.ts'
 import { plannedClock } from '../../ports/machine-clock.ts'
 import { brokerHost } from '../../settings.ts'
 import { type Loop } from '../../simulation.ts'
@@ -36,14 +36,13 @@ export class ClusterRun extends ScenarioRun<ClusterPlan> {
   /** Its generation grows when a lone broker loses its disk. */
   private readonly realm = { name: 'topic', brokers: [...this.plan.brokers.keys()], generation: 1 }
   private disksLost = 0
-  private clusterId: string | undefined
 
   constructor(plan: ClusterPlan, loop: Loop) {
     super(plan, loop)
     const { cluster, checker, realm } = this
     const settings = (): Settings => ({
       ...plan.settings,
-      ...staticPeers(cluster, this.clusterId),
+      ...scriptedSettings(this.disksLost === 0 ? [0] : realm.brokers),
       ...(plan.entriesKept !== undefined && { metadataEntriesKept: plan.entriesKept }),
     })
     for (const clock of plan.brokers) addBroker(this, { settings, clock: plannedClock(clock) })
@@ -76,7 +75,6 @@ export class ClusterRun extends ScenarioRun<ClusterPlan> {
     const founder = cluster.machine(0)
     founder.start()
     await this.until('the first broker is up', () => founder.ready, START_MS_MAX)
-    this.clusterId = founder.clusterId
     for (const machine of cluster.machines) machine.start()
     placement.start()
     this.checkEvery(REPLICA_CHECK_MS, this.metadataChecker, this.viewChecker)
@@ -115,7 +113,6 @@ export class ClusterRun extends ScenarioRun<ClusterPlan> {
     this.viewChecker.forget()
     if (this.plan.brokers.length > 1) return
     this.realm.generation++
-    this.clusterId = undefined
     this.metadataChecker.forget()
   }
 

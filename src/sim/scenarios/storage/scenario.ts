@@ -49,7 +49,6 @@ export class StorageRun extends ScenarioRun<StoragePlan> {
       startMsMax: START_MS_MAX,
       settings: () => ({
         ...plan.settings,
-        membership: undefined,
         walDir: walDirs[starts++ % walDirs.length] ?? '',
       }),
       onLog: ({ message }) => {

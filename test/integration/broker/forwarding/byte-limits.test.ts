@@ -10,12 +10,12 @@ import { CallServer } from '../../../../src/broker/rpc/call-server.ts'
 import { decodeBody, ERROR_CODEC, type PeerMethod } from '../../../../src/broker/rpc/method.ts'
 import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
 import type { FlowOptions } from '../../../../src/broker/transport/data/types.ts'
-import { NO_PEERS } from '../../../../src/broker/transport/data/types.ts'
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import { nodeId } from '../../../../src/model/ids.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
 import { simWorld } from '../../../../src/sim/world.ts'
 import { readDataMessage } from '../../../../src/wire/data/codec.ts'
+import { NO_PEERS } from '../../../support/broker/no-peers.ts'
 import { forwarding, withOutsider } from './support.ts'
 
 const NODE = nodeId('a'.repeat(32))

@@ -177,7 +177,7 @@ test('a follower opens a channel only for its leader, with the committed token a
   withReplicas({}, async (cluster) => {
     await produce(cluster, A, 'one')
     const key = keyOf(cluster)
-    const send = t.mock.method(brokerAt(cluster, B).parts.data ?? assert.fail(), 'send', () => true)
+    const send = t.mock.method(brokerAt(cluster, B).parts.data, 'send', () => true)
     const asked = async (from: number, boot: number, token: string): Promise<string> => {
       send.mock.resetCalls()
       const open = { kind: 'open', channel: 77, key, token, end: 1, highWatermark: 0 } as const
@@ -579,7 +579,6 @@ test('a follower retries its response to a channel open when the link is full, w
   withReplicas({}, async (cluster) => {
     await produce(cluster, A, '0')
     const links = brokerAt(cluster, B).parts.data
-    assert.ok(links !== undefined)
     const send = links.send.bind(links)
     let refused = 0
     links.send = (to, message) => {

@@ -9,11 +9,11 @@ import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
 import {
   type DataLinkListener,
   type FlowOptions,
-  NO_PEERS,
 } from '../../../../src/broker/transport/data/types.ts'
 import { nodeId } from '../../../../src/model/ids.ts'
 import { simWorld } from '../../../../src/sim/world.ts'
 import { readDataMessage } from '../../../../src/wire/data/codec.ts'
+import { NO_PEERS } from '../../../support/broker/no-peers.ts'
 import { driven } from '../../../support/virtual-time.ts'
 
 const PEER = nodeId('b'.repeat(32))
