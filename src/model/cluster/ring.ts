@@ -61,6 +61,31 @@ export function shardPlan(
   })
 }
 
+/**
+ * Puts `leader` first. If it is no holder, it replaces the one that shares its server, else its
+ * rack, else its host, so that no server and no rack gets a further vote.
+ */
+export function ledBy(
+  leader: NodeId,
+  holders: readonly NodeId[],
+  nodes: readonly RingNode[],
+): readonly NodeId[] {
+  const own = nodes.find(({ node }) => node === leader)
+  if (own === undefined) return holders
+  let closest = nodes.filter(({ node }) => holders.includes(node))
+  for (const domainOf of FAILURE_DOMAINS) {
+    const sharing = closest.filter((holder) => domainOf(holder) === domainOf(own))
+    if (sharing.length > 0) closest = sharing
+  }
+  return [leader, ...holders.filter((node) => node !== closest[0]?.node)]
+}
+
+const FAILURE_DOMAINS: readonly ((node: RingNode) => string)[] = [
+  serverId,
+  ({ rackLabel }) => rackLabel,
+  ({ hostLabel }) => hostLabel,
+]
+
 function tokensOf(owner: Owner, vnodes: number): readonly Token[] {
   const bytes = new Uint8Array(20)
   bytes.set(fromHex(owner.node))

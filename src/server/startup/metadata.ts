@@ -252,6 +252,8 @@ function createRebalancer(
     vnodes: membership.vnodesPerNode,
     stableMs: membership.stableMs,
     replaceMs: membership.replaceMs,
+    // Walrus clients ask once who leads shard 0, and then poll that node.
+    stickyLeader: settings.walrus && dataDir.nodeId,
     liveBrokers: () => discovery.membershipView(),
     hasTopics: (shard) => log.shards.stateMachineOf(shard).state.topics.size > 0,
     hasLocalTopics: () => log.localTopics().size > 0,

@@ -9,7 +9,8 @@ import { serverOf } from '../../../core/metadata/servers.ts'
 import type { ClusterView } from '../../../core/metadata/types.ts'
 import { drainsKeepVotes, votersPerZone } from '../../../core/metadata/voters.ts'
 import type { ShardRules } from '../../../core/placement/shard-step.ts'
-import { type RingNode, shardPlan } from '../../../model/cluster/ring.ts'
+import { ledBy, type RingNode, shardPlan } from '../../../model/cluster/ring.ts'
+import { CLUSTER_SHARD } from '../../../model/cluster/shards.ts'
 import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 
@@ -18,6 +19,11 @@ export interface ShardPlannerOptions {
   readonly vnodes: number
   /** How long a broker may be down before it is replaced. */
   readonly replaceMs: number
+  /**
+   * This broker, if it keeps shard 0 once elected. Other brokers need not agree, because only a
+   * shard's leader acts on its target.
+   */
+  readonly stickyLeader?: NodeId | undefined
   /** From shard 0. */
   readonly registry: Pick<ClusterView, 'nodes' | 'cluster'>
 }
@@ -70,7 +76,7 @@ export class ShardPlanner {
   }
 
   plan(voters: number): Plan {
-    const { shards, vnodes, registry } = this.options
+    const { shards, vnodes, registry, stickyLeader } = this.options
     const ring = Array.from(this.seen.values(), ({ broker }) => broker)
       .filter(({ node }) => registry.nodes.get(node)?.role === 'member')
       .sort((a, b) => (a.node < b.node ? -1 : 1))
@@ -81,7 +87,11 @@ export class ShardPlanner {
     if (inputs === this.cached?.inputs) return this.cached.plan
     const plan: Plan = {
       ring: ring.map(({ node }) => node),
-      targets: shardPlan(ring, shards.count, voters, vnodes, perZone),
+      targets: shardPlan(ring, shards.count, voters, vnodes, perZone).map((holders, shard) =>
+        shard === CLUSTER_SHARD && stickyLeader !== undefined
+          ? ledBy(stickyLeader, holders, ring)
+          : holders,
+      ),
       rules: {
         replicationFactor: voters,
         perZone: perZone ?? voters,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type RingNode, shardPlan } from '../../../../src/model/cluster/ring.ts'
+import { ledBy, type RingNode, shardPlan } from '../../../../src/model/cluster/ring.ts'
 import { type NodeId, nodeId } from '../../../../src/model/ids.ts'
 import { fc } from '../../../support/fast-check.ts'
 
@@ -110,5 +110,35 @@ test("the ring puts a shard's replicas on different hosts and racks where possib
   const two = [node(1, 'h1'), node(2, 'h1'), node(3, 'h2')]
   for (const holders of shardPlan(two, SHARDS, 2, VNODES)) {
     assert.ok(holders.includes((two[2] as RingNode).node))
+  }
+})
+
+test('a given leader replaces at most one holder, and gives no server or rack a further vote', () => {
+  const plain = nodes(12)
+  // Six servers of two cores, in three racks.
+  const ring = plain.map(({ node }, i) => ({
+    node,
+    server: plain[i % 6]?.node,
+    hostLabel: 'one',
+    rackLabel: `rack-${i % 3}`,
+  }))
+  for (const [voters, perZone] of [
+    [3, 1],
+    [5, 2],
+  ] as const) {
+    for (const holders of shardPlan(ring, 16, voters, VNODES, perZone)) {
+      const among = (some: readonly string[]) => ring.filter(({ node }) => some.includes(node))
+      const racksOf = (some: readonly string[]) =>
+        among(some)
+          .map(({ rackLabel }) => rackLabel)
+          .sort()
+      for (const { node } of ring) {
+        const led = ledBy(node, holders, ring)
+        assert.equal(led[0], node)
+        assert.ok(led.slice(1).every((other) => holders.includes(other)))
+        assert.equal(new Set(among(led).map(({ server }) => server)).size, voters)
+        assert.deepEqual(racksOf(led), racksOf(holders))
+      }
+    }
   }
 })
