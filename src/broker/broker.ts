@@ -179,12 +179,8 @@ export class Broker {
     const totals = new TopicTotals(parts.metadata)
     const shared = { ...parts, scope, options, context, control: this.control, records, totals }
     serveShardTotals(shared)
-    this.margins = startMargins({
-      ...shared,
-      calls,
-      repairs,
-      cluster: () => this.monitor.cluster(),
-    })
+    const cluster = () => this.monitor.cluster()
+    this.margins = startMargins({ ...shared, calls, repairs, cluster })
     this.monitor = new Monitor({
       ...shared,
       margin: this.margins.meter,

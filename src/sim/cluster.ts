@@ -202,10 +202,7 @@ export class Cluster {
       openObjectStore: (url, clock) => this.storeAt(url).connect(clock),
       ...setup,
       host,
-      settings: () => ({
-        ...brokerSettings(host, SIZES, this.machine(0).host),
-        ...settingsOf(layers, broker),
-      }),
+      settings: () => ({ ...brokerSettings(host, SIZES), ...settingsOf(layers, broker) }),
       onFatal: (error) => {
         if (setup.expectsFatal !== true) this.watcher.violation(`${host} failed: ${error.message}`)
         setup.onFatal?.(error)

@@ -59,11 +59,7 @@ export function brokerHost(index: number): string {
   return `b${index + 1}`
 }
 
-export function brokerSettings(
-  host: string,
-  sizes: SizeSettings,
-  founder: string = host,
-): ServerSettings {
+export function brokerSettings(host: string, sizes: SizeSettings): ServerSettings {
   return {
     ...sizes,
     host,
@@ -85,7 +81,7 @@ export function brokerSettings(
     metadataShards: 4,
     metadataTiming: { electionTimeoutMs: 1000, heartbeatMs: 200, timeoutMs: 8000 },
     reserveBytes: 256 * 1024,
-    membership: membershipOf([founder], REPLACE_MS),
+    membership: membershipOf([0], REPLACE_MS),
     ...REPLICATION_DEFAULTS,
     ...LISTENER_SETTINGS,
   }
@@ -106,17 +102,11 @@ const SWIM: Required<MembershipSettings>['swim'] = {
   leaveMs: 1000,
 }
 
-/** `seeds` are broker indexes or hosts. */
-export function membershipOf(
-  seeds: readonly (number | string)[],
-  replaceMs: number,
-): MembershipSettings {
+/** `seeds` are broker indexes. */
+export function membershipOf(seeds: readonly number[], replaceMs: number): MembershipSettings {
   return {
     port: CLUSTER_PORT,
-    seeds: seeds.map((seed) => ({
-      host: typeof seed === 'string' ? seed : brokerHost(seed),
-      port: CLUSTER_PORT,
-    })),
+    seeds: seeds.map((seed) => ({ host: brokerHost(seed), port: CLUSTER_PORT })),
     rackLabel: '',
     metadataReplicationFactor: REPLICAS,
     vnodesPerNode: VNODES,
@@ -125,3 +115,6 @@ export function membershipOf(
     swim: SWIM,
   }
 }
+
+/** The broker founds a cluster of its own. */
+export const NO_SEEDS: MembershipSettings = membershipOf([], REPLACE_MS)

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import type { DatagramSocket } from '../../src/ports/datagrams.ts'
 import { FaultInjector } from '../../src/sim/faults/injector.ts'
 import type { Fault } from '../../src/sim/faults/steps.ts'
-import { membershipOf, SMALL_FILES } from '../../src/sim/settings.ts'
+import { NO_SEEDS, SMALL_FILES } from '../../src/sim/settings.ts'
 import { driven, settle } from '../support/virtual-time.ts'
 import { testContext } from './context.ts'
 
@@ -14,7 +14,7 @@ async function rig() {
     brokers: 3,
     expectsFatal: true,
     // Each broker is a cluster of its own, so that it starts whatever happens to the others.
-    settings: (broker) => ({ ...SMALL_FILES, membership: membershipOf([broker], 60_000) }),
+    settings: { ...SMALL_FILES, membership: NO_SEEDS },
   })
   const { world } = context
   const faults = new FaultInjector(context)

@@ -7,6 +7,7 @@ import { REPLICATION_DEFAULTS } from '../../src/broker/common/options.ts'
 import type { ServerSettings } from '../../src/server/types.ts'
 import { Cluster, type Settings } from '../../src/sim/cluster.ts'
 import type { SimDisk } from '../../src/sim/ports/disk.ts'
+import { NO_SEEDS } from '../../src/sim/settings.ts'
 import { simWorld } from '../../src/sim/world.ts'
 
 const HOUR_MS = 3_600_000
@@ -15,6 +16,7 @@ type FileSizes = Pick<ServerSettings, 'walFilesMax' | 'walFileBytes' | 'journalF
 
 /** Small, so that little work turns every file over many times. */
 const SETTINGS: Settings & FileSizes = {
+  membership: NO_SEEDS,
   packSegmentsMin: undefined,
   retentionCheckMs: 60_000,
   producerIdExpiryMs: 24 * HOUR_MS,

@@ -13,7 +13,7 @@ import { Cluster } from '../cluster.ts'
 import type { Context } from '../context.ts'
 import type { SimObjectStore } from '../ports/object-store.ts'
 import type { SimProcess } from '../process.ts'
-import { SMALL_FILES } from '../settings.ts'
+import { NO_SEEDS, SMALL_FILES } from '../settings.ts'
 import { OBJECT_STORE, SLOW_STORE_URL } from './brokers.ts'
 import { expected, retry } from './client.ts'
 import type { Step } from './plan.ts'
@@ -276,7 +276,7 @@ async function inNewCluster(
     brokers: 1,
     host,
     startMsMax: 20_000,
-    settings: { ...SMALL_FILES, objectStore: OBJECT_STORE },
+    settings: { ...SMALL_FILES, membership: NO_SEEDS, objectStore: OBJECT_STORE },
     openObjectStore: (url, clock) =>
       (url === OBJECT_STORE.url ? cluster.storeAt(url) : source).connect(clock),
   })

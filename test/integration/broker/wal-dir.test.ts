@@ -10,7 +10,6 @@ import type { Cluster } from '../../../src/sim/cluster.ts'
 import type { Machine } from '../../../src/sim/machine.ts'
 import { type Crash, type DiskImage, type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
 import { subDisk } from '../../../src/sim/ports/sub-disk.ts'
-import { membershipOf } from '../../../src/sim/settings.ts'
 import { readNodeFile, writeNodeFile } from '../../../src/storage/datadir/node-file.ts'
 import {
   type Expected,
@@ -55,13 +54,13 @@ class Host {
   readonly openDisk = (dir: string): Disk =>
     this.mounts.get(dir)?.() ?? subDisk(this.sim.mount(), dir)
 
-  /** Each data directory has a cluster of its own, so that two can run at once. */
+  /** Each data directory has a broker of its own, so that two can run at once. */
   async start(walDir: string, dataDir: string = 'data'): Promise<Machine> {
     const { cluster, openDisk } = this
     const broker = dataDir === 'data' ? 0 : 1
     cluster.machines[broker]?.kill()
     await cluster.start(broker, {
-      settings: { walDir, dataDir, membership: membershipOf([broker], 60_000) },
+      settings: { walDir, dataDir },
       ports: () => ({ disk: openDisk(dataDir), openDisk }),
     })
     return cluster.machine(broker)

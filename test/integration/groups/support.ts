@@ -5,7 +5,7 @@ import type { ConsumerRecord } from '../../../src/client/api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from '../../../src/client/group/api.ts'
 import type { BrokerSetup, Cluster } from '../../../src/sim/cluster.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
-import { BROKER_HOST } from '../../../src/sim/settings.ts'
+import { BROKER_HOST, NO_SEEDS } from '../../../src/sim/settings.ts'
 import { readText } from '../../support/groups/records.ts'
 import { simulate, type TestSetup } from '../../support/simulate.ts'
 
@@ -24,6 +24,7 @@ export const ONE_BROKER: TestSetup = {
   brokers: 1,
   host: BROKER_HOST,
   diskLatencyMs: 2,
+  settings: { membership: NO_SEEDS },
   // Member ids, and so some assignments, depend on the order in which processes start.
   prepare: (c) => void c.ports,
 }

@@ -9,7 +9,7 @@ import { repairDataDir } from '../../../src/server/offline-repair.ts'
 import { type BrokerSetup, type Cluster } from '../../../src/sim/cluster.ts'
 import type { Machine } from '../../../src/sim/machine.ts'
 import type { SimDisk } from '../../../src/sim/ports/disk.ts'
-import { CLIENT_PORT, SMALL_FILES } from '../../../src/sim/settings.ts'
+import { CLIENT_PORT, NO_SEEDS, SMALL_FILES } from '../../../src/sim/settings.ts'
 import type { DataDirScan } from '../../../src/storage/repair/scan-data-dir.ts'
 import type { SegmentLog } from '../../../src/storage/types.ts'
 import { simulate, type TestSetup } from '../simulate.ts'
@@ -31,6 +31,7 @@ export const LONE: TestSetup = {
   settings: {
     ...LISTENER_LIMITS,
     ...SMALL_FILES,
+    membership: NO_SEEDS,
     metadataShards: 1,
   },
 }
@@ -43,6 +44,7 @@ export const TINY_FILES: TestSetup = {
   prepare: (cluster) => cluster.add(),
   deadlineMs: 24 * 3_600_000,
   settings: {
+    membership: NO_SEEDS,
     metadataShards: 2,
     metadataEntriesKept: 8,
     journalFileBytes: 16 * 1024,

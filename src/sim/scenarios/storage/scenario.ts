@@ -10,7 +10,7 @@ import { addBroker } from '../../context.ts'
 import { forgery, saltsOn } from '../../faults/forgery.ts'
 import type { Machine } from '../../machine.ts'
 import { type DiskImage, simDisk } from '../../ports/disk.ts'
-import { BROKER_HOST } from '../../settings.ts'
+import { BROKER_HOST, NO_SEEDS } from '../../settings.ts'
 import { type Loop } from '../../simulation.ts'
 import { ScriptedClient } from '../../workloads/records/scripted.ts'
 import { ScenarioRun } from '../run.ts'
@@ -49,6 +49,7 @@ export class StorageRun extends ScenarioRun<StoragePlan> {
       startMsMax: START_MS_MAX,
       settings: () => ({
         ...plan.settings,
+        membership: NO_SEEDS,
         walDir: walDirs[starts++ % walDirs.length] ?? '',
       }),
       onLog: ({ message }) => {
