@@ -19,6 +19,12 @@ export class IdleTimer {
     this.checkAtMs = startMs + idleTimeoutMs
   }
 
+  /** For a while after `sinceMs`, a check that meets a transient error is repeated. */
+  tolerateFrom(sinceMs: number): void {
+    const forMs = Math.max(this.idleTimeoutMs, this.cluster.settings.requestTimeoutMs)
+    this.toleratesUntilMs = Math.max(this.toleratesUntilMs, sinceMs + forMs)
+  }
+
   /** `check` resolves with 0 if the consumer is idle, or else with the time until the next check. */
   async isIdle(check: Promise<number>): Promise<boolean> {
     const { clock } = this.cluster.ports
@@ -26,8 +32,7 @@ export class IdleTimer {
       const waitMs = await check
       const nowMs = clock.monotonic()
       this.checkAtMs = nowMs + waitMs
-      this.toleratesUntilMs =
-        nowMs + Math.max(this.idleTimeoutMs, this.cluster.settings.requestTimeoutMs)
+      this.tolerateFrom(nowMs)
       return waitMs === 0
     } catch (error) {
       const isTransient = error instanceof EastGuardError && error.retriable

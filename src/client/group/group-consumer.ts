@@ -422,6 +422,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
       else if (this.atEnd() || isIdle) void this.shutDown(false)
       else if (nowMs < idle.checkAtMs) await this.waitForChange(idle.checkAtMs - nowMs)
       else {
+        idle.tolerateFrom(this.member.rebalancer?.gainedAtMs ?? Number.NEGATIVE_INFINITY)
         const checked = idle.isIdle(this.idleWaitMs(nowMs))
         isIdle = (await checked.catch((error: unknown) => this.fail(error))) === true
       }

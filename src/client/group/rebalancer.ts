@@ -28,6 +28,8 @@ export interface RebalanceEvents {
 }
 
 export class Rebalancer {
+  /** When a rebalance last added a partition to the assignment. */
+  gainedAtMs: number = Number.NEGATIVE_INFINITY
   private readonly ports: ClientPorts
   private readonly settings: GroupSettings
   private readonly session: GroupSession
@@ -173,8 +175,11 @@ export class Rebalancer {
     const isSame =
       this.targetOf?.state === state && this.targetOf.changes === state.membershipChanges
     if (isSame && !this.hasProbationEnded) return
+    const previous = this.targetOf && this.target
     this.targetOf = { state, changes: state.membershipChanges }
     this.target = new Map(assignedTo(memberId, state.members).map((id) => [partitionKey(id), id]))
+    if (previous !== undefined && [...this.target.keys()].some((key) => !previous.has(key)))
+      this.gainedAtMs = this.ports.clock.monotonic()
     this.updateRetained()
   }
 

@@ -353,6 +353,22 @@ test('a group member waits behind an open transaction while another one goes idl
     assert.equal((await reads).flat().length, 8)
   }))
 
+for (const [assignMs, outcome] of [
+  [4000, 'ends normally'],
+  [200_000, 'fails if that does not finish'],
+] as const)
+  test(`a group member that goes idle while it takes over from an idle peer ${outcome}`, () =>
+    withTopic({ partitions: 2 }, async (c) => {
+      const group = { topic: 't', group: 'g' }
+      const idleAtMs = c.now + 5000
+      const onAssigned = () => c.sleep(c.now >= idleAtMs ? assignMs : 0)
+      const peer = viaRecords(c.connect().consumer({ ...group, idleTimeoutMs: 5000 }))
+      const read = viaRecords(c.connect().consumer({ ...group, idleTimeoutMs: 7000, onAssigned }))
+      await peer
+      if (outcome === 'ends normally') assert.deepEqual(await read, [])
+      else await assert.rejects(read, { code: 'TIMEOUT' })
+    }))
+
 test('a table waits for the half of a transfer that an open transaction holds back', () =>
   withTopic({ partitions: 2 }, async (c) => {
     const writer = connect(c, 'writer')
