@@ -10,7 +10,8 @@ import { type Prng, prng } from '../../../../src/base/prng.ts'
 import type { BrokerInfo, ClusterInfo } from '../../../../src/client/api.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
-import { ADMIN, Deployment, loginAs, SERVICE } from '../../../support/deployment.ts'
+import { metricsOf } from '../../../support/broker-process.ts'
+import { ADMIN, CA, Deployment, loginAs, SERVICE } from '../../../support/deployment.ts'
 import { type LocalBroker, LocalCluster } from '../../../support/local-cluster.ts'
 import { pause, secondsSince, within } from '../../../support/time.ts'
 import { Waits } from '../metadata/cpu-starvation.ts'
@@ -113,6 +114,7 @@ class Run {
   private readonly told = new Map<string, Told[]>()
   private made = 0
   private values = 0
+  private mendedFaults = 0
   private calmFromMs = 0
 
   constructor(options: Apart, hosts: Hosts, cluster: LocalCluster, violations: string[]) {
@@ -161,6 +163,7 @@ class Run {
     const mendedMs = performance.now()
     this.calmFromMs = mendedMs + RUSH_MS
     for (const host of hosts.all) await this.writes(host, topic, 'when the links were mended')
+    await this.quietPeriod()
     await this.whole()
     const healed = secondsSince(mendedMs)
     await Promise.all(loads.map((load) => load.stop()))
@@ -171,6 +174,21 @@ class Run {
     this.options.print(
       `round ${n}, ${fault}: ${acknowledged} acknowledged${gap}${islander}, whole again after ${healed} s`,
     )
+  }
+
+  /**
+   * A broker whose links have failed before stays out of new segments for 20 s, and for twice as long
+   * after each further fault: see docs/reference/failures.md#slow-brokers.
+   */
+  private async quietPeriod(): Promise<void> {
+    const earlier = this.mendedFaults++
+    const untilMs =
+      performance.now() + (earlier === 0 ? 0 : Math.min(640_000, 10_000 * 2 ** earlier))
+    for (const { place, httpPort } of this.cluster.brokers) {
+      const isOut = async () =>
+        /^eastguard_degraded(\{.*\})? 1$/m.test(await metricsOf(place.host, httpPort, CA))
+      while (performance.now() < untilMs && (await isOut())) await pause(1000)
+    }
   }
 
   /** Resolves when no writer pauses any more. */
