@@ -36,6 +36,7 @@ export function addProduceCommand(program: Command, context: () => CommandContex
       'the key is the N-th field, from 1; with --csv or --values, also a name',
     )
     .option('--id-field <name>', 'with --jsonl or --csv: store one record per value of this field')
+    .option('--literal-ids', 'with --id-field: accept ids such as NULL, #N/A and 1.2E17')
     .option('--delimiter <C>', "field separator (default: a tab; with --csv, the header's)")
     .option('--tombstone', 'write null values; the key is the whole line, or its --key-field')
     .addOption(

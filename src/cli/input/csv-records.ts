@@ -66,15 +66,12 @@ class CsvTable {
   private readonly keyColumn: number | undefined
   private readonly idColumn: number | undefined
   private readonly isDelimiterUnknown: boolean
-  private readonly needsKey: boolean
+  private readonly options: InputOptions
   private readonly out: Output
   private readonly warned = new Set<string>()
 
-  constructor(
-    { cells, line }: Row,
-    { keyField, idField, tombstone, delimiter }: InputOptions,
-    out: Output,
-  ) {
+  constructor({ cells, line }: Row, options: InputOptions, out: Output) {
+    const { keyField, idField, delimiter } = options
     this.isDelimiterUnknown = cells.length === 1 && delimiter === undefined
     const all = cells.map((cell) => cell.trim())
     const names = all.slice(0, all.findLastIndex((name) => name !== '') + 1)
@@ -92,7 +89,7 @@ class CsvTable {
     this.prefixes = names.map((name) => `${JSON.stringify(name)}:`)
     this.keyColumn = keyField === undefined ? undefined : columnOf('key', keyField, names)
     this.idColumn = idField === undefined ? undefined : columnOf('id', idField, names)
-    this.needsKey = tombstone === true
+    this.options = options
     this.out = out
     const odd = COMMENT.test(first) ? first : names.find((name) => /^-?\d[\d.,:/ -]*$/.test(name))
     if (odd !== undefined)
@@ -142,7 +139,7 @@ class CsvTable {
   private idOf(cells: readonly string[], line: number): string | undefined {
     if (this.idColumn === undefined) return undefined
     const id = cells[this.idColumn] ?? ''
-    const fault = idFault(id)
+    const fault = idFault(id, this.options)
     if (fault !== undefined) throw new UsageError(`line ${line}: ${fault}`)
     if (id !== id.trim()) this.warnOnce(line, 'has spaces around its id: they stay in the id')
     return id
@@ -152,7 +149,7 @@ class CsvTable {
     if (this.keyColumn === undefined) return null
     const key = cells[this.keyColumn] ?? ''
     if (isEmpty(key)) {
-      if (this.needsKey) throw new UsageError(`line ${line} has no key for its tombstone`)
+      if (this.options.tombstone) throw new UsageError(`line ${line} has no key for its tombstone`)
       this.warnOnce(line, 'has an empty key field, so its record has no key')
       return null
     }

@@ -5,7 +5,7 @@ import type { Data } from '../../client/api.ts'
 import { UsageError } from '../failure.ts'
 import { didYouMean, type FieldRole, sameName } from './field-name.ts'
 import { idFault } from './record-id.ts'
-import type { Header, InputRecord } from './types.ts'
+import type { Header, InputOptions, InputRecord } from './types.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
@@ -35,7 +35,7 @@ export function parseJsonValue(text: string, keyField: string | undefined): Inpu
 }
 
 /** The member `idField` of a record's value. A number keeps the digits with which it is written. */
-export function idOfValue({ value }: InputRecord, idField: string): string {
+export function idOfValue({ value }: InputRecord, idField: string, options: InputOptions): string {
   const text = typeof value === 'string' ? value : ''
   const fields = objectIn(text)
   if (fields === undefined)
@@ -46,7 +46,7 @@ export function idOfValue({ value }: InputRecord, idField: string): string {
   if (typeof fields[name] !== 'string' && typeof fields[name] !== 'number')
     throw new UsageError(`the id in '${name}' must be a string or a number`)
   const id = textOrSource(fields, name, text) ?? ''
-  const fault = idFault(id)
+  const fault = idFault(id, options)
   if (fault !== undefined) throw new UsageError(fault)
   return id
 }

@@ -15,7 +15,9 @@ export function jsonReader(options: InputOptions, out: Output): RecordReader {
   const { values, keyField, idField, startAt = 1 } = options
   let warned = false
   const withId = (record: InputRecord): InputRecord =>
-    idField === undefined ? record : { deduplicationId: idOfValue(record, idField), ...record }
+    idField === undefined
+      ? record
+      : { deduplicationId: idOfValue(record, idField, options), ...record }
   const parse = (item: JsonItem, partitions: number): InputRecord | undefined => {
     const text = UTF8.decode(item.bytes)
     if (text.trim() === '') return undefined

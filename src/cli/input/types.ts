@@ -9,6 +9,7 @@ export const ITEM_BYTES_MAX: number = BATCH_BYTES_MAX
 export interface InputOptions {
   readonly keyField?: string
   readonly idField?: string
+  readonly literalIds?: true
   readonly delimiter?: string
   readonly keySeparator?: string
   readonly tombstone?: true

@@ -92,3 +92,22 @@ test('publish stores an id once, whatever the default acks of the topic', async 
   assert.match(await run(`${publish} --json`), /"offset":0,.*"duplicate":false/)
   assert.equal(await run(publish), 'already stored in partition 0 at offset 0\n')
 })
+
+test('produce stops at a placeholder or a rounded number, unless --literal-ids accepts it', async () => {
+  const produce = `produce ${await newTopic()} --id-field id`
+  const placeholders = String.raw`NULL null \N #N/A #NV #REF! #DIV/0! #NAME? #### NaN None <NA> (null) n/a -`
+  const rounded = '1.2345678901234568E17 1,2E17 1E+17 -1.5e-7 12345678901234568.0'
+  for (const id of [...`${placeholders} ${rounded}`.split(' '), ' NULL ']) {
+    for (const [format, input] of [
+      ['--csv', `id;n\n${id};a`],
+      ['--jsonl --values', `\n${JSON.stringify({ id })}`],
+    ]) {
+      assert.match(await run(`${produce} ${format}`, input, false), /line 2: .*--literal-ids/)
+      await run(`${produce} ${format} --literal-ids`, input)
+    }
+  }
+  const valid = 'id\n1e234567\n1E17\n#1001\n#abc\nnull-1\n1.5\n0\n12345678901234568'
+  assert.match(await run(`${produce} --csv`, valid), /^8 records stored/)
+  assert.match(await run(`${produce} --csv --literal-ids`, 'id,n\n,a', false), /the id is empty/)
+  assert.match(await run('produce t --csv --literal-ids', '', false), /needs --id-field/)
+})
