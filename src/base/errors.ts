@@ -288,6 +288,12 @@ export const ERRORS = {
     meaning: "the partition's range has no room for more deduplication ids until some expire",
     hint: 'send the record again once the range has been split or ids have expired; see docs/operate/alerts.md#deduplicationfilling',
   },
+  DEDUPLICATION_CONFLICT: {
+    number: 39,
+    retriable: false,
+    meaning: 'an earlier record has the same deduplication id and key, but another value',
+    hint: 'give a new record a new id, and repeat a record with exactly the same value',
+  },
   TOO_MANY_SOURCES: {
     number: 57,
     retriable: false,

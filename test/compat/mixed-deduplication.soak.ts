@@ -1,4 +1,5 @@
-// Deduplication ids during a rolling upgrade from 0.3.0, which would store a record twice.
+// Deduplication ids during a rolling upgrade from 0.3.0, which would store a record twice, and from
+// 0.4.0, which has no strict mode.
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -50,4 +51,47 @@ test('ids are refused until all brokers are upgraded, and the released SDK then 
   for await (const { value } of reader.consumer({ topic: 't', stopAtEnd: true }))
     values.push(String(value))
   assert.deepEqual(values, ['once'])
+})
+
+test('ids of 0.4.0 are found during the upgrade, in the strict mode after it, and after a fail-over', async (t) => {
+  const { commit } = ROLLING_RELEASES.find(({ level }) => level === 4) ?? assert.fail()
+  const cluster = await LocalCluster.form({
+    deployment: new Deployment({ topics: ['t'], managedTopics: ['t'] }),
+    brokers: 3,
+    flags: [SMALL_WAL, '--metadata-shards=8'],
+    program: join(buildCommit(commit), 'build/bin/eastguard.js'),
+  })
+  t.after(() => cluster.close())
+  await using client = new EastGuard({ ...SERVICE, seeds: cluster.seeds })
+  await client.admin().createTopic('t', { policy: { partitions: 1, ...WINDOW } })
+  const producer = client.producer()
+  const makeStrict = () => client.admin().alterTopic('t', { deduplicationMode: 'strict' })
+  const sent: (typeof RECORD)[] = []
+  const repeatAndAdd = async (deduplicationId: string, key: string = 'k'): Promise<void> => {
+    sent.push({ ...RECORD, key, deduplicationId })
+    assert.deepEqual(
+      (await producer.sendBatch(sent)).map(({ offset }) => offset),
+      [...sent.keys()],
+    )
+  }
+  for (const next of cluster.brokers) {
+    await repeatAndAdd(`old-${sent.length}`)
+    await assert.rejects(makeStrict(), { code: /^(UNSUPPORTED_VERSION|INVALID_POLICY)$/ })
+    assert.equal(await next.end('SIGTERM'), 0)
+    next.program = undefined
+    await cluster.start(next)
+    await next.ready()
+    await cluster.until('the cluster settles', 120_000)
+  }
+  await within(60_000, 'the mode is accepted', makeStrict)
+  for (const next of cluster.brokers) {
+    await next.end('SIGKILL')
+    await cluster.start(next)
+    await next.ready()
+    await cluster.until('the cluster settles', 120_000)
+    await repeatAndAdd('shared', `key-${sent.length}`)
+    await assert.rejects(producer.send({ ...RECORD, ...sent.at(-1), value: 'other' }), {
+      code: 'DEDUPLICATION_CONFLICT',
+    })
+  }
 })

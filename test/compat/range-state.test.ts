@@ -44,3 +44,30 @@ test('the recorded range state of version 3 knows its ids until they expire', ()
     assert.equal(check(windowMs * 1.1), 'accept')
   }
 })
+
+const VERSION_4 =
+  '00040000000700000001ffffffffffffffff00000000000000180000000000000006000000000000000000000001101300000001935bb59f68a0f58f4bf54158000000070000000000000005000000000000040000004c94485e0c21'
+
+test('a strict id has its recorded mark, state and digest, and that state knows its value', () => {
+  const strictBatch = (value: string): Uint8Array => {
+    const builder = new BatchBuilder()
+    builder.append(utf8('k'), utf8(value), withId([], utf8('abc'), utf8('s')), 0)
+    return builder.finish({ producerId: -1, producerEpoch: -1, baseSequence: -1, flags: 0x200 })
+  }
+  const batch = strictBatch('v')
+  setWindow(batch, 1000, true)
+  assert.equal(toHex(batch.subarray(21, 23)), '0140')
+  const state = new RangeState(7, [5], Infinity, [], hashId)
+  const envelope = { recordCount: 1, highWatermark: 0, leastKeyHash: 0, greatestKeyHash: 0 }
+  state.fold({ entryNumber: 0, logTimeMs: 24, batch, partition: 7, baseOffset: 5, ...envelope })
+  assert.deepEqual([toHex(state.encode()), state.digest()], [VERSION_4, '154a315b'])
+
+  const read = runStepsSync(RangeState.decoding(fromHex(VERSION_4), Infinity, [], hashId))
+  for (const [value, offset] of [
+    ['v', 5],
+    ['w', -32_768],
+  ] as const) {
+    const verdict = read.deduplicator.check(7, strictBatch(value), 24, true)
+    assert.deepEqual(typeof verdict === 'object' && verdict.duplicates, [{ index: 0, offset }])
+  }
+})

@@ -10,6 +10,18 @@ export const WEBHOOK_MUTATIONS: readonly Mutation[] = [
     replace: 'undefined',
   },
   {
+    name: 'a strict topic ignores the key',
+    file: 'src/core/producers/id-keys.js',
+    find: 'isStrict ? strictInput(record) : record.id',
+    replace: 'record.id',
+  },
+  {
+    name: 'a strict topic ignores the value',
+    file: 'src/core/producers/deduplicator.js',
+    find: 'first.valueHash !== valueHash',
+    replace: 'false',
+  },
+  {
     name: 'a split drops the ids',
     file: 'src/core/producers/range-state.js',
     find: 'if (this.ids)',

@@ -38,6 +38,8 @@ export function createApi(client: EastGuard, workers: readonly Worker[]): Server
   return createServer((request, response) => {
     void route(request)
       .catch((error: unknown): Answer => {
+        if (error instanceof EastGuardError && error.code === 'DEDUPLICATION_CONFLICT')
+          return [422, { error: 'the customer has a different order with this id' }]
         console.error(error)
         const maybeStored = error instanceof EastGuardError && error.detail['maybeStored'] === true
         return [503, { error: 'the request has failed', maybeStored }]

@@ -32,7 +32,11 @@ export function startNotifications(client: EastGuard, url: string | undefined): 
       const response = await fetch(url, {
         method: 'POST',
         // A crash repeats the last second's notifications, which the provider can drop by this key.
-        headers: { 'idempotency-key': encodeURIComponent(value?.order ?? '') },
+        headers: {
+          'idempotency-key': [customer, value?.order]
+            .map((part) => encodeURIComponent(part ?? ''))
+            .join('/'),
+        },
         body,
         // With the handler's signal, a deploy would abort the request, and then repeat it.
         signal: AbortSignal.timeout(5000),

@@ -74,6 +74,7 @@ test('bad orders are refused or become dead letters, and the service stays healt
   t.after(() => service.stop())
   assert.equal(await post(service, { id: '5', cents: -1 }), 400)
   assert.equal(await post(service, { id: '6', merchant: 'customer-1' }), 202)
+  assert.equal(await post(service, { id: '6', cents: 900 }), 422)
   await client.producer().send({ topic: TOPICS.orders, key: 'customer-1', value: '{"id":7}' })
   const errors = (await read(TOPICS.rejected, 2)).map((record) =>
     String(headerValue(record, 'eastguard.dead-letter.error')),
@@ -86,7 +87,7 @@ test('a customer who cannot be reached holds up no other, and a deploy repeats n
   const notified: string[] = []
   let isReachable = false
   const provider = createServer(({ headers }, response) => {
-    const order = String(headers['idempotency-key'])
+    const [, order = ''] = String(headers['idempotency-key']).split('/')
     if (order.startsWith('late') && !isReachable) response.writeHead(503, { 'retry-after': '1' })
     else if (/^(late|prompt)/.test(order)) notified.push(order)
     response.end()

@@ -41,10 +41,13 @@ export async function startService({
     for (const topic of Object.values(TOPICS))
       await client.admin().createTopic(topic, { ifNotExists: true })
     const { policy } = await client.admin().describeTopic(TOPICS.orders)
-    if (!policy.deduplicationWindowMs)
+    if (!policy.deduplicationWindowMs || policy.deduplicationMode !== 'strict')
       await client
         .admin()
-        .alterTopic(TOPICS.orders, { deduplicationWindowMs: DEDUPLICATION_WINDOW_MS })
+        .alterTopic(TOPICS.orders, {
+          deduplicationWindowMs: policy.deduplicationWindowMs || DEDUPLICATION_WINDOW_MS,
+          deduplicationMode: 'strict',
+        })
     const workers = [await startBilling(client, instance), startNotifications(client, notifyUrl)]
     const ended = Promise.race(workers.map((worker) => worker.ended))
     const server = createApi(client, workers).listen(port, host)

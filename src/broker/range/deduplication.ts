@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto'
 import { nextTurn } from '../../base/timing.ts'
 import type { Range, Topic } from '../../core/metadata/types.ts'
-import type { IdHash } from '../../core/producers/deduplicator.ts'
+import type { IdHash } from '../../core/producers/id-keys.ts'
 import type { RangeState } from '../../core/producers/range-state.ts'
 import type { Verdict } from '../../core/producers/types.ts'
 import {
@@ -62,14 +62,20 @@ export function deduplicatedBatchFault({ batch, acks }: ProduceRequest): BatchFa
 /** Follows the sequence check, so that a retry of a stored batch is not taken for a duplicate. */
 export function checkIds(
   state: RangeState,
-  { deduplicationWindowMs = 0 }: TopicPolicy,
+  { deduplicationWindowMs = 0, deduplicationMode }: TopicPolicy,
   { partition, batch }: ProduceRequest,
   logTimeMs: number,
 ): Verdict {
   if (deduplicationWindowMs === 0) return 'DEDUPLICATION_DISABLED'
-  const verdict = state.deduplicator.check(partition, batch, logTimeMs)
-  if (verdict === 'accept') setWindow(batch, deduplicationWindowMs)
-  return verdict
+  return state.deduplicator.check(partition, batch, logTimeMs, deduplicationMode === 'strict')
+}
+
+/** Call it only at the append, because it replaces the sender's attribute, which each check reads. */
+export function markIds(
+  batch: Uint8Array,
+  { deduplicationWindowMs = 0, deduplicationMode }: TopicPolicy,
+): void {
+  setWindow(batch, deduplicationWindowMs, deduplicationMode === 'strict')
 }
 
 export function fullRangeMessage(topic: Topic, range: Range): string {

@@ -7,6 +7,9 @@ import { ERRORS } from '../../base/errors.ts'
 import type { Duplicate, Verdict } from '../../core/producers/types.ts'
 import type { ProduceSink } from '../common/sinks.ts'
 
+const BATCH_CONFLICT =
+  'the batch is not stored, because one of its records has the deduplication id and key of an earlier record, but another value; from release 0.5.0, the SDK fails only that record'
+
 interface Retry {
   readonly entryNumber: number
   readonly verdict: Duplicate
@@ -84,11 +87,12 @@ export class DuplicateBatchWaiters {
 }
 
 function answerDuplicate(
-  { baseOffset, duplicates }: Duplicate,
+  { baseOffset, duplicates, isConflict }: Duplicate,
   logTimeMs: number,
   sink: ProduceSink,
   slot: number,
 ): void {
-  if (duplicates === undefined) sink.produced(slot, baseOffset, logTimeMs)
+  if (isConflict) sink.refused(slot, 'DEDUPLICATION_CONFLICT', BATCH_CONFLICT)
+  else if (duplicates === undefined) sink.produced(slot, baseOffset, logTimeMs)
   else sink.refused(slot, 'DUPLICATE_IDS', ERRORS.DUPLICATE_IDS.meaning, undefined, duplicates)
 }

@@ -28,7 +28,13 @@ import type { Timer } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { LogStore, SegmentLog } from '../../storage/types.ts'
 import { ACKS_ALL, KEY_HASH_MAX, type ProduceRequest, type ProduceSink } from '../common/sinks.ts'
-import { checkIds, fullRangeMessage, TIME_MARKER_INTERVAL_MS, timeMarker } from './deduplication.ts'
+import {
+  checkIds,
+  fullRangeMessage,
+  markIds,
+  TIME_MARKER_INTERVAL_MS,
+  timeMarker,
+} from './deduplication.ts'
 import { DuplicateBatchWaiters } from './duplicate-batch-waiters.ts'
 import type { IdMeter } from './id-meter.ts'
 import type { PartitionMeter } from './partition-meter.ts'
@@ -219,6 +225,7 @@ export class RangeLeader implements RangeRole {
     const log = replica.openLog()
     const now = context.clock.monotonic()
     const baseOffset = state.nextOffset(partition)
+    if (isDeduplicated(batch)) markIds(batch, replica.topic.policy)
     placeBatch(batch, baseOffset, log.key.segment)
     const entry: Entry = {
       entryNumber: log.end,

@@ -91,10 +91,14 @@ export class Feeder {
     const duplicates = results?.filter((result) => result.status === 'stored' && result.duplicate)
     this.count(storedCount ?? 0, duplicates?.length ?? 0)
     for (const [at, position] of positions.entries()) {
-      const status = results?.[at]?.status ?? 'unknown'
+      const result = results?.[at]
+      const status = result?.status ?? 'unknown'
       if (status !== 'failed') this.lastMaybeStored = Math.max(this.lastMaybeStored, position)
-      if (status !== 'stored' && position < (this.failure?.position ?? Infinity))
-        this.failure = { error, position, wasAlone }
+      if (status === 'stored' || position >= (this.failure?.position ?? Infinity)) continue
+      this.failure =
+        result?.status === 'failed' && result.error.code === 'DEDUPLICATION_CONFLICT'
+          ? { error: result.error, position, wasAlone: true }
+          : { error, position, wasAlone }
     }
   }
 

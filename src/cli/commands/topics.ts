@@ -94,6 +94,7 @@ default_replication_factor (3), capped at the number of brokers.`,
         ...call,
       })
       warnOfIdleKeys(out, topic)
+      suggestStrictMode(out, topic)
       if (out.json) await out.document({ ...topicJson(topic), created: topic.created })
       else {
         await out.line(createdText(topic))
@@ -137,6 +138,13 @@ async function noteFewReplicas(
 function warnOfIdleKeys(out: CommandContext['out'], { policy }: TopicView): void {
   const warning = idleLocalRetention(policy)
   if (warning !== undefined) out.warn(warning)
+}
+
+function suggestStrictMode(out: CommandContext['out'], { name, policy }: TopicView): void {
+  if ((policy.deduplicationWindowMs ?? 0) === 0 || policy.deduplicationMode === 'strict') return
+  out.warn(
+    `only ids are compared, so a record that shares its id with another key or value can be dropped; to prevent that, run: eg-cli alter-topic ${name} --config deduplication_mode=strict`,
+  )
 }
 
 function createdText({ name, policy, created }: CreatedTopic): string {
@@ -200,6 +208,7 @@ function addAlter(program: Command, context: () => CommandContext): void {
       }
       if (topic === undefined) return
       warnOfIdleKeys(out, topic)
+      if (changes.deduplicationWindowMs !== undefined) suggestStrictMode(out, topic)
       if (out.json) {
         await out.document({ ...topicJson(topic), previous_policy: policyJson(previous) })
         return

@@ -3,7 +3,12 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { readRecords } from '../../model/batch/decode.ts'
-import { type DuplicateRecord, endsWithIdHeader } from '../../model/batch/deduplication.ts'
+import {
+  CONFLICT,
+  conflictError,
+  type DuplicateRecord,
+  endsWithIdHeader,
+} from '../../model/batch/deduplication.ts'
 import { BatchBuilder } from '../../model/batch/encode.ts'
 import type { RecordPlace } from '../api.ts'
 import { ProducerBatch } from './batch.ts'
@@ -29,6 +34,7 @@ export function withoutDuplicates(
     const completion = completions[index] as Completion
     const { timestamp } = completion
     if (offset >= 0) completion.stored({ partition, offset, timestamp, duplicate: true })
+    else if (offset === CONFLICT) completion.failed(conflictError())
     else completions[-1 - offset] = withRepeat(completions[-1 - offset] as Completion, completion)
   }
   const indexes = new Set(duplicates.map(({ index }) => index))

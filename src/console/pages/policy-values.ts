@@ -47,8 +47,24 @@ export function whyIdle({ name }: PolicyKey, { cleanupPolicy, policy }: ApiTopic
     if (policy['remote_storage'] !== 'enabled') return 'remote storage is disabled'
     return cleanupPolicy !== 'delete' && 'a compacted topic keeps its local copies'
   }
+  if (name === 'deduplication_mode')
+    return !hasWindow(policy) && 'the topic has no deduplication window'
   if (COMPACTION_KEYS.test(name)) return cleanupPolicy === 'delete' && 'the topic is not compacted'
   return SCALING_KEYS.test(name) && policy['range_mode'] === 'fixed' && 'the ranges are fixed'
+}
+
+function hasWindow(policy: ApiTopic['policy']): boolean {
+  return Number(policy['deduplication_window_ms'] ?? 0) > 0
+}
+
+/** Suggests the strict mode, if a change of this key leaves the topic deduplicating without it. */
+export function strictModeAdvice({ name }: PolicyKey, { policy }: ApiTopic): string | false {
+  return (
+    name.startsWith('deduplication_') &&
+    hasWindow(policy) &&
+    policy['deduplication_mode'] !== 'strict' &&
+    'Only ids will be compared, so a record that shares its id with another key or value can be dropped. Set deduplication_mode to strict to prevent that.'
+  )
 }
 
 /** Warnings about data that a change of the policy can lose. */
@@ -77,7 +93,7 @@ export function lossesOf(before: ApiTopic, after: ApiTopic): string[] {
       after.policy['acks_default'] !== 'all' &&
       'Producers that do not set acks can lose acknowledged records when a leader fails.',
     falls('deduplication_window_ms') &&
-      (Number(after.policy['deduplication_window_ms'] ?? 0) === 0
+      (!hasWindow(after.policy)
         ? 'Records with a deduplication id will be refused, and Idempotency-Key will be ignored.'
         : 'New ids will be forgotten sooner, so a late retry may be stored again.'),
     (falls('replication_factor') || falls('min_insync_replicas')) &&

@@ -7,7 +7,15 @@ import { changePath, get, patch, pathOf } from '../api.ts'
 import { Action, type Plan } from '../ui/action.tsx'
 import { Badge, Card } from '../ui/layout.tsx'
 import { Table } from '../ui/table.tsx'
-import { EXAMPLES, helpOf, lossesOf, requireUnit, valueText, whyIdle } from './policy-values.ts'
+import {
+  EXAMPLES,
+  helpOf,
+  lossesOf,
+  requireUnit,
+  strictModeAdvice,
+  valueText,
+  whyIdle,
+} from './policy-values.ts'
 import { type TopicProps, typedIfCritical } from './topic-actions.tsx'
 
 /** A key belongs to the first section that matches it. */
@@ -34,6 +42,7 @@ async function planChange(name: string, row: PolicyKey, text: string): Promise<P
   const idle = whyIdle(row, after)
   const warnings = [
     ...losses,
+    strictModeAdvice(row, after),
     idle && `This has no effect while ${idle}.`,
     before.tier !== 'critical' &&
       after.tier === 'critical' &&

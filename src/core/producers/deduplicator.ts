@@ -4,27 +4,29 @@ import { assert } from '../../base/assert.ts'
 import { Deque } from '../../base/collections/deque.ts'
 import { getOrAdd } from '../../base/collections/maps.ts'
 import {
+  CONFLICT,
   type DuplicateRecord,
-  idsIn,
+  isStrictBatch,
   RANGE_IDS_MAX,
+  understandsConflicts,
   windowCode,
 } from '../../model/batch/deduplication.ts'
 import type { Entry } from '../../model/segment/entry.ts'
-import { ID_HASH_BYTES } from './id-queue.ts'
+import { type HashedBatch, hashBatch, type IdHash, type Keys, unscopedKeys } from './id-keys.ts'
+import type { FirstRecord } from './id-queue.ts'
 import { IdTable } from './id-table.ts'
 import type { Verdict } from './types.ts'
 
-/** SHA-256, with one character for each byte. Range states store its first bytes. */
-export type IdHash = (id: Uint8Array) => string
-
-/** For each record of a batch, its key in the table if it has an id. */
-type Keys = readonly (string | undefined)[]
+interface Match extends FirstRecord {
+  /** Set while its entry is uncommitted. */
+  readonly entryNumber?: number
+}
 
 interface Uncommitted {
   readonly entryNumber: number
   readonly baseOffset: number
   readonly windowCode: number
-  readonly keys: Keys
+  readonly hashed: HashedBatch
   readonly partition: number
   /** The number of its records that have ids. */
   readonly ids: number
@@ -32,17 +34,18 @@ interface Uncommitted {
 
 export class Deduplicator {
   readonly table: IdTable = new IdTable()
-  private readonly hash: IdHash | undefined
+  private readonly idHash: IdHash | undefined
   private readonly uncommitted = new Deque<Uncommitted>()
-  private readonly uncommittedIds = new Map<string, { offset: number; entryNumber: number }>()
+  private readonly uncommittedIds = new Map<string, Match>()
   /** By partition: the entries that no check has needed in `uncommittedIds` yet, as on a follower. */
   private readonly unindexed = new Map<number, Set<Uncommitted>>()
   private uncommittedCount = 0
+  private uncommittedStrictCount = 0
   /** The batch that was accepted last, whose append then need not hash its ids again. */
-  private accepted: { readonly batch: Uint8Array; readonly keys: Keys } | undefined
+  private accepted: { readonly batch: Uint8Array; readonly hashed: HashedBatch } | undefined
 
   constructor(hash: IdHash | undefined) {
-    this.hash = hash
+    this.idHash = hash
   }
 
   /** The ids that count towards RANGE_IDS_MAX at this log time. */
@@ -50,34 +53,44 @@ export class Deduplicator {
     return this.table.sizeAt(timeMs) + this.uncommittedCount
   }
 
-  check(partition: number, batch: Uint8Array, timeMs: number): Verdict {
-    const keys = this.keysOf(partition, batch)
+  /** `isStrict` is the topic's mode, with which an accepted batch must be marked. */
+  check(partition: number, batch: Uint8Array, timeMs: number, isStrict: boolean = false): Verdict {
+    const hashed = this.hashed(partition, batch, isStrict)
+    const lookups = this.lookups(partition, batch, hashed)
     this.indexUncommitted(partition)
-    const own = new Map<string, number>()
+    const own = new Map<string, Match>()
     const duplicates: DuplicateRecord[] = []
     let pendingEntry: number | undefined
-    for (const [index, key] of keys.entries()) {
+    for (const [index, key] of hashed.keys.entries()) {
       if (key === undefined) continue
-      const pending = this.uncommittedIds.get(key)
-      if (pending !== undefined) pendingEntry = Math.max(pendingEntry ?? 0, pending.entryNumber)
-      const offset = pending?.offset ?? this.table.find(key, timeMs) ?? own.get(key)
-      if (offset === undefined) own.set(key, -1 - index)
-      else duplicates.push({ index, offset })
+      const valueHash = hashed.valueHashes[index]
+      const first = this.find(lookups, index, timeMs) ?? own.get(key)
+      if (first === undefined) {
+        own.set(key, { offset: -1 - index, valueHash })
+        continue
+      }
+      if (first.entryNumber !== undefined)
+        pendingEntry = Math.max(pendingEntry ?? 0, first.entryNumber)
+      const conflicts = isStrict && first.valueHash !== undefined && first.valueHash !== valueHash
+      duplicates.push({ index, offset: conflicts ? CONFLICT : first.offset })
     }
+    if (!understandsConflicts(batch) && duplicates.some(({ offset }) => offset === CONFLICT))
+      return { baseOffset: -1, pendingEntry, isConflict: true }
     if (duplicates.length > 0) return { baseOffset: -1, pendingEntry, duplicates }
     const mayBeFull = this.table.size + this.uncommittedCount + own.size > RANGE_IDS_MAX
     if (mayBeFull && this.sizeAt(timeMs) + own.size > RANGE_IDS_MAX) return 'DEDUPLICATION_FULL'
-    this.accepted = { batch, keys }
+    this.accepted = { batch, hashed }
     return 'accept'
   }
 
   onAppended({ partition, batch, baseOffset, entryNumber }: Entry): void {
-    const keys = this.keysOf(partition, batch)
+    const hashed = this.hashed(partition, batch, isStrictBatch(batch))
     this.accepted = undefined
-    const ids = keys.reduce((sum, key) => sum + Number(key !== undefined), 0)
-    const entry = { entryNumber, partition, baseOffset, windowCode: windowCode(batch), keys, ids }
+    const ids = hashed.keys.reduce((sum, key) => sum + Number(key !== undefined), 0)
+    const entry = { entryNumber, partition, baseOffset, windowCode: windowCode(batch), hashed, ids }
     this.uncommitted.push(entry)
     this.uncommittedCount += ids
+    if (hashed.isStrict) this.uncommittedStrictCount += ids
     getOrAdd(this.unindexed, partition, () => new Set()).add(entry)
   }
 
@@ -89,34 +102,56 @@ export class Deduplicator {
     if (entry?.entryNumber !== entryNumber) return
     this.uncommitted.shift()
     this.uncommittedCount -= entry.ids
+    const { isStrict, keys, valueHashes } = entry.hashed
+    if (isStrict) this.uncommittedStrictCount -= entry.ids
     const isIndexed = this.unindexed.get(entry.partition)?.delete(entry) !== true
-    for (const [index, key] of entry.keys.entries()) {
+    for (const [index, key] of keys.entries()) {
       if (key === undefined) continue
       if (isIndexed) this.uncommittedIds.delete(key)
-      table.add(key, entry.baseOffset + index, entry.windowCode, timeMs)
+      table.add(key, entry.baseOffset + index, entry.windowCode, timeMs, valueHashes[index])
     }
   }
 
-  private keysOf(partition: number, batch: Uint8Array): Keys {
-    const { hash, accepted } = this
-    if (accepted?.batch === batch) return accepted.keys
-    assert(hash !== undefined, 'a range state that takes entries can hash their ids')
-    const codes = Array.from({ length: ID_HASH_BYTES }, () => 0)
-    for (const bits of [24, 16, 8, 0]) codes.push((partition >>> bits) & 0xff)
-    return idsIn(batch).map((id) => {
-      if (id === undefined) return undefined
-      const digest = hash(id)
-      for (let i = 0; i < ID_HASH_BYTES; i++) codes[i] = digest.charCodeAt(i)
-      // V8 keeps a concatenation in two parts, whose characters are slow to read.
-      return String.fromCharCode(...codes)
-    })
+  private get hash(): IdHash {
+    assert(this.idHash !== undefined, 'a range state that takes entries can hash their ids')
+    return this.idHash
+  }
+
+  private hashed(partition: number, batch: Uint8Array, isStrict: boolean): HashedBatch {
+    const { accepted } = this
+    if (accepted?.batch === batch && accepted.hashed.isStrict === isStrict) return accepted.hashed
+    return hashBatch(this.hash, partition, batch, isStrict)
+  }
+
+  /** The keys under which the records may be stored, in each mode that has ids; the most exact first. */
+  private lookups(partition: number, batch: Uint8Array, own: HashedBatch): Keys[] {
+    const keysIn = (isStrict: boolean): Keys =>
+      (isStrict === own.isStrict ? own : this.hashed(partition, batch, isStrict)).keys
+    const strictIds = this.table.strictSize + this.uncommittedStrictCount
+    const lookups = strictIds > 0 ? [keysIn(true)] : []
+    // A request that began before its topic became strict is stored without a scope.
+    if (strictIds > 0 && own.hasScopes) lookups.push(unscopedKeys(this.hash, partition, batch))
+    if (this.table.size + this.uncommittedCount > strictIds) lookups.push(keysIn(false))
+    return lookups
+  }
+
+  private find(lookups: readonly Keys[], index: number, timeMs: number): Match | undefined {
+    for (const keys of lookups) {
+      const key = keys[index] as string
+      const first = this.uncommittedIds.get(key) ?? this.table.find(key, timeMs)
+      if (first !== undefined) return first
+    }
+    return undefined
   }
 
   private indexUncommitted(partition: number): void {
-    for (const { keys, baseOffset, entryNumber } of this.unindexed.get(partition) ?? [])
-      for (const [index, key] of keys.entries())
-        if (key !== undefined)
-          this.uncommittedIds.set(key, { offset: baseOffset + index, entryNumber })
+    for (const { hashed, baseOffset, entryNumber } of this.unindexed.get(partition) ?? []) {
+      for (const [index, key] of hashed.keys.entries()) {
+        if (key === undefined) continue
+        const valueHash = hashed.valueHashes[index]
+        this.uncommittedIds.set(key, { offset: baseOffset + index, valueHash, entryNumber })
+      }
+    }
     this.unindexed.delete(partition)
   }
 }

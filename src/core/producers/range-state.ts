@@ -7,6 +7,7 @@
 //       u32 first sequence, u32 last sequence, i64 base offset
 //   from version 2: the sections (sections.ts)
 //   from version 3, which needs feature level 4: the deduplication ids (id-table.ts)
+//   from version 4, which needs feature level 5: some of those ids are strict
 //
 // A state is written in the lowest version that holds it.
 //
@@ -41,7 +42,8 @@ import {
   SYSTEM_PARTITIONS,
 } from '../../model/segment/state-section.ts'
 import { PARTITIONS_MAX } from '../../model/topic/policy.ts'
-import { Deduplicator, type IdHash } from './deduplicator.ts'
+import { Deduplicator } from './deduplicator.ts'
+import type { IdHash } from './id-keys.ts'
 import { ID_TABLE_BYTES_MAX } from './id-table.ts'
 import {
   PARTITION_TRANSACTIONS_SECTION,
@@ -56,6 +58,7 @@ import type { ProducerStatus, Verdict } from './types.ts'
 const VERSION = 1
 const VERSION_WITH_SECTIONS = 2
 const VERSION_WITH_IDS = 3
+const VERSION_WITH_STRICT_IDS = 4
 const HEAD_BYTES = 30
 const PARTITION_BYTES = 8
 const PRODUCER_BYTES_MIN = 24
@@ -350,8 +353,7 @@ export class RangeState {
   *encoding(): Steps<Uint8Array> {
     // Allocate the maximum size, because growing the buffer would make one step slow.
     const w = new ByteWriter(this.encodedBytesMax)
-    const withoutIds = this.sections.isEmpty ? VERSION : VERSION_WITH_SECTIONS
-    const version = (this.ids?.table.size ?? 0) > 0 ? VERSION_WITH_IDS : withoutIds
+    const version = this.lowestVersion()
     w.u16(version).u32(this.firstPartition).u32(this.next.length)
     w.i64(this.greatestExpired).i64(this.committedTime)
     for (const offset of this.committed) w.i64(offset)
@@ -364,6 +366,13 @@ export class RangeState {
     if (version >= VERSION_WITH_SECTIONS) yield* this.sections.encode(w)
     if (version >= VERSION_WITH_IDS) yield* this.deduplicator.table.encode(w)
     return w.finish()
+  }
+
+  private lowestVersion(): number {
+    const table = this.ids?.table
+    if (table === undefined || table.size === 0)
+      return this.sections.isEmpty ? VERSION : VERSION_WITH_SECTIONS
+    return table.strictSize === 0 ? VERSION_WITH_IDS : VERSION_WITH_STRICT_IDS
   }
 
   /** Throws Truncated. The next segment's entries are expected from 0 on. */
@@ -383,7 +392,7 @@ export class RangeState {
   ): Steps<RangeState> {
     const r = new ByteReader(bytes)
     const version = r.u16()
-    if (version < VERSION || version > VERSION_WITH_IDS)
+    if (version < VERSION || version > VERSION_WITH_STRICT_IDS)
       throw new Truncated(`unsupported range state version ${version}`)
     const firstPartition = r.u32()
     const partitions = r.u32()

@@ -13,6 +13,8 @@ export interface Duplicate {
   readonly pendingEntry: number | undefined
   /** If set, only these records are in the log, by their ids, and the batch is refused. */
   readonly duplicates?: readonly DuplicateRecord[]
+  /** A record conflicts, and the sender cannot be told which. The batch is refused. */
+  readonly isConflict?: true
 }
 
 /** Result of the idempotence check: append the batch, answer it as a duplicate, or refuse it. */

@@ -15,6 +15,8 @@ import {
   type RequestContext,
 } from '../../broker/api.ts'
 import {
+  CONFLICT,
+  conflictError,
   DEDUPLICATED,
   DEDUPLICATED_RECORDS_MAX,
   endsWithIdHeader,
@@ -63,28 +65,31 @@ export class RecordWriter {
   private readonly call: Call
   private readonly topic: TopicView
   private readonly deadline: Deadline
+  private readonly settlesFirst: boolean
+  /** With `settlesFirst`, the batch of the first record alone. */
+  private readonly first: Batch[] = []
   /** The unsent batches of each partition. */
   private readonly queues = new Map<number, Batch[]>()
   /** By index. A number is the index of an earlier record with the same id, whose outcome it shares. */
   private readonly outcomes: (Outcome | number)[] = []
 
-  constructor(call: Call, topic: TopicView, deadline: Deadline) {
+  /** With `settlesFirst`, the other records wait for the first one, and fail unsent if it fails. */
+  constructor(call: Call, topic: TopicView, deadline: Deadline, settlesFirst: boolean) {
     this.call = call
     this.topic = topic
     this.deadline = deadline
+    this.settlesFirst = settlesFirst
   }
 
   /** Throws BATCH_TOO_LARGE. */
   add(record: PlacedRecord): void {
-    this.addTo(
-      getOrAdd(this.queues, record.partition, () => []),
-      record,
-    )
+    const isAlone = this.settlesFirst && record.index === 0
+    this.addTo(isAlone ? this.first : getOrAdd(this.queues, record.partition, () => []), record)
   }
 
   /** Returns the outcome of each record, by index. Rejects with TOO_MANY_REQUESTS before it sends any. */
   async write(): Promise<Outcome[]> {
-    const batches = [...this.queues.values()].flat()
+    const batches = [this.first, ...this.queues.values()].flat()
     if (batches.some(({ hasIds }) => hasIds)) await this.drainWithOneCharge(batches)
     else await this.drainAll(this.call.context)
     const outcomes: Outcome[] = []
@@ -122,6 +127,14 @@ export class RecordWriter {
   }
 
   private async drainAll(context: RequestContext): Promise<void> {
+    const first = this.first[0]?.records[0]
+    if (first !== undefined) await this.drain(context, first.partition, this.first)
+    const [outcome] = this.outcomes
+    if (outcome instanceof EastGuardError) {
+      for (const { records } of [...this.queues.values()].flat())
+        for (const { index } of records) this.outcomes[index] = outcome
+      return
+    }
     await Promise.all(
       [...this.queues].map(([partition, queue]) => this.drain(context, partition, queue)),
     )
@@ -163,8 +176,11 @@ export class RecordWriter {
       return []
     }
     const indexAt = (at: number): number => (records[at] as PlacedRecord).index
-    for (const { index, offset } of duplicates)
-      outcomes[indexAt(index)] = offset < 0 ? indexAt(-1 - offset) : { offset, duplicate: true }
+    for (const { index, offset } of duplicates) {
+      if (offset === CONFLICT) outcomes[indexAt(index)] = conflictError()
+      else
+        outcomes[indexAt(index)] = offset < 0 ? indexAt(-1 - offset) : { offset, duplicate: true }
+    }
     // With another base timestamp, the rest can be larger than the whole batch was.
     const rest: Batch[] = []
     for (const record of records) if (outcomes[record.index] === undefined) this.addTo(rest, record)

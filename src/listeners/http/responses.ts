@@ -26,6 +26,7 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
   TOO_MANY_RECORD_REQUESTS: 409,
   RECORDS_LOST: 410,
   BATCH_TOO_LARGE: 413,
+  DEDUPLICATION_CONFLICT: 422,
   TOO_MANY_REQUESTS: 429,
   LOGIN_THROTTLED: 429,
   CONNECTION_QUOTA: 429,
@@ -49,6 +50,8 @@ const HINTS: Partial<Record<ErrorCode, string>> = {
 /** The same for errors that have no more specific hint. */
 const DEFAULT_HINTS: Partial<Record<ErrorCode, string>> = {
   AUTH_DISABLED: 'set auth on the brokers to manage users',
+  DEDUPLICATION_CONFLICT:
+    'use a new Idempotency-Key or deduplicationId for a new record, and repeat a record with exactly the same value',
   DEDUPLICATION_DISABLED: "set deduplication_window_ms in the topic's policy",
   DEDUPLICATION_FULL:
     'split the range, or shorten deduplication_window_ms for later ids; then send the record again',

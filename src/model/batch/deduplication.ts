@@ -1,11 +1,12 @@
 // A batch asks for deduplication with a high byte of its attributes that is not 0. Such a batch is
 // uncompressed, and a record's id is its last header, if that has the key ID_HEADER and a value.
 //
-// The sender sets that byte to 1. The leader replaces it with the code of the topic's window, so
-// that every replica expires the ids alike, whenever it learns of a change of the policy.
+// The sender sets that byte to 1, or to 2 if it understands CONFLICT. The leader replaces it with the
+// code of the topic's window, and sets STRICT for the topic's mode, so that every replica treats the
+// ids alike, whenever it learns of a change of the policy.
 
 import { equalBytes, putU16, utf8 } from '../../base/bytes.ts'
-import { EastGuardError } from '../../base/errors.ts'
+import { EastGuardError, ERRORS } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
 import type { RecordHeaderBytes } from './encode.ts'
 import { attributes, BATCH_HEADER_BYTES, recordCount, setBatchCrc } from './header.ts'
@@ -13,15 +14,25 @@ import { skipField } from './validate.ts'
 import { VarintReader } from './varint.ts'
 
 export const ID_HEADER = 'eastguard.deduplication-id'
+/** Directly before the id, it says whose id that is. Only the strict mode compares it. */
+const SCOPE_HEADER = 'eastguard.deduplication-scope'
 export const ID_BYTES_MAX = 512
 /** The attribute that a sender sets. */
-export const DEDUPLICATED = 0x100
+export const DEDUPLICATED = 0x200
+/**
+ * Kafka's delete horizon attribute, which its consumers ignore and no producer may set. Bit 7 is
+ * unused, but some clients take it for a batch without timestamps.
+ */
+const STRICT = 0x40
+/** In place of a duplicate's offset: the first record has another value. */
+export const CONFLICT = -0x8000
 /** Every replica hashes a batch's ids in one step. */
 export const DEDUPLICATED_RECORDS_MAX = 4096
 /** A million per window, plus the ids that stay because the window is rounded up. */
 export const RANGE_IDS_MAX = 1_100_000
 
 const ID_HEADER_BYTES = utf8(ID_HEADER)
+const SCOPE_HEADER_BYTES = utf8(SCOPE_HEADER)
 /** By code. Each window is 6 % longer than the one before, from a second to over 30 days. */
 const WINDOWS_MS = [0, 1000]
 for (let ms = 1000; WINDOWS_MS.length < 256; WINDOWS_MS.push(ms)) ms += Math.ceil((ms * 6) / 100)
@@ -41,6 +52,20 @@ export function isDeduplicated(batch: Uint8Array): boolean {
   return windowCode(batch) !== 0
 }
 
+export function isStrictBatch(batch: Uint8Array): boolean {
+  return (attributes(batch) & STRICT) !== 0
+}
+
+/** For a batch that the leader has not marked yet. The SDK of release 0.4.0 does not. */
+export function understandsConflicts(batch: Uint8Array): boolean {
+  return (attributes(batch) & 0xff00) === DEDUPLICATED
+}
+
+export function conflictError(): EastGuardError {
+  const { meaning } = ERRORS.DEDUPLICATION_CONFLICT
+  return new EastGuardError('DEDUPLICATION_CONFLICT', meaning, { detail: { maybeStored: false } })
+}
+
 export function windowCode(batch: Uint8Array): number {
   return attributes(batch) >>> 8
 }
@@ -49,49 +74,73 @@ export function windowMsOf(code: number): number {
   return WINDOWS_MS[code] as number
 }
 
-/** Stores the shortest window that is at least `windowMs`. Only the header changes. */
-export function setWindow(batch: Uint8Array, windowMs: number): void {
+/** Stores the shortest window that is at least `windowMs`, and the mode. Only the header changes. */
+export function setWindow(batch: Uint8Array, windowMs: number, isStrict: boolean = false): void {
   const code = WINDOWS_MS.findIndex((ms) => ms >= windowMs)
-  putU16(batch, 21, (code << 8) | (attributes(batch) & 0xff))
+  putU16(batch, 21, (code << 8) | (isStrict ? STRICT : 0) | (attributes(batch) & 0xff))
   setBatchCrc(batch)
 }
 
-/** The id of each record of a valid batch, or undefined for a record without one. */
-export function idsIn(batch: Uint8Array): (Uint8Array | undefined)[] {
+/** The fields of a record that deduplication compares. */
+export interface IdentifiedRecord {
+  readonly id: Uint8Array
+  readonly scope: Uint8Array | null
+  readonly key: Uint8Array | null
+  readonly value: Uint8Array | null
+}
+
+/**
+ * Each record of a valid batch, or undefined for one without an id. Keys and values are null
+ * unless `isStrict`.
+ */
+export function idsIn(batch: Uint8Array, isStrict: boolean): (IdentifiedRecord | undefined)[] {
   // Every replica runs this, so it steps over the other fields instead of decoding them.
   const input = new VarintReader(batch, BATCH_HEADER_BYTES, batch.length)
-  const ids: (Uint8Array | undefined)[] = []
+  const field = (isWanted: boolean): Uint8Array | null => {
+    const length = skipField(input)
+    return isWanted && length >= 0 ? batch.subarray(input.at - length, input.at) : null
+  }
+  const records: (IdentifiedRecord | undefined)[] = []
   for (let left = recordCount(batch); left > 0; left--) {
     input.varint() // The record's length.
     input.at++ // Its attributes.
     input.varlong() // Its timestamp.
     input.varint() // Its offset.
-    skipField(input)
-    skipField(input)
-    let idBytes = 0
+    const key = field(isStrict)
+    const value = field(isStrict)
+    let scope: Uint8Array | null = null
+    let id: Uint8Array | null = null
     for (let headers = input.varint(); headers > 0; headers--) {
-      const isId = skipField(input) === ID_HEADER_BYTES.length && followsIdKey(batch, input.at)
-      const valueBytes = skipField(input)
-      idBytes = isId ? valueBytes : 0
+      if (headers > 1) scope = field(readsName(input, SCOPE_HEADER_BYTES))
+      else id = field(readsName(input, ID_HEADER_BYTES))
     }
-    ids.push(idBytes > 0 ? batch.subarray(input.at - idBytes, input.at) : undefined)
+    records.push(id === null || id.length === 0 ? undefined : { id, scope, key, value })
   }
-  return ids
+  return records
 }
 
-function followsIdKey(batch: Uint8Array, at: number): boolean {
-  const { length } = ID_HEADER_BYTES
-  for (let i = 0; i < length; i++) if (batch[at - length + i] !== ID_HEADER_BYTES[i]) return false
+/** Steps over a header's key, and returns whether it is `name`. */
+function readsName(input: VarintReader, name: Uint8Array): boolean {
+  const { length } = name
+  if (skipField(input) !== length) return false
+  for (let i = 0; i < length; i++) if (input.bytes[input.at - length + i] !== name[i]) return false
   return true
 }
 
-/** Replaces any copied id among the headers with `id`. Throws INVALID_ARGUMENT. */
-export function withId(headers: readonly RecordHeaderBytes[], id: Uint8Array): RecordHeaderBytes[] {
+/** Replaces any copied id and scope among the headers. Throws INVALID_ARGUMENT. */
+export function withId(
+  headers: readonly RecordHeaderBytes[],
+  id: Uint8Array,
+  scope?: Uint8Array,
+): RecordHeaderBytes[] {
   if (id.length === 0 || id.length > ID_BYTES_MAX) {
     const message = `a deduplication id needs 1 to ${ID_BYTES_MAX} bytes, and this one has ${id.length}`
     throw new EastGuardError('INVALID_ARGUMENT', message)
   }
-  return [...headers.filter((header) => !isIdHeader(header)), { key: ID_HEADER_BYTES, value: id }]
+  const result = headers.filter((header) => !isIdHeader(header) && !isScopeHeader(header))
+  if (scope !== undefined) result.push({ key: SCOPE_HEADER_BYTES, value: scope })
+  result.push({ key: ID_HEADER_BYTES, value: id })
+  return result
 }
 
 /** A record that has only copied such a header must stay out of a batch that is deduplicated. */
@@ -101,4 +150,8 @@ export function endsWithIdHeader(headers: readonly RecordHeaderBytes[]): boolean
 
 function isIdHeader({ key }: RecordHeaderBytes): boolean {
   return typeof key === 'string' ? key === ID_HEADER : equalBytes(key, ID_HEADER_BYTES)
+}
+
+function isScopeHeader({ key }: RecordHeaderBytes): boolean {
+  return typeof key === 'string' ? key === SCOPE_HEADER : equalBytes(key, SCOPE_HEADER_BYTES)
 }

@@ -5,7 +5,12 @@
 // A row's doc comment is its help text, in editors and in docs/reference/topics.md. Keys are
 // encoded in the order of the rows, so a new key goes at the end of OPTIONAL_KEYS.
 
-import { FEATURE_LEVEL_2, FEATURE_LEVEL_3, FEATURE_LEVEL_4 } from '../cluster/versions.ts'
+import {
+  FEATURE_LEVEL_2,
+  FEATURE_LEVEL_3,
+  FEATURE_LEVEL_4,
+  FEATURE_LEVEL_5,
+} from '../cluster/versions.ts'
 import type { PolicyRow, ValuesOf, WithBooleans } from './policy-row.ts'
 
 export const MIB: number = 1024 * 1024
@@ -363,6 +368,16 @@ const OPTIONAL_KEYS = {
     max: 30 * DAY,
     default: 0,
     level: FEATURE_LEVEL_4,
+  },
+  /**
+   * With `strict`, a duplicate has the same id and key, and one with another value is refused. With
+   * `id`, a partition drops any record whose id it has (docs/reference/deduplication.md#modes).
+   */
+  deduplicationMode: {
+    type: 'choice',
+    choices: ['id', 'strict'],
+    default: 'id',
+    level: FEATURE_LEVEL_5,
   },
 } as const satisfies Record<string, PolicyRow>
 

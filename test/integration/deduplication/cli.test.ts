@@ -111,3 +111,15 @@ test('produce stops at a placeholder or a rounded number, unless --literal-ids a
   assert.match(await run(`${produce} --csv --literal-ids`, 'id,n\n,a', false), /the id is empty/)
   assert.match(await run('produce t --csv --literal-ids', '', false), /needs --id-field/)
 })
+
+test('setting a window suggests the strict mode, where produce names the line of a conflict', async () => {
+  const window = '--config deduplication_window_ms=1d'
+  const advice = 'alter-topic pay --config deduplication_mode=strict'
+  for (const command of ['create-topic', 'alter-topic'])
+    assert.match(await run(`${command} pay ${window}`), new RegExp(advice))
+  assert.doesNotMatch(await run(`${advice} ${window}`), /only ids/)
+  assert.match(
+    await run('produce pay --csv --id-field id', 'id,n\n1,a\n1,a\n1,b\n2,c', false),
+    /line 4: .*another value[^]*--start-at 4/,
+  )
+})

@@ -97,7 +97,7 @@ test('Kafka clients read ids of the shortest and longest window, also after comp
     policy: { partitions: 1, cleanupPolicy: 'compact', deduplicationWindowMs: 1000 },
   })
   await write(['k1', 'a'])
-  await admin.alterTopic('t', { deduplicationWindowMs: 30 * DAY_MS })
+  await admin.alterTopic('t', { deduplicationWindowMs: 30 * DAY_MS, deduplicationMode: 'strict' })
   await write(['k2', 'b'], ['k3', 'c'])
   await write(['k2', 'd'])
 

@@ -7,7 +7,12 @@ import type { ApiProduced } from '../../../model/http-api.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { partitionOf } from '../../../model/topic/partitioner.ts'
 import { isCompacted } from '../../../model/topic/policy.ts'
-import { IDEMPOTENCY_KEY_HELP, idempotencyKey, idOfRecord } from '../idempotency-key.ts'
+import {
+  IDEMPOTENCY_KEY_HELP,
+  idempotencyKey,
+  idOfRecord,
+  scopeOfUser,
+} from '../idempotency-key.ts'
 import { fromJsonBytes } from '../json-bytes.ts'
 import { checkPartition } from '../offsets.ts'
 import { type NewRecord, PRODUCE_BODY, toStoredForms } from '../record-body.ts'
@@ -23,18 +28,25 @@ interface Written {
   readonly outcome: Outcome
 }
 
+/** The Idempotency-Key of a request. */
+interface RequestKey {
+  readonly key: string
+  readonly scope: Uint8Array | undefined
+}
+
 /** With `requestKey`, every record has an id. An invalid record rejects before anything is sent. */
 async function write(
   call: Call,
   topic: TopicView,
   records: readonly NewRecord[],
   deadline: Deadline,
-  requestKey?: string,
+  requestKey?: RequestKey,
 ): Promise<Written[]> {
-  const { partitions } = topic.policy
+  const { partitions, deduplicationMode } = topic.policy
   const keyless = Math.floor(call.ports.random.float() * partitions)
   const now = call.ports.clock.wall()
-  const writer = new RecordWriter(call, topic, deadline)
+  const settlesFirst = requestKey !== undefined && deduplicationMode === 'strict'
+  const writer = new RecordWriter(call, topic, deadline, settlesFirst)
   const places = records.map((record, index) => {
     const key = fromJsonBytes(record.key)
     if (key === null && isCompacted(topic.policy)) {
@@ -43,7 +55,8 @@ async function write(
     }
     const id =
       fromJsonBytes(record.deduplicationId) ??
-      (requestKey === undefined ? null : idOfRecord(requestKey, index))
+      (requestKey === undefined ? null : idOfRecord(requestKey.key, index))
+    const scope = record.deduplicationId === null ? requestKey?.scope : undefined
     const hasId = id !== null
     const placedBy = key ?? id
     const partition =
@@ -54,7 +67,7 @@ async function write(
       partition: checkPartition(topic, partition),
       key,
       value: fromJsonBytes(record.value),
-      headers: hasId ? withId(headers, id) : headers,
+      headers: hasId ? withId(headers, id, scope) : headers,
       timestamp: record.timestamp ?? now,
       hasId,
     })
@@ -73,12 +86,15 @@ async function produce(call: Call, records: readonly NewRecord[]): Promise<Writt
   if (hasWindow || !isFresh) {
     const key = idempotencyKey(request)
     if (hasWindow && key instanceof EastGuardError) throw key
+    // A topic that is no longer strict may still hold ids with scopes.
+    const mayHaveScopes = topic.policy.deduplicationMode !== undefined || !isFresh
+    const scope = mayHaveScopes ? scopeOfUser(context.principal?.name) : undefined
     const written = await write(
       call,
       topic,
       records,
       deadline,
-      typeof key === 'string' ? key : undefined,
+      typeof key === 'string' ? { key, scope } : undefined,
     )
     if (isFresh || !written.every(foundNoWindow))
       return written.map((each) =>

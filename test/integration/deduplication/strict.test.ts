@@ -1,0 +1,173 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { EastGuardError } from '../../../src/base/errors.ts'
+import { Deduplicator } from '../../../src/core/producers/deduplicator.ts'
+import { PRODUCE_ROUTE } from '../../../src/listeners/http/routes/produce.ts'
+import type { ApiProduced } from '../../../src/model/http-api.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { addUser, PASSWORD, topicGrant } from '../../support/access.ts'
+import { numbers } from '../../support/groups/records.ts'
+import { secured, WITH_HTTP } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { crashBroker, ONE_BROKER, values } from '../groups/support.ts'
+import { HttpClient } from '../listeners/http/client.ts'
+
+const WINDOW = { partitions: 1, deduplicationWindowMs: 3_600_000 }
+const STRICT = { ...WINDOW, deduplicationMode: 'strict' } as const
+
+/** Sends one batch of `id/key/value`. Returns the offsets, with 'd' for a duplicate, or 'conflict'. */
+async function send(c: Cluster, records: string): Promise<string> {
+  await using producer = c.client.producer()
+  const outcomes = records.split(' ').map((record) => {
+    const [id, key = null, value = null] = record.split('/')
+    const fields = { topic: 't', partition: 0, headers: { sent: `${c.now}` } }
+    return producer.send({ ...fields, key, value, deduplicationId: id || undefined }).then(
+      ({ offset, duplicate }) => `${offset}${duplicate ? 'd' : ''}`,
+      ({ code, detail }: EastGuardError) =>
+        code === 'DEDUPLICATION_CONFLICT' && detail['maybeStored'] === false ? 'conflict' : code,
+    )
+  })
+  return (await Promise.all(outcomes)).join(' ')
+}
+
+/** Posts with one Idempotency-Key. Returns 'new', 'duplicate' or the error of each record. */
+async function post(c: Cluster, user: string, ...given: (string | object)[]): Promise<string> {
+  const headers = { authorization: `Basic ${btoa(`${user}:${PASSWORD}`)}`, 'idempotency-key': 'k' }
+  const records = given.map((value) => (typeof value === 'string' ? { value } : value))
+  const http = new HttpClient(c, { tls: {}, headers })
+  const { status, outcome, body } = await http.send<ApiProduced>('POST /v1/topics/t/records', {
+    records,
+  })
+  if (outcome !== 'ok') return `${status} ${outcome}`
+  return body.results
+    .map((each) => each.error?.code ?? (each.duplicate ? 'duplicate' : 'new'))
+    .join(' ')
+}
+
+function withUsers(policy: object, body: (c: Cluster) => Promise<void>): Promise<void> {
+  return simulate(secured(1, WITH_HTTP), async (c) => {
+    await c.admin.createTopic('t', { policy: { ...policy, partitions: 8 } })
+    for (const user of ['shop', 'bank']) await addUser(c, user, topicGrant('produce', 't'))
+    await body(c)
+  })
+}
+
+test('200 keys with the same ten ids store 2,000 records, and their retries none', () =>
+  simulate(ONE_BROKER, async (c) => {
+    await c.admin.createTopic('t', { policy: { ...STRICT, partitions: 64 } })
+    const records = numbers(2000).map((n) => ({
+      topic: 't',
+      key: `merchant-${Math.floor(n / 10)}`,
+      value: 'due',
+      deduplicationId: `invoice-${n % 10}`,
+    }))
+    for (const _ of numbers(2)) await c.client.producer().sendBatch(records)
+    assert.equal((await values(c, 't')).length, 2000)
+  }))
+
+test('a conflict fails only its own record, and the rest of the batch keeps its order', () =>
+  simulate(ONE_BROKER, async (c) => {
+    await c.admin.createTopic('t', { policy: STRICT })
+    assert.equal(await send(c, '1/a/x'), '0')
+    assert.equal(
+      await send(c, '/a/p 1/a/y 1/a/x 2/a/q 2/a/z 2/a/q 1/b/r'),
+      '1 conflict 0d 2 conflict 2d 3',
+    )
+    assert.deepEqual(await values(c, 't'), ['x', 'p', 'q', 'r'])
+  }))
+
+test('null differs from empty, and a key does not run into its id', () =>
+  simulate(ONE_BROKER, async (c) => {
+    await c.admin.createTopic('t', { policy: STRICT })
+    assert.equal(await send(c, '1 1/ 1// 1/11 11/1 1'), '0 1 conflict 2 3 0d')
+  }))
+
+test('ids of both modes outlast changes of the mode, a restart, a split and a merge', () =>
+  simulate(ONE_BROKER, async (c) => {
+    await c.admin.createTopic('t', { policy: { ...WINDOW, partitions: 2 } })
+    await send(c, '1/a/x')
+    await c.admin.alterTopic('t', { deduplicationMode: 'strict' })
+    assert.equal(await send(c, '1/a/x 2/a/x 2/b/x'), '0d 1 2')
+    await c.admin.alterTopic('t', { deduplicationMode: 'id' })
+    await crashBroker(c)
+    assert.equal(await send(c, '2/a/y 2/b/x 3/a/x 3/b/x'), '1d 2d 3 3d')
+    await c.admin.alterTopic('t', { deduplicationMode: 'strict' })
+    for (const change of [
+      () => crashBroker(c),
+      () => c.admin.splitRange('t', 0),
+      () => c.admin.mergeRanges('t', 1, 2),
+    ]) {
+      await change()
+      assert.equal(await send(c, '1/a/x 2/a/x 2/b/x 2/b/y 3/a/x'), '0d 1d 2d conflict 3d')
+    }
+  }))
+
+test('a new leader knows the mode of each id', () =>
+  simulate(async (c) => {
+    const policy = { ...WINDOW, replicationFactor: 3 }
+    const { ranges } = await c.admin.createTopic('t', { policy })
+    await send(c, '1/a/x')
+    await c.admin.alterTopic('t', { deduplicationMode: 'strict' })
+    await c.sleep(5000)
+    await send(c, '2/a/x')
+    c.kill(c.indexOf(ranges[0]?.segments[0]?.replicas[0]))
+    assert.equal(await send(c, '1/a/y 2/a/x 2/a/y 2/b/y'), '0d 1d conflict 2')
+  }))
+
+test('a request that reuses an Idempotency-Key for another first value stores nothing', () =>
+  withUsers(STRICT, async (c) => {
+    assert.equal(await post(c, 'shop', 'pay 100'), 'new')
+    assert.equal(await post(c, 'shop', 'pay 900'), '422 DEDUPLICATION_CONFLICT')
+    assert.equal(await post(c, 'shop', 'debit', 'credit'), '422 DEDUPLICATION_CONFLICT')
+    assert.deepEqual(await values(c, 't'), ['pay 100'])
+    assert.equal(await post(c, 'shop', 'pay 100', 'fee'), 'duplicate new')
+    assert.equal(await post(c, 'shop', 'pay 100', 'tip'), 'duplicate DEDUPLICATION_CONFLICT')
+  }))
+
+test('of two racing requests with one Idempotency-Key, one is stored whole', () =>
+  withUsers(STRICT, async (c) => {
+    const answers = await Promise.all(['a', 'b'].map((v) => post(c, 'shop', v, v, v)))
+    assert.deepEqual(answers.sort(), ['422 DEDUPLICATION_CONFLICT', 'new new new'])
+    assert.match((await values(c, 't')).join(''), /^(aaa|bbb)$/)
+  }))
+
+test('the rest of a request is not sent if its first record fails for another reason', (t) =>
+  withUsers(STRICT, async (c) => {
+    const { mock } = t.mock.method(Deduplicator.prototype, 'check')
+    mock.mockImplementationOnce(() => 'DEDUPLICATION_FULL')
+    assert.equal(await post(c, 'shop', 'a', 'b', 'c'), '507 DEDUPLICATION_FULL')
+    assert.deepEqual(await values(c, 't'), [])
+  }))
+
+test('each user has its own Idempotency-Keys, and all share explicit ids', () =>
+  withUsers(STRICT, async (c) => {
+    const explicit = { value: 'v', deduplicationId: 'shared' }
+    assert.equal(await post(c, 'shop', 'pay', explicit), 'new new')
+    assert.equal(await post(c, 'bank', 'pay', explicit), 'new duplicate')
+    assert.equal(await post(c, 'bank', 'pay', explicit), 'duplicate duplicate')
+  }))
+
+for (const [policy, deduplicationMode] of [
+  [WINDOW, 'strict'],
+  [STRICT, 'id'],
+] as const)
+  test(`a request is repeated safely after the mode has become ${deduplicationMode}`, () =>
+    withUsers(policy, async (c) => {
+      await post(c, 'shop', 'a', 'b')
+      await c.admin.alterTopic('t', { deduplicationMode })
+      assert.equal(await post(c, 'shop', 'a', 'b'), 'duplicate duplicate')
+    }))
+
+for (const isFresh of [true, false])
+  test(`a request is repeated safely if ${isFresh ? 'the topic became strict during it' : 'its broker had a stale mode'}`, (t) =>
+    withUsers(WINDOW, async (c) => {
+      const topic = await c.admin.describeTopic('t')
+      await c.admin.alterTopic('t', { deduplicationMode: 'strict' })
+      const { mock } = t.mock.method(PRODUCE_ROUTE, 'respond')
+      await post(c, 'shop')
+      const { api } = mock.calls[0]?.arguments[0] ?? assert.fail()
+      t.mock.method(api.topics, 'lookUp', async () => ({ topic, isFresh }), { times: 1 })
+      assert.equal(await post(c, 'shop', 'a'), 'new')
+      assert.equal(await post(c, 'shop', 'a'), 'duplicate')
+      if (!isFresh) assert.equal(await post(c, 'bank', 'a'), 'new')
+    }))
