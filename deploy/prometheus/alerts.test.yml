@@ -351,7 +351,22 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
             exp_annotations:
-              summary: A range is running out of room for deduplication ids.
+              summary: A range or broker is running out of room for deduplication ids.
+              runbook: docs/operate/alerts.md#deduplicationfilling
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_deduplication_memory_ratio{job="eastguard",instance="a"}
+        values: '0.69 0.7 0.35'
+    alert_rule_test:
+      - { alertname: EastGuardDeduplicationFilling, eval_time: 0m }
+      - { alertname: EastGuardDeduplicationFilling, eval_time: 2m }
+      - alertname: EastGuardDeduplicationFilling
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A range or broker is running out of room for deduplication ids.
               runbook: docs/operate/alerts.md#deduplicationfilling
 
   - interval: 1m

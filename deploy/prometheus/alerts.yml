@@ -215,10 +215,10 @@ groups:
           runbook: docs/operate/alerts.md#transactionstalled
 
       - alert: EastGuardDeduplicationFilling
-        expr: eastguard_deduplication_fill_ratio >= 0.7
+        expr: eastguard_deduplication_fill_ratio >= 0.7 or eastguard_deduplication_memory_ratio >= 0.7
         labels: { severity: warning }
         annotations:
-          summary: A range is running out of room for deduplication ids.
+          summary: A range or broker is running out of room for deduplication ids.
           runbook: docs/operate/alerts.md#deduplicationfilling
 
       - alert: EastGuardDamageRepaired

@@ -285,8 +285,9 @@ export const ERRORS = {
   DEDUPLICATION_FULL: {
     number: 38,
     retriable: false,
-    meaning: "the partition's range has no room for more deduplication ids until some expire",
-    hint: 'send the record again once the range has been split or ids have expired; see docs/operate/alerts.md#deduplicationfilling',
+    meaning:
+      "the partition's range, or a broker that holds it, has no room for more deduplication ids until some expire",
+    hint: 'send the record again once there is room; see docs/operate/alerts.md#deduplicationfilling',
   },
   DEDUPLICATION_CONFLICT: {
     number: 39,

@@ -3,6 +3,7 @@
 // The components stop in two stages. Requests and background work stop first. They may be waiting
 // for a roll or a peer, so replication and the control plane keep running until they have ended.
 
+import { PeriodicTask } from '../base/periodic-task.ts'
 import type { Scope } from '../base/scope.ts'
 import type { NodeId, TopicId } from '../model/ids.ts'
 import type { DataMessage } from '../wire/data/messages.ts'
@@ -27,6 +28,8 @@ import { nativeMembers, offsetsApi } from './groups/offset-service.ts'
 import { progressDiscarder } from './groups/progress-discard.ts'
 import { TopicList } from './listing/topic-list.ts'
 import { clusterUsage } from './listing/usage.ts'
+import { IdBudget } from './maintenance/id-budget.ts'
+import { IdSplitter } from './maintenance/id-splitter.ts'
 import { isAlone, MaintenanceScheduler } from './maintenance/maintenance-scheduler.ts'
 import { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
 import { SystemMaintenance } from './maintenance/system-maintenance.ts'
@@ -42,6 +45,7 @@ import { TopicUsageMeter } from './monitoring/topic-usage.ts'
 import { ObjectStorage } from './object-storage.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
+import { ID_CHECK_INTERVAL_MS } from './range/timings.ts'
 import { TopicRuntime } from './range/topic-runtime.ts'
 import { TopicRuntimes } from './range/topic-runtimes.ts'
 import type { CoordinatorClient, Replicas } from './range/types.ts'
@@ -190,8 +194,9 @@ export class Broker {
     })
     const { collector, replicas } = this
     this.recovery = new Recovery({ ...shared, ...parts.recovery, calls, collector, replicas })
-    this.api = this.makeApi(this.makeServices(shared, creator, systemTopics))
-    this.start()
+    const services = this.makeServices(shared, creator, systemTopics)
+    this.api = this.makeApi(services)
+    this.start(services)
   }
 
   /** Adds the measuring, authorisation and auditing of requests. */
@@ -383,13 +388,32 @@ export class Broker {
     }
   }
 
-  private start(): void {
+  /** The checks run only while some replica holds deduplication ids. */
+  private watchIds({ cluster }: Services): void {
+    const { parts, runtimes, data } = this
+    const { idMeter } = this.context
+    const budget = new IdBudget(
+      { ...parts, runtimes, calls: data.calls },
+      parts.memory.limits.idBytes,
+    )
+    const splitter = new IdSplitter(parts.ports, idMeter, cluster)
+    const task = new PeriodicTask(this.scope, {}, () => {
+      const holders = idMeter.holders()
+      budget.check(holders)
+      splitter.check()
+      if (holders.length > 0) task.runWithin(ID_CHECK_INTERVAL_MS)
+    })
+    idMeter.onHeld = () => task.runWithin(ID_CHECK_INTERVAL_MS)
+  }
+
+  private start(services: Services): void {
     const { options, parts, context, repairs } = this
     exportMetrics(
       parts.ports.metrics,
       this.monitor,
       options.metricsNames ?? parts.auth === undefined,
     )
+    this.watchIds(services)
     this.monitor.start()
     registerGauges(parts, context, repairs)
     this.maintenance.start(this.scope)

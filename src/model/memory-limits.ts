@@ -9,6 +9,8 @@ const RUNTIME_BYTES = 256 * MIB
 /** The budgets take about five units. The rest is for metadata, connections and garbage. */
 const UNITS = 7
 const UNIT_BYTES_MIN = 32 * MIB
+/** About all that the cache and garbage leave, so that ids which fit are not refused. */
+const ID_SHARE = 0.75
 
 export const DEFAULT_MEMORY_BYTES: number = 2048 * MIB
 
@@ -48,6 +50,8 @@ export interface MemoryLimits {
   readonly fileReadBytes: number
   readonly queuedProduceBytes: number
   readonly indexCacheBytes: number
+  /** The deduplication ids of all replicas. It overlaps the other budgets, which are seldom full. */
+  readonly idBytes: number
   /** The defaults of cache_bytes and compaction_memory_bytes. */
   readonly cacheBytes: number
   readonly compactionBytes: number
@@ -75,6 +79,7 @@ export function memoryLimits(memoryBytes: number): MemoryLimits {
     // Less than the received pool, so that an unavailable range cannot block the others.
     queuedProduceBytes: units(1 / 4),
     indexCacheBytes: units(1 / 4),
+    idBytes: Math.floor(ID_SHARE * Math.max(memoryBytes - RUNTIME_BYTES, memoryBytes / 2)),
     cacheBytes: units(1),
     compactionBytes: units(1 / 4),
   }

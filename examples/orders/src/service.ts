@@ -42,12 +42,10 @@ export async function startService({
       await client.admin().createTopic(topic, { ifNotExists: true })
     const { policy } = await client.admin().describeTopic(TOPICS.orders)
     if (!policy.deduplicationWindowMs || policy.deduplicationMode !== 'strict')
-      await client
-        .admin()
-        .alterTopic(TOPICS.orders, {
-          deduplicationWindowMs: policy.deduplicationWindowMs || DEDUPLICATION_WINDOW_MS,
-          deduplicationMode: 'strict',
-        })
+      await client.admin().alterTopic(TOPICS.orders, {
+        deduplicationWindowMs: policy.deduplicationWindowMs || DEDUPLICATION_WINDOW_MS,
+        deduplicationMode: 'strict',
+      })
     const workers = [await startBilling(client, instance), startNotifications(client, notifyUrl)]
     const ended = Promise.race(workers.map((worker) => worker.ended))
     const server = createApi(client, workers).listen(port, host)

@@ -151,6 +151,7 @@ export class Monitor {
         failingCompactions: ports.metrics.readGauge('eastguard_compactions_failing') ?? 0,
         compactionDelaySeconds: ports.metrics.readGauge('eastguard_compaction_delay_seconds') ?? 0,
         idFillRatio: ports.metrics.readGauge('eastguard_deduplication_fill_ratio') ?? 0,
+        idMemoryRatio: ports.metrics.readGauge('eastguard_deduplication_memory_ratio') ?? 0,
         stalledPartitions: ports.metrics.readGauge('eastguard_transaction_stalled_partitions') ?? 0,
       }),
       ...objectStorageConditions(number, this.deps.objectStorage()),

@@ -141,7 +141,7 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     severity: 'warning',
     scope: 'broker',
     forMs: 0,
-    hint: "search the broker's log for 'filling with deduplication ids', which names the range and the remedy",
+    hint: "search the broker's log for 'filling with deduplication ids', which names the topic and the remedy",
   },
   RetentionHeld: {
     severity: 'warning',
@@ -262,6 +262,8 @@ export interface BrokerState {
   readonly stalledPartitions: number
   /** Of the range that holds the most deduplication ids. */
   readonly idFillRatio: number
+  /** Of the budget for the ids of all replicas. */
+  readonly idMemoryRatio: number
 }
 
 export function* clusterConditions(cluster: ClusterState): Generator<Condition> {
@@ -349,8 +351,11 @@ export function* brokerConditions(broker: BrokerState): Generator<Condition> {
     const used = disk.isFull ? 'full' : `${Math.round(100 - disk.freeShare * 100)}% full`
     yield { name: 'DiskFilling', subject, message: `the disk of broker ${subject} is ${used}` }
   }
-  if (broker.idFillRatio >= ID_FILL_ALERT_RATIO) {
-    const message = `a range on broker ${subject} uses ${Math.round(broker.idFillRatio * 100)}% of its room for deduplication ids`
+  if (Math.max(broker.idFillRatio, broker.idMemoryRatio) >= ID_FILL_ALERT_RATIO) {
+    const message =
+      broker.idMemoryRatio > broker.idFillRatio
+        ? `broker ${subject} uses ${Math.round(broker.idMemoryRatio * 100)}% of its memory for deduplication ids`
+        : `a range on broker ${subject} uses ${Math.round(broker.idFillRatio * 100)}% of its room for deduplication ids`
     yield { name: 'DeduplicationFilling', subject, message }
   }
   if (broker.peersWithoutUdp > 0) {

@@ -28,6 +28,9 @@ import { ACKS_ALL, type ProduceRequest } from '../common/sinks.ts'
 /** While a range refuses ids, a change of its leader delays their expiry by at most this much. */
 export const TIME_MARKER_INTERVAL_MS = 10_000
 
+/** A marker takes an offset, so it must free more than this share of a range's ids. */
+const RELEASED_SHARE_MIN = 1 / 16
+
 export const hashId: IdHash = (id) => hash('sha256', id, 'binary')
 
 /** Divides a scan that feeds a range state, because one read can hold too many ids for one turn. */
@@ -76,6 +79,12 @@ export function markIds(
   { deduplicationWindowMs = 0, deduplicationMode }: TopicPolicy,
 ): void {
   setWindow(batch, deduplicationWindowMs, deduplicationMode === 'strict')
+}
+
+export function hasIdsToRelease({ idTable }: RangeState, logTimeMs: number): boolean {
+  return (
+    idTable !== undefined && idTable.sizeAt(logTimeMs) < idTable.size * (1 - RELEASED_SHARE_MIN)
+  )
 }
 
 export function fullRangeMessage(topic: Topic, range: Range): string {

@@ -1,5 +1,6 @@
 // Measures how full of deduplication ids the ranges led here are. It tracks only those that are at
 // least 1 % full, so the broker's memory bounds the cost of a measurement, whatever its topics.
+// It also lists all replicas that hold ids, for the broker's budget.
 
 import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import { RANGE_IDS_MAX } from '../../model/batch/deduplication.ts'
@@ -8,7 +9,7 @@ import { fullRangeRemedy } from './deduplication.ts'
 import type { RangeReplica } from './range-replica.ts'
 
 export const ID_FILL_ALERT_RATIO = 0.7
-const WARNING_INTERVAL_MS = 600_000
+export const ID_WARNING_INTERVAL_MS = 600_000
 const WARNED_RANGES_MAX = 64
 
 interface MeteredLeader {
@@ -17,9 +18,12 @@ interface MeteredLeader {
 }
 
 export class IdMeter {
+  /** Called when a replica starts to hold ids. */
+  onHeld: () => void = () => {}
+  private readonly held = new Set<RangeReplica>()
   private readonly ports: BrokerPorts
   private readonly leaders = new Set<MeteredLeader>()
-  private readonly warnings = new LogRateLimiter(WARNING_INTERVAL_MS, WARNED_RANGES_MAX)
+  private readonly warnings = new LogRateLimiter(ID_WARNING_INTERVAL_MS, WARNED_RANGES_MAX)
 
   constructor(ports: BrokerPorts) {
     this.ports = ports
@@ -37,6 +41,26 @@ export class IdMeter {
 
   forget(leader: MeteredLeader): void {
     this.leaders.delete(leader)
+  }
+
+  hold(replica: RangeReplica): void {
+    if (this.held.has(replica)) return
+    this.held.add(replica)
+    this.onHeld()
+  }
+
+  /** The leaders and followers that have ids in memory. */
+  holders(): readonly RangeReplica[] {
+    for (const replica of this.held)
+      if (replica.status === 'gone' || idBytesOf(replica) === 0) this.held.delete(replica)
+    return [...this.held]
+  }
+
+  /** The ranges led here that are at least this full. */
+  filledTo(ratio: number): readonly RangeReplica[] {
+    return [...this.leaders]
+      .filter((leader) => fillRatio(leader) >= ratio)
+      .map(({ replica }) => replica)
   }
 
   private measure(): number {
@@ -61,6 +85,10 @@ export class IdMeter {
     }
     log.warn('a range is filling with deduplication ids', fields)
   }
+}
+
+export function idBytesOf({ state }: RangeReplica): number {
+  return state?.idTable?.memoryBytes ?? 0
 }
 
 /** Rounded down to whole per cent. */

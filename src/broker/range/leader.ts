@@ -31,6 +31,7 @@ import { ACKS_ALL, KEY_HASH_MAX, type ProduceRequest, type ProduceSink } from '.
 import {
   checkIds,
   fullRangeMessage,
+  hasIdsToRelease,
   markIds,
   TIME_MARKER_INTERVAL_MS,
   timeMarker,
@@ -57,6 +58,7 @@ import {
 } from './segment-limits.ts'
 import {
   CANCELLED_ROLL_BACKOFF_MS_MIN,
+  ID_REFUSAL_MS,
   LEASE_WAIT_TIMEOUT_MS,
   ORDERED_LEASE_WAIT_MS,
   ROLL_REFUSED_FOR_MS,
@@ -83,6 +85,11 @@ export interface LeaderDeps extends RollDeps {
   isDegraded(node: NodeId): boolean
 }
 
+type Appended = Pick<
+  ProduceRequest,
+  'partition' | 'batch' | 'acks' | 'slot' | 'markerSerial' | 'leastKeyHash' | 'greatestKeyHash'
+>
+
 export class RangeLeader implements RangeRole {
   readonly replica: RangeReplica
   /** Undefined if the segment predates this boot. Such a segment is never appended to. */
@@ -103,6 +110,7 @@ export class RangeLeader implements RangeRole {
   private rollAfterMs = 0
   /** The segment's records in batches with ids. A restart decodes them all before the range can roll. */
   private deduplicatedRecords = 0
+  private idRefusal: { readonly message: string; readonly untilMs: number } | undefined
   private limits: SegmentLimits
   private readonly earlyRolls = new EarlyRollBudget()
   private ageTimer: Timer | undefined
@@ -188,8 +196,12 @@ export class RangeLeader implements RangeRole {
     if (!context.leased(replica.key)) return false
     const verdict = this.check(request, state)
     if (verdict === 'DEDUPLICATION_FULL') {
-      this.storeLogTime(request, state, segment)
-      sink.refused(slot, verdict, fullRangeMessage(replica.topic, replica.range))
+      this.storeLogTime(request.partition, state, segment)
+      sink.refused(
+        slot,
+        verdict,
+        this.idShortage() ?? fullRangeMessage(replica.topic, replica.range),
+      )
       return true
     }
     if (verdict !== 'accept') {
@@ -215,7 +227,7 @@ export class RangeLeader implements RangeRole {
   }
 
   private append(
-    request: ProduceRequest,
+    request: Appended,
     sink: ProduceSink | undefined,
     state: RangeState,
     segment: SegmentLeader,
@@ -257,14 +269,49 @@ export class RangeLeader implements RangeRole {
     else if (log.end === 1) this.startAgeTimer()
   }
 
-  /** Appends a `timeMarker` to the partition of a refused request, if one is due. */
-  private storeLogTime(refused: ProduceRequest, state: RangeState, segment: SegmentLeader): void {
+  /** Refuses new ids for a while, because the broker of a replica has no memory for them. */
+  refuseIds(message: string): void {
+    this.idRefusal = { message, untilMs: this.context.clock.monotonic() + ID_REFUSAL_MS }
+  }
+
+  private idShortage(): string | undefined {
+    if (this.idRefusal === undefined) return undefined
+    return this.context.clock.monotonic() < this.idRefusal.untilMs
+      ? this.idRefusal.message
+      : undefined
+  }
+
+  /** Replicas drop expired ids only at a commit, so an idle range needs an entry for that. */
+  releaseExpiredIds(): void {
+    const { replica, segment, context } = this
+    const { state } = replica
+    if (state === undefined) return void replica.ensureLoaded()?.catch(() => {})
+    if (segment?.mayAppend !== true || !hasIdsToRelease(state, this.logTime())) return
+    if (
+      replica.status !== 'live' ||
+      replicaShortage(replica) !== undefined ||
+      !context.leased(replica.key)
+    )
+      return
+    this.storeLogTime(replica.range.firstPartition, state, segment)
+    context.store.commit()
+  }
+
+  /** Appends a `timeMarker`, if one is due. */
+  private storeLogTime(partition: number, state: RangeState, segment: SegmentLeader): void {
     const { clock, store } = this.context
     if (this.logTime() - state.logTimeMs < TIME_MARKER_INTERVAL_MS) return
     const batch = timeMarker(clock.wall())
     const capacity = store.capacity(batch.length + ENVELOPE_BYTES, false)
     if (capacity === 'wait' || capacity === 'full') return
-    const marker = { ...refused, batch, leastKeyHash: 0, greatestKeyHash: KEY_HASH_MAX }
+    const marker = {
+      partition,
+      batch,
+      acks: ACKS_ALL,
+      slot: 0,
+      leastKeyHash: 0,
+      greatestKeyHash: KEY_HASH_MAX,
+    }
     this.append(marker, undefined, state, segment)
   }
 
@@ -275,7 +322,8 @@ export class RangeLeader implements RangeRole {
     if (isPipelineBatch(batch)) return state.sources.check(partition, batch, policy.partitions)
     const verdict = checkSequence(state, request)
     if (verdict !== 'accept' || !isDeduplicated(batch)) return verdict
-    return checkIds(state, policy, request, this.logTime())
+    const ofIds = checkIds(state, policy, request, this.logTime())
+    return ofIds === 'accept' && this.idShortage() !== undefined ? 'DEDUPLICATION_FULL' : ofIds
   }
 
   get transactions(): VerifiedTransactions {

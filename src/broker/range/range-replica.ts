@@ -40,6 +40,7 @@ export interface ReplicaDeps extends LoadDeps {
   /** Replicas that have, or recently had, readers waiting for new records. */
   readonly watched: Set<RangeReplica>
   readonly replicaIndex: { update(replica: RangeReplica, leads: boolean): void }
+  readonly idMeter: { hold(replica: RangeReplica): void }
   readonly work: { onAppended(bytes: number): void }
   /** The known client addresses of these brokers. */
   reachable(nodes: readonly NodeId[]): readonly RedirectBroker[]
@@ -171,8 +172,13 @@ export class RangeReplica implements SegmentListener {
       // A fence may have created an empty log during the load.
       this.log = log ?? store.find(key)
       staged.forget(key)
+      this.reportIds()
       return this.role.onLoaded()
     }
+  }
+
+  private reportIds(): void {
+    if ((this.state?.idTable?.size ?? 0) > 0) this.context.idMeter.hold(this)
   }
 
   private removedError(): EastGuardError {
@@ -223,6 +229,7 @@ export class RangeReplica implements SegmentListener {
   private settle(end: number): void {
     assert(this.state !== undefined, 'the range state is loaded before a commit')
     const rejections = this.state.commit(end)
+    this.reportIds()
     const watched = !this.watchers.none
     for (;;) {
       const entry = this.pending.first()

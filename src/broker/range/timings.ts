@@ -75,3 +75,10 @@ export const WRITE_RATE_SMOOTHING_MS = 15_000
  * metadata every 5 to 10 minutes.
  */
 export const STALE_METADATA_MS = 900_000
+
+// Deduplication ids
+
+/** How often a broker that holds ids compares them with its budget and with their ranges' room. */
+export const ID_CHECK_INTERVAL_MS = 1000
+/** How long a leader refuses new ids for a replica's broker. That broker asks again at each check. */
+export const ID_REFUSAL_MS: number = 5 * ID_CHECK_INTERVAL_MS

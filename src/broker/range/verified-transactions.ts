@@ -119,7 +119,10 @@ export class VerifiedTransactions {
     return checkSequence(state, request)
   }
 
-  onMarkerAppended({ partition, batch }: ProduceRequest, serial: number): void {
+  onMarkerAppended(
+    { partition, batch }: Pick<ProduceRequest, 'partition' | 'batch'>,
+    serial: number,
+  ): void {
     const id = producerId(batch)
     const ofPartition = this.verified.get(partition)
     ofPartition?.delete(id)

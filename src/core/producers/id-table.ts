@@ -25,6 +25,8 @@ const SHARDS = 16
 const QUEUES_PER_MODE = 256 * SHARDS
 const QUEUES_MAX = 2 * QUEUES_PER_MODE
 const QUEUE_HEAD_BYTES = 6
+/** An estimate, which includes the index and the room to grow. */
+const MEMORY_PER_ENTRY_BYTE = 1.25
 export const ID_TABLE_BYTES_MAX: number =
   4 + QUEUES_MAX * QUEUE_HEAD_BYTES + RANGE_IDS_MAX * STRICT_ENTRY_BYTES
 
@@ -79,6 +81,10 @@ export class IdTable {
 
   get encodedBytes(): number {
     return 4 + this.queues.size * QUEUE_HEAD_BYTES + this.entriesBytes
+  }
+
+  get memoryBytes(): number {
+    return this.entriesBytes * MEMORY_PER_ENTRY_BYTE
   }
 
   private get entriesBytes(): number {

@@ -44,7 +44,7 @@ import {
 import { PARTITIONS_MAX } from '../../model/topic/policy.ts'
 import { Deduplicator } from './deduplicator.ts'
 import type { IdHash } from './id-keys.ts'
-import { ID_TABLE_BYTES_MAX } from './id-table.ts'
+import { ID_TABLE_BYTES_MAX, type IdTable } from './id-table.ts'
 import {
   PARTITION_TRANSACTIONS_SECTION,
   type PartitionTransactions,
@@ -145,6 +145,11 @@ export class RangeState {
   /** The number of deduplication ids that have not expired at this log time. */
   idsAt(logTimeMs: number): number {
     return this.ids?.sizeAt(logTimeMs) ?? 0
+  }
+
+  /** The committed ids, if the range has had any. Expired ones stay until the next commit. */
+  get idTable(): IdTable | undefined {
+    return this.ids?.table
   }
 
   /** Entries appended and not committed. */

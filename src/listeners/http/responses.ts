@@ -54,7 +54,7 @@ const DEFAULT_HINTS: Partial<Record<ErrorCode, string>> = {
     'use a new Idempotency-Key or deduplicationId for a new record, and repeat a record with exactly the same value',
   DEDUPLICATION_DISABLED: "set deduplication_window_ms in the topic's policy",
   DEDUPLICATION_FULL:
-    'split the range, or shorten deduplication_window_ms for later ids; then send the record again',
+    'make room as the message says, or wait until ids expire; then send the record again',
   INVALID_ARGUMENT: 'correct the request and send it again',
   NOT_AUTHORIZED: 'ask an administrator for the grant',
   UNKNOWN_BROKER: 'use a number or node id from the list of brokers',

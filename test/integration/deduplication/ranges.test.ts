@@ -88,9 +88,9 @@ for (const [policy, remedy, splits] of [
       await (splits ? split : assert.rejects(split, { code: 'RANGE_FIXED' }))
     }))
 
-test('a filling range raises an alert, a split makes room, and its halves cannot merge [long]', () =>
+test('a range that cannot split by itself raises an alert, a split makes room, and its halves cannot merge [long]', () =>
   simulate(ONE_BROKER, async (c) => {
-    await c.admin.createTopic('t', { policy: { ...POLICY, ...QUICK_MERGES } })
+    await c.admin.createTopic('t', { policy: { ...POLICY, splitBytesPerSecond: -1 } })
     const alert = () => alertOf(c, 'DeduplicationFilling')
     for (const filled of numbers(100)) {
       if (filled === 69) assert.equal(await alert(), undefined)
@@ -114,7 +114,7 @@ test('a filling range raises an alert, a split makes room, and its halves cannot
       places.map(({ duplicate = false }) => duplicate),
       [true, true, false, false],
     )
-    await c.admin.alterTopic('t', { deduplicationWindowMs: 0 })
+    await c.admin.alterTopic('t', { ...QUICK_MERGES, deduplicationWindowMs: 0 })
     await c.sleep(120_000)
     assert.equal(await alert(), undefined)
     assert.equal(c.logs.filter(({ message }) => message === 'merging two cold ranges').length, 1)
@@ -130,4 +130,27 @@ test('a segment rolls once it has taken more ids than a range holds [long]', () 
       const { ranges } = await c.admin.describeTopic('t')
       assert.equal(ranges[0]?.segments.length, round < 100 ? 1 : 2)
     }
+  }))
+
+test("the guide's topic takes more ids than a range holds, without a warning [long]", () =>
+  simulate(ONE_BROKER, async (c) => {
+    await c.admin.createTopic('t', {
+      policy: { deduplicationWindowMs: 86_400_000, deduplicationMode: 'strict' },
+    })
+    const producer = c.client.producer()
+    const sendRound = (round: number) =>
+      producer.sendBatch(
+        numbers(PER_CENT).map((n) => ({
+          topic: 't',
+          key: `${n}`,
+          value: '',
+          deduplicationId: `${round}`,
+        })),
+      )
+    for (const round of numbers(102)) {
+      await sendRound(round)
+      await c.sleep(500)
+    }
+    assert.ok((await sendRound(0)).every(({ duplicate }) => duplicate))
+    assert.deepEqual([await activeRanges(c), warningsIn(c)], [2, []])
   }))

@@ -77,6 +77,12 @@ export async function topicSteps(t: TestContext, { ui, client }: Scene): Promise
     },
   )
 
+  await t.test('setting a deduplication window suggests the strict mode', async () => {
+    await ui.review('Edit deduplication_window_ms', { value: '1d' })
+    await ui.see('Set deduplication_mode to strict')
+    await ui.confirm('Confirm', 'deduplication_window_ms is now 1 d')
+  })
+
   await t.test('partitions are added, and a trim deletes only what it previewed', async () => {
     await admin.createTopic('audit', { policy: { partitions: 2 } })
     await produce(client, 'audit', 10, 2)

@@ -62,6 +62,7 @@ test('the metadata queue alert needs three rising windows and a deep queue', () 
       failingCompactions: 0,
       compactionDelaySeconds: 0,
       idFillRatio: 0,
+      idMemoryRatio: 0,
       stalledPartitions: 0,
     }
     return [...brokerConditions(broker)].length > 0
