@@ -248,7 +248,7 @@ const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
     seeds: 60,
     sample: [1],
     perRun: { 'webhooks stored': 200, 'duplicate ids': 200 },
-    inSoak: ['sender crashes', 'splits', 'merges', 'kill', 'power-cut'],
+    inSoak: ['conflicting ids', 'sender crashes', 'splits', 'merges', 'kill', 'power-cut'],
   },
   compaction: {
     promise:

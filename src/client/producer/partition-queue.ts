@@ -194,11 +194,13 @@ export class PartitionQueue {
   }
 
   /** The leader has refused the batch for its ids, and `rest` returns the records to send again. */
-  private replace(batch: ProducerBatch, rest: () => ProducerBatch | undefined): void {
+  private replace(batch: ProducerBatch, rest: () => readonly ProducerBatch[]): void {
     if (!this.leaveFlight(batch)) return
     this.rejection = undefined
     if (batch.sequenced) this.nextSequence = batch.sequence
-    const next = batch.settled ? undefined : rest()
+    const [next, ...later] = batch.settled ? [] : rest()
+    // These are not in doubt: a batch is divided only if it repeats an id, so no attempt is stored.
+    this.closed.unshift(...later)
     if (next !== undefined) {
       // A delayed attempt and the rest start at one sequence, so the leader stores only one of them.
       next.inDoubt = batch.inDoubt

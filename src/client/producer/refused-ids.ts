@@ -8,8 +8,10 @@ import {
   conflictError,
   type DuplicateRecord,
   endsWithIdHeader,
+  NEW_BATCH,
 } from '../../model/batch/deduplication.ts'
 import { BatchBuilder } from '../../model/batch/encode.ts'
+import { BATCH_HEADER_BYTES } from '../../model/batch/header.ts'
 import type { RecordPlace } from '../api.ts'
 import { ProducerBatch } from './batch.ts'
 import type { Completion } from './pending-send.ts'
@@ -23,26 +25,28 @@ export function idRefusal(error: EastGuardError): EastGuardError | undefined {
   return new EastGuardError('DEDUPLICATION_DISABLED', message, { cause: error })
 }
 
-/** Returns the batch of the other records, if there are any. */
+/** Returns the batches of the other records. */
 export function withoutDuplicates(
   batch: ProducerBatch,
   partition: number,
   duplicates: readonly DuplicateRecord[],
-): ProducerBatch | undefined {
+): ProducerBatch[] {
   const { completions } = batch
+  const batchStarts = new Set<number>()
   for (const { index, offset } of duplicates) {
     const completion = completions[index] as Completion
     const { timestamp } = completion
     if (offset >= 0) completion.stored({ partition, offset, timestamp, duplicate: true })
+    else if (offset === NEW_BATCH) batchStarts.add(index)
     else if (offset === CONFLICT) completion.failed(conflictError())
     else completions[-1 - offset] = withRepeat(completions[-1 - offset] as Completion, completion)
   }
   const indexes = new Set(duplicates.map(({ index }) => index))
-  return moveOut(batch, (index) => !indexes.has(index))
+  return moveOut(batch, (index) => batchStarts.has(index) || !indexes.has(index), batchStarts)
 }
 
 /** Fails the records that have ids. Returns the batch of the others, if there are any. */
-export function withoutIds(batch: ProducerBatch, error: EastGuardError): ProducerBatch | undefined {
+export function withoutIds(batch: ProducerBatch, error: EastGuardError): ProducerBatch[] {
   const rest = moveOut(batch, (_, hasId) => !hasId)
   batch.failed(error)
   return rest
@@ -81,28 +85,43 @@ function withRepeat(first: Completion, repeat: Completion): Completion {
 function moveOut(
   batch: ProducerBatch,
   isMoved: (index: number, hasId: boolean) => boolean,
-): ProducerBatch | undefined {
-  const { builder, dueMs, deadlineMs } = batch
-  const rest = new ProducerBatch(new BatchBuilder(builder.size), 'none', dueMs, deadlineMs)
-  // With another base, the records' timestamps could take more bytes than the batch has room for.
-  rest.builder.baseTimestamp = builder.baseTimestamp
+  batchStarts?: ReadonlySet<number>,
+): ProducerBatch[] {
+  const batches: ProducerBatch[] = []
+  let rest: ProducerBatch | undefined
   const completions = batch.completions.splice(0)
   for (const [index, record] of readRecords(batch.bytes(undefined)).entries()) {
     const { key, value, headers, timestamp } = record
     const completion = completions[index] as Completion
     const hasId = endsWithIdHeader(headers)
-    if (!isMoved(index, hasId)) batch.completions.push(completion)
-    else {
-      rest.builder.append(key, value, headers, timestamp)
-      rest.completions.push(completion)
-      rest.hasIds ||= hasId
+    if (!isMoved(index, hasId)) {
+      batch.completions.push(completion)
+      continue
     }
+    if (rest === undefined || batchStarts?.has(index) === true) {
+      rest = emptyCopy(batch, 1 + (batchStarts?.size ?? 0))
+      batches.push(rest)
+    }
+    rest.builder.append(key, value, headers, timestamp)
+    rest.completions.push(completion)
+    rest.hasIds ||= hasId
   }
-  if (rest.count === 0) return undefined
-  rest.order = batch.order
-  rest.leastKeyHash = batch.leastKeyHash
-  rest.greatestKeyHash = batch.greatestKeyHash
-  rest.reservedBytes = batch.reservedBytes
-  batch.reservedBytes = 0
-  return rest
+  if (rest !== undefined) {
+    rest.reservedBytes = batch.reservedBytes
+    batch.reservedBytes = 0
+  }
+  return batches
+}
+
+function emptyCopy(batch: ProducerBatch, parts: number): ProducerBatch {
+  const builder = new BatchBuilder(
+    BATCH_HEADER_BYTES + Math.ceil(batch.builder.recordsSize / parts),
+  )
+  // With another base, the records' timestamps could take more bytes than the batch has room for.
+  builder.baseTimestamp = batch.builder.baseTimestamp
+  const copy = new ProducerBatch(builder, 'none', batch.dueMs, batch.deadlineMs)
+  copy.order = batch.order
+  copy.leastKeyHash = batch.leastKeyHash
+  copy.greatestKeyHash = batch.greatestKeyHash
+  return copy
 }

@@ -7,6 +7,7 @@ import {
   CONFLICT,
   type DuplicateRecord,
   isStrictBatch,
+  NEW_BATCH,
   RANGE_IDS_MAX,
   understandsConflicts,
   windowCode,
@@ -60,6 +61,7 @@ export class Deduplicator {
     this.indexUncommitted(partition)
     const own = new Map<string, Match>()
     const duplicates: DuplicateRecord[] = []
+    let lastBatchStart = 0
     let pendingEntry: number | undefined
     for (const [index, key] of hashed.keys.entries()) {
       if (key === undefined) continue
@@ -72,9 +74,17 @@ export class Deduplicator {
       if (first.entryNumber !== undefined)
         pendingEntry = Math.max(pendingEntry ?? 0, first.entryNumber)
       const conflicts = isStrict && first.valueHash !== undefined && first.valueHash !== valueHash
-      duplicates.push({ index, offset: conflicts ? CONFLICT : first.offset })
+      if (!conflicts) duplicates.push({ index, offset: first.offset })
+      else if (first.offset >= 0) duplicates.push({ index, offset: CONFLICT })
+      else if (-1 - first.offset >= lastBatchStart) {
+        lastBatchStart = index
+        duplicates.push({ index, offset: NEW_BATCH })
+      }
     }
-    if (!understandsConflicts(batch) && duplicates.some(({ offset }) => offset === CONFLICT))
+    if (
+      !understandsConflicts(batch) &&
+      duplicates.some(({ offset }) => offset === CONFLICT || offset === NEW_BATCH)
+    )
       return { baseOffset: -1, pendingEntry, isConflict: true }
     if (duplicates.length > 0) return { baseOffset: -1, pendingEntry, duplicates }
     const mayBeFull = this.table.size + this.uncommittedCount + own.size > RANGE_IDS_MAX

@@ -20,6 +20,7 @@ import {
   DEDUPLICATED,
   DEDUPLICATED_RECORDS_MAX,
   endsWithIdHeader,
+  NEW_BATCH,
 } from '../../model/batch/deduplication.ts'
 import { BatchBuilder, type RecordHeaderBytes } from '../../model/batch/encode.ts'
 import { NO_PRODUCER } from '../../model/batch/header.ts'
@@ -176,14 +177,19 @@ export class RecordWriter {
       return []
     }
     const indexAt = (at: number): number => (records[at] as PlacedRecord).index
+    const batchStarts = new Set<number>()
     for (const { index, offset } of duplicates) {
-      if (offset === CONFLICT) outcomes[indexAt(index)] = conflictError()
+      if (offset === NEW_BATCH) batchStarts.add(index)
+      else if (offset === CONFLICT) outcomes[indexAt(index)] = conflictError()
       else
         outcomes[indexAt(index)] = offset < 0 ? indexAt(-1 - offset) : { offset, duplicate: true }
     }
     // With another base timestamp, the rest can be larger than the whole batch was.
     const rest: Batch[] = []
-    for (const record of records) if (outcomes[record.index] === undefined) this.addTo(rest, record)
+    for (const [at, record] of records.entries()) {
+      if (batchStarts.has(at)) rest.push(new Batch())
+      if (outcomes[record.index] === undefined) this.addTo(rest, record)
+    }
     return rest
   }
 }

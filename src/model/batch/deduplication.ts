@@ -26,6 +26,11 @@ export const DEDUPLICATED = 0x200
 const STRICT = 0x40
 /** In place of a duplicate's offset: the first record has another value. */
 export const CONFLICT = -0x8000
+/**
+ * In place of an offset: an earlier record of the batch has the id with another value. That one may
+ * yet fail, so the sender must start a new batch at this one.
+ */
+export const NEW_BATCH = -0x8001
 /** Every replica hashes a batch's ids in one step. */
 export const DEDUPLICATED_RECORDS_MAX = 4096
 /** A million per window, plus the ids that stay because the window is rounded up. */

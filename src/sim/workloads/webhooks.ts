@@ -152,20 +152,16 @@ export class Webhooks implements Workload {
     return undefined
   }
 
-  /** The other value must be stored, or have preceded the send in its own batch. */
+  /** The event of a conflict is stored with another value. */
   private wrongConflict(log: Map<number, Map<number, number>>): string | undefined {
-    const stored = new Set([...log.values()].flatMap((indexes) => [...indexes.values()]))
-    for (const [index, { sender, event, value, outcome }] of this.sends.entries()) {
+    const stored = [...log.values()].flatMap((indexes) =>
+      [...indexes.values()].map((index) => this.sends[index] as Send),
+    )
+    const values = new Map(stored.map(({ event, value }) => [event, value]))
+    for (const [index, { event, value, outcome }] of this.sends.entries()) {
       if (outcome !== 'conflict') continue
-      const hasCause = this.sends.some(
-        (other, at) =>
-          other.event === event &&
-          other.value !== value &&
-          (stored.has(at) ||
-            (other.sender === sender && at < index && other.outcome !== 'conflict')),
-      )
-      if (!this.isStrict || event === undefined || !hasCause)
-        return `send ${index} conflicts with no other`
+      if (!this.isStrict || event === undefined || (values.get(event) ?? value) === value)
+        return `send ${index} conflicts with no stored record`
     }
     return undefined
   }

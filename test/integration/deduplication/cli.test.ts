@@ -93,11 +93,11 @@ test('publish stores an id once, whatever the default acks of the topic', async 
   assert.equal(await run(publish), 'already stored in partition 0 at offset 0\n')
 })
 
-test('produce stops at a placeholder or a rounded number, unless --literal-ids accepts it', async () => {
+test('produce stops at a missing value or a rounded number, unless --literal-ids accepts it', async () => {
   const produce = `produce ${await newTopic()} --id-field id`
-  const placeholders = String.raw`NULL null \N #N/A #NV #REF! #DIV/0! #NAME? #### NaN None <NA> (null) n/a -`
+  const missing = String.raw`NULL null \N #N/A #NV #REF! #DIV/0! #NAME? #### NaN None <NA> (null) n/a -`
   const rounded = '1.2345678901234568E17 1,2E17 1E+17 -1.5e-7 12345678901234568.0'
-  for (const id of [...`${placeholders} ${rounded}`.split(' '), ' NULL ']) {
+  for (const id of [...`${missing} ${rounded}`.split(' '), ' NULL ']) {
     for (const [format, input] of [
       ['--csv', `id;n\n${id};a`],
       ['--jsonl --values', `\n${JSON.stringify({ id })}`],

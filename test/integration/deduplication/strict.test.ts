@@ -10,7 +10,7 @@ import { numbers } from '../../support/groups/records.ts'
 import { secured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { crashBroker, ONE_BROKER, values } from '../groups/support.ts'
-import { HttpClient } from '../listeners/http/client.ts'
+import { HttpClient, httpAs } from '../listeners/http/client.ts'
 
 const WINDOW = { partitions: 1, deduplicationWindowMs: 3_600_000 }
 const STRICT = { ...WINDOW, deduplicationMode: 'strict' } as const
@@ -171,3 +171,30 @@ for (const isFresh of [true, false])
       assert.equal(await post(c, 'shop', 'a'), 'duplicate')
       if (!isFresh) assert.equal(await post(c, 'bank', 'a'), 'new')
     }))
+
+test('a record does not conflict with one of its own batch that is never stored', (t) =>
+  withUsers(STRICT, async (c) => {
+    const { mock } = t.mock.method(Deduplicator.prototype, 'check')
+    const refuseSecondBatch = (): void =>
+      mock.mockImplementationOnce(() => 'DEDUPLICATION_FULL', mock.callCount() + 1)
+    refuseSecondBatch()
+    assert.equal(await send(c, '1/a/x 1/a/y 1/a/z /a/p'), 'DEDUPLICATION_FULL 0 conflict 1')
+    refuseSecondBatch()
+    const records = ['x', 'y', 'z'].map((value) => ({ value, deduplicationId: '2' }))
+    const { body } = await httpAs(c, 'shop').send<ApiProduced>('POST /v1/topics/t/records', {
+      records,
+    })
+    assert.deepEqual(
+      body.results.map(({ error }) => error?.code),
+      ['DEDUPLICATION_FULL', undefined, 'DEDUPLICATION_CONFLICT'],
+    )
+  }))
+
+test('a thousand values for one id take three requests', (t) =>
+  simulate(ONE_BROKER, async (c) => {
+    await c.admin.createTopic('t', { policy: STRICT })
+    const { mock } = t.mock.method(Deduplicator.prototype, 'check')
+    const records = numbers(1000).map((n) => `1/a/${n}`)
+    assert.equal(await send(c, records.join(' ')), `0${' conflict'.repeat(999)}`)
+    assert.equal(mock.callCount(), 3)
+  }))
