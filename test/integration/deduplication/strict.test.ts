@@ -178,7 +178,8 @@ test('a record does not conflict with one of its own batch that is never stored'
     const refuseSecondBatch = (): void =>
       mock.mockImplementationOnce(() => 'DEDUPLICATION_FULL', mock.callCount() + 1)
     refuseSecondBatch()
-    assert.equal(await send(c, '1/a/x 1/a/y 1/a/z /a/p'), 'DEDUPLICATION_FULL 0 conflict 1')
+    // The time marker of the refusal takes offset 0.
+    assert.equal(await send(c, '1/a/x 1/a/y 1/a/z /a/p'), 'DEDUPLICATION_FULL 1 conflict 2')
     refuseSecondBatch()
     const records = ['x', 'y', 'z'].map((value) => ({ value, deduplicationId: '2' }))
     const { body } = await httpAs(c, 'shop').send<ApiProduced>('POST /v1/topics/t/records', {

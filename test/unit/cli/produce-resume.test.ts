@@ -79,7 +79,8 @@ test('after a failed write, the hint names the first line that may be missing', 
     [['stored', 'stored', 'failed'], 5, false],
   ] as const) {
     const rig = await Rig.withTopic()
-    const results = statuses.map((status) => ({ status }))
+    const cause = new EastGuardError('TIMEOUT', 'no answer')
+    const results = statuses.map((status) => ({ status, error: cause }))
     rig.client.refusal = new EastGuardError('TIMEOUT', 'no answer', { detail: { results } })
     // The invalid line comes later, so it must not decide where to resume.
     const { error } = await produce(rig, 'a:1\n\nb:1\n\nc:1\nd\n', '-K :')
