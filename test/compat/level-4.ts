@@ -16,8 +16,8 @@ import { POLICY, write } from './records.ts'
 export const LEVEL_4 = 'level-4.json.gz'
 /** The first is in snapshots and the backup, and the second only in the logs. */
 export const PHASES = ['early', 'late'] as const
-export type Phase = (typeof PHASES)[number]
-export const JOBS = 6
+type Phase = (typeof PHASES)[number]
+const JOBS = 6
 export const WAITING_OFFSET = 1
 /** A group in the issuer's long tokens. */
 const ROLE = `role:${'0'.repeat(36)}`
