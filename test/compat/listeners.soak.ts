@@ -19,7 +19,7 @@ for (const { version, commit } of ROLLING_RELEASES.filter(({ level }) => level <
     const old = await load<Sdk>(release, 'build/src/index.js')
     const flags = [SMALL_WAL, '--metadata-shards=4']
     const places = HOSTS.map((host) => ({ host, enter: [] }))
-    const deployment = new Deployment({ topics: ['t'] })
+    const deployment = new Deployment()
     const cluster = await LocalCluster.form({
       deployment,
       brokers: 3,

@@ -1,11 +1,11 @@
 // Roles and locks beside a broker of 0.3.0, after its upgrade, and in a restored cluster.
 
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { type Credentials, EastGuard } from '../../src/index.ts'
-import { login, outcomeOf, PASSWORD, topicGrant } from '../support/access.ts'
+import { outcomeOf, topicGrant } from '../support/access.ts'
+import { ADMIN, Deployment } from '../support/deployment.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { Issuer } from '../support/oidc-issuer.ts'
 import { within } from '../support/time.ts'
@@ -17,32 +17,31 @@ const ROLE = `role:${'0'.repeat(36)}`
 const READ = topicGrant('consume', 't')
 
 test('roles and locks wait for the last broker of 0.3.0, and a restore keeps them', () =>
-  Harness.run(async ({ dir, cleanups }) => {
+  Harness.run(async ({ cleanups }) => {
     const release = buildCommit(
       ROLLING_RELEASES.find(({ level }) => level === 3)?.commit ?? assert.fail(),
     )
     const issuer = await Issuer.start(['app', 'former'])
     cleanups.push(() => issuer.stop())
-    writeFileSync(join(dir, 'password'), PASSWORD)
     const common = [
       SMALL_WAL,
       '--metadata-shards=1',
-      '--auth=optional',
-      `--admin-password-file=${dir}/password`,
       `--oidc-issuer=${issuer.url}`,
       '--oidc-audience=eastguard',
     ]
-    const from = `file://${dir}/store`
-    const flags = [...common, `--object-store-url=${from}`]
+    const deployment = new Deployment()
+    const from = deployment.config.object_store_url
+    const flags = [...common]
     const cluster = await LocalCluster.form({
+      deployment,
       brokers: 3,
       flags,
       program: join(release, 'build/bin/eastguard.js'),
     })
     cleanups.push(() => cluster.close())
     const [a, b, third] = cluster.brokers as [LocalBroker, LocalBroker, LocalBroker]
-    const connect = ({ address }: LocalBroker, credentials: Credentials = login('admin')) => {
-      const client = new EastGuard({ seeds: [address], credentials })
+    const connect = ({ address }: LocalBroker, credentials: Credentials = ADMIN.credentials) => {
+      const client = new EastGuard({ ...ADMIN, seeds: [address], credentials })
       cleanups.push(() => client.close())
       return client
     }
@@ -84,13 +83,14 @@ test('roles and locks wait for the last broker of 0.3.0, and a restore keeps the
     )
     await admin.access().lockUser('oidc:former')
     const old = await load<Sdk>(release, 'build/src/index.js')
-    await using oldClient = new old.EastGuard({ seeds: cluster.seeds, credentials: login('admin') })
+    await using oldClient = new old.EastGuard({ ...ADMIN, seeds: cluster.seeds })
     assert.equal((await oldClient.access().listUsers()).length, 3)
     await admin.admin().backup()
 
     const restored = await LocalCluster.form({
+      deployment: new Deployment(),
       brokers: 1,
-      flags: [...common, '--oidc-roles-claim=groups', `--object-store-url=file://${dir}/new`],
+      flags: [...common, '--oidc-roles-claim=groups'],
     })
     cleanups.push(() => restored.close())
     const [c] = restored.brokers as [LocalBroker]

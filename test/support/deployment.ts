@@ -87,10 +87,10 @@ export class Deployment {
     backup_interval_ms: '30s',
     backups_kept: '3',
   }
-  private readonly needs: Needs
+  private readonly needs: Needs | undefined
 
-  /** `needs` are those of the user `service`. */
-  constructor(needs: Needs = {}) {
+  /** `needs` are those of the user `service`, which does not exist without them. */
+  constructor(needs?: Needs) {
     this.needs = needs
   }
 
@@ -107,7 +107,7 @@ export class Deployment {
     return { ca: CA, env: Object.fromEntries(variables) }
   }
 
-  addService(seeds: readonly string[]): Promise<void> {
-    return addService(seeds, 'service', this.needs)
+  async addService(seeds: readonly string[]): Promise<void> {
+    if (this.needs !== undefined) await addService(seeds, 'service', this.needs)
   }
 }
