@@ -23,18 +23,26 @@ test('a release check continues with the jobs that have not passed on its commit
   const check = new ReleaseCheck(dir, 'one')
   await assert.rejects(check.run(job('new', ''), () => assert.fail('the code has changed')))
   assert.deepEqual(check.remaining(jobs).map(titleOf), ['g: new', 'g: skips', 'g: bad'])
-  assert.match(check.report(jobs), /│ g +(│ 1 +){4}[^]*1 of 4 jobs have passed on commit one$/)
+  assert.match(
+    check.report(jobs),
+    /│ g +(│ 1 +){2}│ 0 +(│ 1 +){2}[^]*1 of 4 jobs have passed on commit one$/,
+  )
   assert.deepEqual(new ReleaseCheck(dir, 'two').remaining(jobs), jobs)
 })
 
-test('a failed job keeps its seed until it passes, and the report keeps its failure', async () => {
+test('a failed job keeps its seed until it passes, and is then flaky unless its failure is explained', async () => {
   const dir = tempDir('release')
   const [bad, good] = [job('a', 'throw Error(6 * 7)'), job('a', '')]
   const { seed, log } = await new ReleaseCheck(dir, 'one').run(bad)
   assert.match(readFileSync(log, 'utf8'), /Error: 42/)
   const check = new ReleaseCheck(dir, 'two')
   for (const each of [bad, good]) assert.equal((await check.run(each)).seed, seed)
-  assert.match(check.report([good]), /failed, and passed later: g: a/)
+  assert.equal(check.statusOf(good), 'flaky')
+  check.explain(good, 'no Maven')
+  assert.match(
+    new ReleaseCheck(dir, 'two').report([good]),
+    /failed, and passed later: g: a .* no Maven\n1 of 1 jobs/,
+  )
   assert.notEqual((await new ReleaseCheck(dir, 'three').run(good)).seed, seed)
 })
 

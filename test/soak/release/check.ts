@@ -8,7 +8,7 @@ import { runProgram, skippedIn } from '../../support/run-node.ts'
 import { freshSeed } from '../jobs.ts'
 
 const JOB_TIMEOUT_MS = 3 * 3_600_000
-const STATUSES = ['passed', 'failed', 'skipped', 'not run'] as const
+const STATUSES = ['passed', 'failed', 'flaky', 'skipped', 'not run'] as const
 
 type Status = (typeof STATUSES)[number]
 
@@ -26,6 +26,8 @@ interface Run {
   readonly seed: number
   readonly seconds: number
   readonly log: string
+  /** A failure's cause outside the project, such as a missing tool. */
+  cause?: string
 }
 
 export function titleOf({ group, name }: ReleaseJob): string {
@@ -39,6 +41,7 @@ export class ReleaseCheck {
   private readonly runs: Run[]
 
   constructor(dir: string, commit: string) {
+    mkdirSync(dir, { recursive: true })
     this.dir = dir
     this.file = join(dir, 'results.json')
     this.commit = commit
@@ -46,10 +49,17 @@ export class ReleaseCheck {
   }
 
   statusOf(job: ReleaseJob): Status {
-    return this.runsOf(job).at(-1)?.status ?? 'not run'
+    const last = this.runsOf(job).at(-1)?.status ?? 'not run'
+    return last === 'passed' && this.unexplainedFailures(job).length > 0 ? 'flaky' : last
   }
 
-  /** The jobs that have not passed. Those that have not run come first. */
+  /** The job must still pass, and the report shows the cause. */
+  explain(job: ReleaseJob, cause: string): void {
+    for (const run of this.unexplainedFailures(job)) run.cause = cause
+    this.save()
+  }
+
+  /** The jobs whose last run did not pass. Those that have not run come first. */
   remaining(jobs: readonly ReleaseJob[]): ReleaseJob[] {
     return (['not run', 'skipped', 'failed'] as const).flatMap((status) =>
       jobs.filter((job) => this.statusOf(job) === status),
@@ -61,7 +71,7 @@ export class ReleaseCheck {
    * `verify` throws if the result must not count.
    */
   async run(job: ReleaseJob, verify: () => void = () => {}): Promise<Run> {
-    const { dir, file, commit, runs } = this
+    const { dir, commit, runs } = this
     const title = titleOf(job)
     const last = runs.findLast((run) => run.job === title)
     const seed = last === undefined || last.status === 'passed' ? freshSeed() : last.seed
@@ -73,10 +83,8 @@ export class ReleaseCheck {
     const log = join(dir, `${runs.length + 1}.log`)
     const run: Run = { job: title, commit, status, seed, seconds, log }
     runs.push(run)
-    mkdirSync(dir, { recursive: true })
     writeFileSync(log, `$ ${shellWords(command)}\n${output}${failure ?? ''}\n`)
-    writeFileSync(`${file}.new`, JSON.stringify(runs, undefined, 2))
-    renameSync(`${file}.new`, file)
+    this.save()
     return run
   }
 
@@ -98,13 +106,24 @@ export class ReleaseCheck {
       ])
     }
     const problems = jobs.flatMap((job) => {
-      const later = this.statusOf(job) === 'passed' ? ', and passed later' : ''
+      const later = this.runsOf(job).at(-1)?.status === 'passed' ? ', and passed later' : ''
       return this.runsOf(job)
         .filter(({ status }) => status !== 'passed')
-        .map((run) => `${run.status}${later}: ${run.job} (${run.log})`)
+        .map((run) => `${run.status}${later}: ${run.job} (${run.log}) ${run.cause ?? ''}`.trimEnd())
     })
     const total = `${count(jobs, 'passed')} of ${jobs.length} jobs have passed on commit ${this.commit.slice(0, 8)}`
     return [table.toString(), ...problems, total].join('\n')
+  }
+
+  private save(): void {
+    writeFileSync(`${this.file}.new`, JSON.stringify(this.runs, undefined, 2))
+    renameSync(`${this.file}.new`, this.file)
+  }
+
+  private unexplainedFailures(job: ReleaseJob): Run[] {
+    return this.runsOf(job).filter(
+      ({ status, cause }) => status === 'failed' && cause === undefined,
+    )
   }
 
   private runsOf(job: ReleaseJob): Run[] {

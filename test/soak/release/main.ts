@@ -9,12 +9,20 @@ import { TOOLS } from '../../system/chart/programs.ts'
 import { ReleaseCheck, titleOf } from './check.ts'
 import { releaseJobs } from './plan.ts'
 
+/** Variables that would narrow a suite, or configure its brokers and clients. */
+const CHANGES_TESTS = /^(EASTGUARD|MATRIX|DIFFERENTIAL|PROPERTY|UPDATE)_/
+
 const command = new Command('release-check')
   .argument('[filter...]', 'run only the jobs whose title contains a filter')
   .option('--minutes <n>', 'start no job after this time; 0 only prints the table', wholeNumber(0))
   .option('--list', 'print each job with its result, without running any', false)
+  .option('--cause <text>', 'record that the selected jobs failed for a cause outside the project')
   .parse()
-const { minutes = Infinity, list } = command.opts<{ minutes?: number; list: boolean }>()
+const {
+  minutes = Infinity,
+  list,
+  cause,
+} = command.opts<{ minutes?: number; list: boolean; cause?: string }>()
 const deadline = performance.now() + minutes * 60_000
 
 const git = (...words: string[]): string => execFileSync('git', words, { encoding: 'utf8' }).trim()
@@ -37,6 +45,10 @@ const selected = all.filter(
 )
 if (selected.length === 0) command.error('no job matches; see --list', { exitCode: 2 })
 const check = new ReleaseCheck('.release-check', commit)
+if (cause !== undefined) {
+  if (command.args.length === 0) command.error('--cause needs a filter', { exitCode: 2 })
+  for (const job of selected) check.explain(job, cause)
+}
 
 if (list) {
   for (const job of selected) console.log(`${check.statusOf(job).padEnd(8)} ${titleOf(job)}`)
@@ -44,6 +56,8 @@ if (list) {
   process.env['PATH'] = [process.env['PATH'], resolve(TOOLS, 'bin'), resolve('build/clients')].join(
     delimiter,
   )
+  for (const name of Object.keys(process.env))
+    if (CHANGES_TESTS.test(name)) delete process.env[name]
   // Also after Ctrl-C.
   process.once('exit', (code) => code !== 2 && console.log(`\n${check.report(all)}`))
   const remaining = check.remaining(selected)
@@ -54,5 +68,5 @@ if (list) {
     const { status, seconds, log } = await check.run(job, requireUnchanged)
     console.log(`${status} in ${seconds.toFixed(0)} s${status === 'passed' ? '' : `: see ${log}`}`)
   }
-  if (check.remaining(selected).length > 0) process.exitCode = 1
+  if (selected.some((job) => check.statusOf(job) !== 'passed')) process.exitCode = 1
 }

@@ -76,8 +76,7 @@ function clientJobs(): ReleaseJob[] {
       fixed('client matrix', name, [
         'env',
         `MATRIX_EVENTS=${events}`,
-        'MATRIX_ROWS=',
-        'MATRIX_CLUSTERS=',
+
         ...suite('clients'),
         'matrix',
       ]),
