@@ -11,6 +11,7 @@ import type {
   TopicPartition,
 } from '../../model/group/offsets.ts'
 import type {
+  ClaimedProgress,
   DescribedProgress,
   FetchedProgress,
   GroupRequests,
@@ -62,6 +63,8 @@ export interface OffsetsApi extends ProgressApi {
 
 /** The progress of `run`, which is stored from feature level 4 on. */
 export interface ProgressApi {
+  /** Like `claim` and then `fetchProgress`. Does nothing below feature level 5. */
+  claimProgress(context: RequestContext, request: ClaimRequest): Promise<ClaimedProgress>
   /** Like `commit`. It never rejects because of the progress. */
   commitProgress(context: RequestContext, request: ProgressCommit): Promise<ProgressCommitResult>
   fetchProgress(context: RequestContext, query: ProgressQuery): Promise<FetchedProgress>

@@ -85,6 +85,10 @@ export const OFFSET_RULES: Rules<OffsetsApi> = {
     requires(([{ group, partitions }]) => consuming(group, partitions)),
     protectsNames(([{ group, partitions }]) => ({ group, topics: partitions })),
   ),
+  claimProgress: inOrder(
+    requires(([{ group, partitions }]) => consuming(group, partitions)),
+    protectsNames(([{ group, partitions }]) => ({ group, topics: partitions })),
+  ),
   commit: inOrder(
     requires(committing),
     protectsNames(committed),

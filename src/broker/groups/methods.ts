@@ -10,6 +10,7 @@ import {
   withLeaderEpoch,
 } from '../../model/group/offsets.ts'
 import {
+  CLAIMED_PROGRESS,
   DESCRIBED_PROGRESS,
   FETCHED_PROGRESS,
   GROUP_REQUESTS,
@@ -171,4 +172,11 @@ export const DESCRIBE_PROGRESS = {
   bulk: true as const,
   request: json(GROUP),
   response: DESCRIBED_PROGRESS,
+}
+
+/** Release 0.4.0 answers it with UNKNOWN_OPERATION. */
+export const CLAIM_PROGRESS = {
+  name: 'offsets.claimProgress',
+  request: CLAIM.request,
+  response: CLAIMED_PROGRESS,
 }

@@ -83,11 +83,14 @@ export class OffsetCoordinator {
     this.deps = deps
   }
 
-  async claim(request: ByUser<ClaimRequest>): Promise<ClaimResult> {
+  async claim(
+    request: ByUser<ClaimRequest>,
+    type: 'claim' | 'claimProgress' = 'claim',
+  ): Promise<ClaimResult> {
     const topics = await this.checkPartitions(request.partitions)
     if (hasOnlyResets(await this.load(request.group))) await this.markUnread(request)
     // Reading first would miss a commit of the previous owner that lands before the claim.
-    await this.append({ ...request, type: 'claim' })
+    await this.append({ ...request, type })
     return this.read(request.group, (state, store) => {
       if (state === undefined) throw unknownGroup(request.group)
       checkStable(request, store.unstable(request.group))

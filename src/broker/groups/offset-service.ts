@@ -27,6 +27,7 @@ import {
   ADD_RECORD_REQUEST,
   ADVANCE,
   CLAIM,
+  CLAIM_PROGRESS,
   COMMIT,
   COMMIT_PROGRESS,
   DELETE,
@@ -53,6 +54,7 @@ export function offsetsApi(
   ages: RecordAges,
 ): OffsetsApi {
   const { systemTopics } = deps
+  const progress = new ProgressCoordinator(local, deps.metadata, ages, deps.clock)
   const change: typeof forwarded = (...args) => {
     const call = forwarded(...args)
     return async (context, request) => {
@@ -83,7 +85,7 @@ export function offsetsApi(
       checkGroupName(group)
       return await findLeader(systemTopics, OFFSETS_TOPIC, groupPartition(group))
     },
-    claim: forwarded(deps, CLAIM, (request) => local.claim(request)),
+    claim: forwarded(deps, CLAIM, (request) => progress.claim(request)),
     commit,
     reset: change(deps, RESET, (request) => local.reset(request)),
     advance: forwarded(deps, ADVANCE, (request) => local.advance(request)),
@@ -105,7 +107,7 @@ export function offsetsApi(
     delete: (context, group) => remove(context, { group }),
     deleteOffsets: (context, group, partitions) => removeOffsets(context, { group, partitions }),
     ...groupListers(deps, local),
-    ...progressApi(deps, new ProgressCoordinator(local, deps.metadata, ages), commit),
+    ...progressApi(deps, progress, commit),
   }
 }
 
@@ -115,12 +117,14 @@ function progressApi(
   local: ProgressCoordinator,
   commitOffsets: OffsetsApi['commit'],
 ): ProgressApi {
+  const claim = forwarded(deps, CLAIM_PROGRESS, (request) => local.claimProgress(request))
   const commit = forwarded(deps, COMMIT_PROGRESS, (request) => local.commit(request))
   const fetch = forwarded(deps, FETCH_PROGRESS, (query) => local.fetch(query))
   const describe = forwarded(deps, DESCRIBE_PROGRESS, ({ group }) => local.describe(group))
   const requests = forwarded(deps, FETCH_RECORD_REQUESTS, ({ group }) => local.requests(group))
   const addRequest = forwarded(deps, ADD_RECORD_REQUEST, (request) => local.addRequest(request))
   return {
+    claimProgress: (context, request) => claim(context, request).catch(ignoreUnknownOperation),
     async commitProgress(context, request) {
       const result = await commit(context, request).catch(ignoreUnknownOperation)
       if (result !== undefined) return result

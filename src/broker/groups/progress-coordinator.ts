@@ -1,10 +1,13 @@
 // Serves the progress of `run` for the groups whose offsets partition this broker leads.
 
 import { EMPTY } from '../../base/bytes.ts'
+import { sleep } from '../../base/timing.ts'
 import { positionOf, unknownGroup } from '../../core/offsets/rules.ts'
-import { FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
-import { decodeProgress } from '../../model/group/progress-codec.ts'
+import { FEATURE_LEVEL_4, FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
+import type { ClaimRequest, ClaimResult, TopicPartition } from '../../model/group/offsets.ts'
+import { decodeProgress, isDetailed, withoutDetails } from '../../model/group/progress-codec.ts'
 import type {
+  ClaimedProgress,
   DescribedProgress,
   FetchedProgress,
   GroupRequests,
@@ -14,10 +17,12 @@ import type {
   ProgressQuery,
 } from '../../model/group/progress-messages.ts'
 import { MIB } from '../../model/topic/policy.ts'
+import type { Clock } from '../../ports/clock.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { ByUser, OffsetCoordinator } from './offset-coordinator.ts'
 import type { RecordAges } from './record-ages.ts'
+import { FIRST_COMMIT_WAIT_MS } from './timings.ts'
 
 /** With the largest commit, this fits in a record of the offsets log. */
 const COMMIT_PROGRESS_BYTES_MAX = 4 * MIB
@@ -26,8 +31,10 @@ export class ProgressCoordinator {
   private readonly offsets: OffsetCoordinator
   private readonly metadata: MetadataLog
   private readonly ages: RecordAges
+  private readonly clock: Clock
 
-  constructor(offsets: OffsetCoordinator, metadata: MetadataLog, ages: RecordAges) {
+  constructor(offsets: OffsetCoordinator, metadata: MetadataLog, ages: RecordAges, clock: Clock) {
+    this.clock = clock
     this.ages = ages
     this.offsets = offsets
     this.metadata = metadata
@@ -35,6 +42,45 @@ export class ProgressCoordinator {
 
   private get isSupported(): boolean {
     return clusterLevel(this.metadata) >= FEATURE_LEVEL_4
+  }
+
+  private get storesDetails(): boolean {
+    return clusterLevel(this.metadata) >= FEATURE_LEVEL_5
+  }
+
+  /** The claim of a member that may or may not use progress. */
+  async claim(request: ByUser<ClaimRequest>): Promise<ClaimResult> {
+    await this.discardBypassed(request)
+    return this.offsets.claim(request)
+  }
+
+  async claimProgress(request: ByUser<ClaimRequest>): Promise<ClaimedProgress> {
+    if (!this.storesDetails) return undefined
+    await this.discardBypassed(request)
+    const claim = await this.offsets.claim(request, 'claimProgress')
+    return { claim, partitions: (await this.fetch(request)).partitions }
+  }
+
+  /**
+   * An owner that does not use progress repeats finished records. If its successor then skipped the
+   * later ones, their keys would end on old records.
+   */
+  private async discardBypassed({ group, partitions: claimed }: ClaimRequest): Promise<void> {
+    const find = (): Promise<TopicPartition[]> =>
+      this.offsets.read(group, (state, { progress }) =>
+        claimed.filter((next) => {
+          const previous = positionOf(state, next).epoch
+          return (
+            previous < next.epoch && previous > (progress.get(group, next)?.claimEpoch ?? Infinity)
+          )
+        }),
+      )
+    if ((await find()).length === 0) return
+    // After a plain claim, only the commit that follows it shows that an owner uses progress.
+    await sleep(this.clock, FIRST_COMMIT_WAIT_MS)
+    const partitions = await find()
+    if (partitions.length > 0)
+      await this.offsets.append({ type: 'discardProgress', group, partitions })
   }
 
   async commit(request: ByUser<ProgressCommit>): Promise<ProgressCommitResult> {
@@ -48,20 +94,21 @@ export class ProgressCoordinator {
     const progress = sent.slice(0, offsets.length).map((bytes) => {
       if (bytes.length > room) return EMPTY
       room -= bytes.length
-      return bytes
+      return this.storesDetails ? bytes : withoutDetails(bytes)
     })
     await this.offsets.checkOffsets(offsets)
     await this.offsets.append({ type: 'commitProgress', progress, ...commit })
-    const refused = await this.offsets.read(group, (state, store) =>
-      offsets.flatMap((each, i) => {
+    return this.offsets.read(group, (state, store) => ({
+      isSupported: true,
+      refused: offsets.flatMap((each, i) => {
         const own = decodeProgress(progress[i] ?? EMPTY)?.progress
         const stored = store.progress.get(group, each)
         const isStored = own && stored?.epoch === own.epoch && stored.sequence >= own.sequence
         const isDelayed = positionOf(state, each).offset > each.offset
         return isStored || isDelayed ? [] : i
       }),
-    )
-    return { isSupported: true, refused }
+      ...(progress.some(isDetailed) && { freeBytes: store.progress.freeBytes(group) }),
+    }))
   }
 
   fetch({ group, partitions }: ProgressQuery): Promise<FetchedProgress> {

@@ -8,6 +8,7 @@ import { summariseProgress } from '../../model/group/progress-summary.ts'
 import type { GroupProgress } from '../../model/group/summary.ts'
 import * as wire from '../../wire/native/groups.ts'
 import type { Cluster } from '../network/cluster.ts'
+import { fetchGroupProgress } from '../offsets/progress.ts'
 import { objectArgument, topicArgument, wholeArgument } from '../validation/arguments.ts'
 import { groupArgument } from './groups.ts'
 import type { RecordLocation } from './groups-api.ts'
@@ -17,14 +18,7 @@ export async function describeProgress(
   group: string,
   deadline: Deadline,
 ): Promise<GroupProgress> {
-  const what = `describing the progress of group '${groupArgument(group)}'`
-  try {
-    const { partitions } = await cluster.call(what, wire.describeProgress, { group }, deadline)
-    return summariseProgress(partitions)
-  } catch (error) {
-    if (hasCode(error, 'UNKNOWN_OPERATION')) return summariseProgress([])
-    throw error
-  }
+  return summariseProgress(await fetchGroupProgress(cluster, groupArgument(group), deadline))
 }
 
 export async function addRecordRequest(

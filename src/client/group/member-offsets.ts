@@ -10,7 +10,12 @@ import type { Cluster } from '../network/cluster.ts'
 import { inRequests } from '../network/route.ts'
 import { claimOffsets, commitOffsets } from '../offsets/committed.ts'
 import { OFFSET_RESET, startsAt } from '../offsets/lookup.ts'
-import { commitProgress, fetchProgress, type StoredProgress } from '../offsets/progress.ts'
+import {
+  type Claimed,
+  claimProgress,
+  commitProgress,
+  type StoredProgress,
+} from '../offsets/progress.ts'
 import type { GroupStart } from './group-start.ts'
 import { groupBy, type OwnedPartition, type PartitionProgress } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'
@@ -58,9 +63,10 @@ export class MemberOffsets {
       if (first === undefined) continue
       const deadline = deadlineIn(cluster.ports.clock, BACKGROUND_CALL_TIMEOUT_MS, signal)
       const startOf = await start.prepare(first.topicId, deadline)
-      const claimed = await claimOffsets(cluster, { group, partitions }, deadline)
-      const stored =
-        this.restoreProgress && (await fetchProgress(cluster, { group, partitions }, deadline))
+      const { claim: claimed, stored }: Claimed =
+        this.restoreProgress === undefined
+          ? { claim: await claimOffsets(cluster, { group, partitions }, deadline) }
+          : await claimProgress(cluster, { group, partitions }, deadline)
       const unread: { owned: OwnedPartition; at: OffsetAt }[] = []
       for (const [i, owned] of partitions.entries()) {
         const { offset = NO_OFFSET, metadata = '' } = claimed.offsets[i] ?? {}
@@ -226,7 +232,7 @@ export class MemberOffsets {
       const offset = request.rewind ? commit.offset : Math.max(commit.offset, owned.committed)
       return { source, progress: source.snapshot(), ...commit, offset }
     })
-    const outcomes = await commitProgress(this.cluster, { ...request, offsets }, deadline)
+    const { outcomes } = await commitProgress(this.cluster, { ...request, offsets }, deadline)
     for (const [i, { source, progress }] of offsets.entries())
       source.onCommitted(progress, outcomes[i] ?? 'refused')
   }

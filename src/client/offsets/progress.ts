@@ -3,7 +3,12 @@
 import { EMPTY, utf8 } from '../../base/bytes.ts'
 import { hasCode } from '../../base/has-code.ts'
 import type { Deadline } from '../../base/timing.ts'
-import type { CommitRequest, TopicPartition } from '../../model/group/offsets.ts'
+import type {
+  ClaimRequest,
+  ClaimResult,
+  CommitRequest,
+  TopicPartition,
+} from '../../model/group/offsets.ts'
 import type { Progress, RecordRequest } from '../../model/group/progress.ts'
 import {
   decodeProgress,
@@ -13,13 +18,17 @@ import {
   GROUP_ERRORS_BYTES_MAX,
   withErrorsUpTo,
 } from '../../model/group/progress-codec.ts'
-import type { ProgressQuery } from '../../model/group/progress-messages.ts'
+import type {
+  DescribedProgress,
+  FetchedProgress,
+  ProgressQuery,
+} from '../../model/group/progress-messages.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import * as wire from '../../wire/native/groups.ts'
 import type { HelloResponse } from '../../wire/native/hello.ts'
 import type { Message } from '../../wire/native/message.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { commitOffsets } from './committed.ts'
+import { claimOffsets, commitOffsets } from './committed.ts'
 
 /** Progress that the brokers ignore as a delayed retry counts as stored, as its offset does. */
 export type ProgressOutcome = 'stored' | 'refused' | 'unsupported'
@@ -27,6 +36,21 @@ export type ProgressOutcome = 'stored' | 'refused' | 'unsupported'
 export interface StoredProgress {
   readonly progress?: Progress | undefined
   readonly requests: readonly RecordRequest[]
+  /** Set if the brokers store the fields that need feature level 5. */
+  readonly storesDetails?: true
+}
+
+export interface Claimed {
+  readonly claim: ClaimResult
+  /** One item for each partition, in order. Undefined below feature level 4. */
+  readonly stored?: readonly StoredProgress[] | undefined
+}
+
+interface Committed {
+  /** One for each offset. */
+  readonly outcomes: readonly ProgressOutcome[]
+  /** By how much the group's keys and records may still grow, if the brokers say so. */
+  readonly freeBytes?: number | undefined
 }
 
 interface CommitWithProgress extends CommitRequest {
@@ -43,6 +67,36 @@ const OLD_BROKER_MS = 10_000
 /** Until when a connection is taken to lead to a broker of release 0.3.0 or earlier. */
 const oldBrokers = new WeakMap<HelloResponse, number>()
 
+export async function claimProgress(
+  cluster: Cluster,
+  request: ClaimRequest,
+  deadline: Deadline,
+): Promise<Claimed> {
+  const what = `claiming partitions in group '${request.group}'`
+  await cluster.checkSeeds(what, deadline)
+  const response = await cluster.call(what, wire.claimProgress, request, deadline).catch(ifUnknown)
+  if (response?.claimed === undefined) {
+    const claim = await claimOffsets(cluster, request, deadline)
+    return { claim, stored: await fetchProgress(cluster, request, deadline) }
+  }
+  const { claim, partitions } = response.claimed
+  return { claim, stored: partitions.map((each) => ({ storesDetails: true, ...decoded(each) })) }
+}
+
+/** All partitions of the group that have progress. Empty below feature level 4. */
+export async function fetchGroupProgress(
+  cluster: Cluster,
+  group: string,
+  deadline: Deadline,
+): Promise<DescribedProgress> {
+  const what = `describing the progress of group '${group}'`
+  for (const message of [wire.describeProgressDetails, wire.describeProgress]) {
+    const response = await cluster.call(what, message, { group }, deadline).catch(ifUnknown)
+    if (response !== undefined) return response.partitions
+  }
+  return []
+}
+
 /** One item for each partition, in order. Undefined below feature level 4. */
 export async function fetchProgress(
   cluster: Cluster,
@@ -52,27 +106,29 @@ export async function fetchProgress(
   const what = `fetching the progress of group '${query.group}'`
   const found = await callIfKnown(cluster, what, wire.fetchProgress, query, deadline)
   if (found?.isSupported !== true) return undefined
-  return found.partitions.map(({ progress, requests }) => ({
-    progress: decodeProgress(progress)?.progress,
-    requests,
-  }))
+  return found.partitions.map(decoded)
 }
 
-/** Commits the offsets whatever becomes of their progress. Returns one outcome for each. */
+function decoded({ progress, requests }: FetchedProgress['partitions'][number]): StoredProgress {
+  return { progress: decodeProgress(progress)?.progress, requests }
+}
+
+/** Commits the offsets whatever becomes of their progress. */
 export async function commitProgress(
   cluster: Cluster,
   request: CommitWithProgress,
   deadline: Deadline,
-): Promise<readonly ProgressOutcome[]> {
+): Promise<Committed> {
   const what = `committing offsets of group '${request.group}'`
   const commit = usesOldBroker(cluster)
     ? undefined
     : { progress: encodeWithinFrame(request), ...request }
   const result = commit && (await callIfKnown(cluster, what, wire.commitProgress, commit, deadline))
   if (result === undefined) await commitOffsets(cluster, request, deadline)
-  if (result?.isSupported !== true) return request.offsets.map(() => 'unsupported')
+  if (result?.isSupported !== true) return { outcomes: request.offsets.map(() => 'unsupported') }
   const refused = new Set(result.refused)
-  return request.offsets.map((_, i) => (refused.has(i) ? 'refused' : 'stored'))
+  const outcomes = request.offsets.map((_, i) => (refused.has(i) ? 'refused' : 'stored'))
+  return { outcomes, freeBytes: result.freeBytes }
 }
 
 /** In id order. Empty below feature level 4, and for an unknown group. */
@@ -125,15 +181,16 @@ async function callIfKnown<Request, Response>(
   request: Request,
   deadline: Deadline,
 ): Promise<Response | undefined> {
-  const response = await cluster.call(what, message, request, deadline).catch((error: unknown) => {
-    if (!hasCode(error, 'UNKNOWN_OPERATION')) throw error
-    return undefined
-  })
+  const response = await cluster.call(what, message, request, deadline).catch(ifUnknown)
   const hello = currentHello(cluster)
   if (hello === undefined) return response
   if (response !== undefined) oldBrokers.delete(hello)
   else oldBrokers.set(hello, cluster.ports.clock.monotonic() + OLD_BROKER_MS)
   return response
+}
+
+function ifUnknown(error: unknown): undefined {
+  if (!hasCode(error, 'UNKNOWN_OPERATION')) throw error
 }
 
 function usesOldBroker(cluster: Cluster): boolean {

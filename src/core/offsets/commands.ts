@@ -14,6 +14,7 @@ import {
   FEATURE_LEVEL_2,
   FEATURE_LEVEL_3,
   FEATURE_LEVEL_4,
+  FEATURE_LEVEL_5,
 } from '../../model/cluster/versions.ts'
 import {
   ADVANCE_REQUEST,
@@ -64,6 +65,8 @@ const COMMANDS = {
     group: s.text,
     partitions: groupPartitionList(TOPIC_PARTITION),
   }),
+  /** The claim of a member that continues from the stored progress. Needs feature level 5. */
+  claimProgress: s.variant(15, CLAIM_REQUEST),
 }
 const { variantOf } = s.union('type', COMMANDS)
 export type OffsetCommand = s.Union<'type', typeof COMMANDS>
@@ -83,6 +86,7 @@ export function encodeCommand(command: OffsetCommand, timeMs: number): Uint8Arra
 
 /** The feature level that an encoded command needs. */
 export function levelOfCommand([format, tag = 0]: Uint8Array): number {
+  if (tag >= COMMANDS.claimProgress.tag) return FEATURE_LEVEL_5
   if (tag >= COMMANDS.commitProgress.tag) return FEATURE_LEVEL_4
   if (tag === COMMANDS.restore.tag) return FEATURE_LEVEL_3
   return format === FORMAT_WITH_EPOCHS ? FEATURE_LEVEL_2 : BASE_FEATURE_LEVEL

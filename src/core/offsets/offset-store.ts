@@ -6,7 +6,8 @@
 // position's partition, and then follows the position with an i32 leader epoch. The offsets of open
 // transactions follow the last group.
 //
-// Version 3 has the progress table between the last group and those offsets.
+// Version 3 has the progress table between the last group and those offsets. In version 4, that
+// table may hold progress of format 2.
 
 import { assert } from '../../base/assert.ts'
 import { EMPTY } from '../../base/bytes.ts'
@@ -17,7 +18,7 @@ import * as s from '../../base/schema.ts'
 import type { Steps } from '../../base/steps.ts'
 import { RecordReader } from '../../model/batch/decode.ts'
 import { isTransactional, producerId } from '../../model/batch/header.ts'
-import { FEATURE_LEVEL_2, FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_2, FEATURE_LEVEL_4, FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
 import {
   GROUP_BYTES_MAX,
   NO_LEADER_EPOCH,
@@ -110,6 +111,7 @@ export class OffsetStore implements StateSection {
   }
 
   get level(): number {
+    if (this.progress.hasDetails) return FEATURE_LEVEL_5
     if (!this.progress.isEmpty) return FEATURE_LEVEL_4
     return this.leaderEpochs + this.pending.bytes === 0 ? this.shares.level : FEATURE_LEVEL_2
   }
@@ -138,7 +140,8 @@ export class OffsetStore implements StateSection {
       if (command.type === 'request' || command.type === 'discardProgress')
         return this.changeProgress(command, serial)
       const change = decide(group, command, serial)
-      const rewind = 'rewind' in command ? command.rewind : command.type !== 'claim'
+      const isClaim = command.type === 'claim' || command.type === 'claimProgress'
+      const rewind = 'rewind' in command ? command.rewind : !isClaim
       if (change === 'delete') {
         assert(group !== undefined, 'only an existing group is deleted')
         this.bytes -= group.bytes
@@ -186,6 +189,7 @@ export class OffsetStore implements StateSection {
     const { group, kind } = header
     if (kind !== 'native') return this.progress.discard(group)
     if (command.type === 'claim') return
+    if (command.type === 'claimProgress') return this.progress.claim(group, command.partitions)
     if (!('progress' in command)) return this.progress.discard(group, remove ?? put)
     const partitions = this.byName.get(group)?.positions.size ?? 1
     const offsets = new Map(put.map((position) => [positionKey(position), position.offset]))
@@ -361,7 +365,7 @@ export class OffsetStore implements StateSection {
 
 export const OFFSETS_SECTION: SectionType<OffsetStore> = {
   id: 1,
-  levels: [...SHARE_LEVELS.levels, FEATURE_LEVEL_4],
+  levels: [...SHARE_LEVELS.levels, FEATURE_LEVEL_4, FEATURE_LEVEL_5],
   levelOf: (batch) =>
     Math.max(
       levelOfCommand(new RecordReader(batch).next()?.value ?? EMPTY),

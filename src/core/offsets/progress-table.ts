@@ -12,16 +12,23 @@ import { type ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
 import type { Steps } from '../../base/steps.ts'
-import { TOPIC_PARTITION, type TopicPartition } from '../../model/group/offsets.ts'
+import {
+  type ClaimRequest,
+  TOPIC_PARTITION,
+  type TopicPartition,
+} from '../../model/group/offsets.ts'
 import type { Progress, RecordRequest } from '../../model/group/progress.ts'
 import {
   decodeProgress,
+  encodeProgress,
   errorBytesPerPartition,
   GROUP_ERRORS_BYTES_MAX,
   GROUP_LISTS_BYTES_MAX,
+  isDetailed,
   listsBytes,
   PROGRESS_HEAD_BYTES,
   withErrorsUpTo,
+  withoutDetails,
 } from '../../model/group/progress-codec.ts'
 import {
   type GroupRequests,
@@ -52,6 +59,8 @@ assert(
 /** The progress is kept encoded, which takes far less memory than its objects. */
 export interface ProgressEntry extends s.ValueOf<typeof ENTRY> {
   readonly epoch: number
+  /** The latest owner that is known to have continued from it. */
+  readonly claimEpoch: number
   readonly sequence: number
   readonly oldestTimestamp: number
   readonly errorsAt: number
@@ -65,12 +74,14 @@ class Usage {
   listsBytes = 0
   errorBytes = 0
   requests = 0
+  detailedEntries = 0
 
   add(entry: ProgressEntry, sign: number): void {
     this.bytes += sign * (ENTRY_BYTES + entry.listsBytes)
     this.listsBytes += sign * entry.listsBytes
     this.errorBytes += sign * errorBytesOf(entry)
     this.requests += sign * entry.requests.length
+    this.detailedEntries += sign * Number(isDetailed(entry.progress))
   }
 }
 
@@ -95,6 +106,10 @@ export class ProgressTable {
     return this.byGroup.size === 0
   }
 
+  get hasDetails(): boolean {
+    return this.total.detailedEntries > 0
+  }
+
   /** An upper bound on the size of the encoded table. */
   get encodedBytes(): number {
     const { bytes, errorBytes, requests } = this.total
@@ -109,10 +124,22 @@ export class ProgressTable {
     return [...(this.byGroup.get(group)?.entries.values() ?? [])]
   }
 
+  /** By how much the keys and records of a group that has progress may still grow. */
+  freeBytes(group: string): number {
+    return Math.min(
+      GROUP_LISTS_BYTES_MAX - (this.byGroup.get(group)?.listsBytes ?? 0),
+      this.shares.roomOf(group, TABLE_BYTES_MAX - this.total.bytes),
+    )
+  }
+
+  /** In format 1, so that release 0.4.0 can restore it. */
   page(): ProgressPage {
     return Array.from(this.byGroup.keys(), (group) => ({
       group,
-      partitions: this.entriesOf(group),
+      partitions: this.entriesOf(group).map((entry) => ({
+        ...entry,
+        progress: withoutDetails(entry.progress),
+      })),
     }))
   }
 
@@ -146,6 +173,17 @@ export class ProgressTable {
     const requests = old?.requests.filter(({ id }) => id > progress.appliedRequest) ?? []
     this.replace(group, at, entryOf(at, kept, requests))
     return true
+  }
+
+  /** Notes that the new owners continue from the stored progress, even if they never commit. */
+  claim(group: string, partitions: ClaimRequest['partitions']): void {
+    for (const at of partitions) {
+      const old = this.get(group, at)
+      const progress = old && decodeProgress(old.progress)?.progress
+      if (old === undefined || progress === undefined) continue
+      const claimed = decodeProgress(encodeProgress({ ...progress, claimEpoch: at.epoch }).bytes)
+      if (claimed !== undefined) this.replace(group, at, entryOf(at, claimed, old.requests))
+    }
   }
 
   /** Removes the progress of `partitions`, or by default of all partitions of the group. */
@@ -281,6 +319,7 @@ function entryOf(
     progress: new Uint8Array(bytes),
     requests,
     epoch: progress.epoch,
+    claimEpoch: progress.claimEpoch ?? progress.epoch,
     sequence: progress.sequence,
     oldestTimestamp: progress.oldestTimestamp,
     errorsAt,

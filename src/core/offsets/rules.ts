@@ -76,7 +76,8 @@ export function decide(
   if ('version' in command && command.version !== (state?.header.version ?? 0)) {
     throw command.type === 'save' ? stale(group, 'its state has changed') : groupActive(group)
   }
-  if (command.type === 'claim') return claim(state, command, serial)
+  if (command.type === 'claim' || command.type === 'claimProgress')
+    return claim(state, command, serial)
   if (command.type === 'commit' || command.type === 'commitProgress') return commit(state, command)
   if (command.type === 'advance') return advance(state, command, serial)
   if (command.type === 'save') return save(state, command, serial)

@@ -7,6 +7,9 @@
 //                                 due time, crashes, number of its error text (0 for none)
 //   error texts, up to the end
 //
+// Format 2 needs feature level 5. It has the claim epoch after the applied request, a count at the
+// end of each key, and the total of crashes at the end of each record.
+//
 // Numbers are zigzag varints. In a list, each offset is the difference from the one before. The
 // texts are numbered from 1 in order of first use, and a number without a text stands for an empty
 // one. So the texts of the newest records can be removed by cutting off the end.
@@ -19,11 +22,13 @@ import {
   type Progress,
   RECORD_ERROR_CHARS_MAX,
   RECORD_STATES,
+  TOTAL_CRASHES_MAX,
   type TrackedRecord,
   type UnfinishedKey,
 } from './progress.ts'
 
 const FORMAT = 1
+const DETAILED_FORMAT = 2
 const IS_FULL = 1
 const IS_RELEASED = 2
 const STATE = s.choice(RECORD_STATES)
@@ -32,7 +37,11 @@ const COUNT_MAX = 2 ** 31 - 1
 const REQUEST_ID_MAX = 2 ** 52
 const NUMBER = new Uint8Array(8)
 
-/** The longest encodings. Limits count these, so that only a longer list makes progress larger. */
+/**
+ * The longest encodings. Limits count these, so that only a longer list makes progress larger.
+ * Format 2 has the same limits, and fits them while offsets and epochs are below 2^48 and no key
+ * spans 2^34 offsets.
+ */
 export const PROGRESS_HEAD_BYTES = 64
 const KEY_BYTES = 24
 const RECORD_BYTES = 48
@@ -60,14 +69,18 @@ export function errorBytesPerPartition(partitions: number): number {
 
 /** Throws a RangeError for a number that is not a safe integer. */
 export function encodeProgress(progress: Progress): EncodedProgress {
-  const { keys, records } = progress
+  const { keys, records, claimEpoch } = progress
+  const hasDetails = claimEpoch !== undefined
   const flags = (progress.isFull ? IS_FULL : 0) | (progress.isReleased ? IS_RELEASED : 0)
-  const w = new ByteWriter().u8(FORMAT).u8(flags)
+  const w = new ByteWriter().u8(hasDetails ? DETAILED_FORMAT : FORMAT).u8(flags)
   writeNumbers(w, progress.epoch, progress.sequence, progress.position, progress.oldestTimestamp)
-  writeNumbers(w, progress.crashes, progress.suspectsEnd, progress.appliedRequest, keys.length)
+  writeNumbers(w, progress.crashes, progress.suspectsEnd, progress.appliedRequest)
+  if (hasDetails) writeNumbers(w, claimEpoch)
+  writeNumbers(w, keys.length)
   let previous = 0
-  for (const { id, offset, lastOffset } of keys) {
+  for (const { id, offset, lastOffset, count = 0 } of keys) {
     writeNumbers(w, id, offset - previous, lastOffset - offset)
+    if (hasDetails) writeNumbers(w, count)
     previous = offset
   }
   writeNumbers(w, records.length)
@@ -79,6 +92,7 @@ export function encodeProgress(progress: Progress): EncodedProgress {
     writeNumbers(w, record.offset - previous, record.lastOffset - record.offset, record.timestamp)
     STATE.write(w, record.state)
     writeNumbers(w, record.attempts, record.dueAtMs, record.crashes, errors.get(error) ?? 0)
+    if (hasDetails) writeNumbers(w, record.totalCrashes ?? 0)
     previous = record.offset
   }
   const errorsAt = w.size
@@ -87,6 +101,18 @@ export function encodeProgress(progress: Progress): EncodedProgress {
     w.text(error)
   }
   return { bytes: w.finish(), errorsAt }
+}
+
+export function isDetailed(bytes: Uint8Array): boolean {
+  return bytes[0] === DETAILED_FORMAT
+}
+
+/** The same progress in format 1, which release 0.4.0 can read. Invalid bytes stay invalid. */
+export function withoutDetails(bytes: Uint8Array): Uint8Array {
+  const decoded = isDetailed(bytes) ? decodeProgress(bytes) : undefined
+  if (decoded === undefined) return bytes
+  const { claimEpoch: _, ...plain } = decoded.progress
+  return encodeProgress(plain).bytes
 }
 
 /** A view with only the error texts that fit in `limit` bytes. */
@@ -102,7 +128,7 @@ export function withErrorsUpTo({ bytes, errorsAt }: EncodedProgress, limit: numb
 export function decodeProgress(
   bytes: Uint8Array,
 ): (EncodedProgress & { readonly progress: Progress }) | undefined {
-  if (bytes[0] !== FORMAT) return undefined
+  if (bytes[0] !== FORMAT && !isDetailed(bytes)) return undefined
   try {
     const r = new ProgressReader(bytes, 1)
     const progress = r.progress()
@@ -140,6 +166,7 @@ class ProgressReader extends ByteReader {
       crashes: this.number(0, COUNT_MAX),
       suspectsEnd: this.number(),
       appliedRequest: this.number(0, REQUEST_ID_MAX),
+      ...(isDetailed(this.bytes) && { claimEpoch: this.number() }),
       keys: this.keys(),
       records: this.records(),
     }
@@ -150,7 +177,9 @@ class ProgressReader extends ByteReader {
     return readItems(this, this.number(0, GROUP_LISTS_BYTES_MAX / KEY_BYTES), () => {
       const id = this.number(Number.MIN_SAFE_INTEGER)
       offset = this.offsetFrom(offset)
-      return { id, offset, lastOffset: this.offsetFrom(offset) }
+      const lastOffset = this.offsetFrom(offset)
+      if (!isDetailed(this.bytes)) return { id, offset, lastOffset }
+      return { id, offset, lastOffset, count: this.number(0, lastOffset - offset + 1) }
     })
   }
 
@@ -171,7 +200,8 @@ class ProgressReader extends ByteReader {
         error: '',
       }
       errorNumbers.push(this.number(0, count))
-      return record
+      if (!isDetailed(this.bytes)) return record
+      return Object.assign(record, { totalCrashes: this.number(0, TOTAL_CRASHES_MAX) })
     })
     this.errorsAt = this.at
     const errors = ['']

@@ -3,7 +3,13 @@
 
 import * as s from '../../base/schema.ts'
 import { PARTITIONS_MAX } from '../topic/policy.ts'
-import { COMMIT_REQUEST, groupPartitionList, RESET_REQUEST, TOPIC_PARTITION } from './offsets.ts'
+import {
+  CLAIM_RESULT,
+  COMMIT_REQUEST,
+  groupPartitionList,
+  RESET_REQUEST,
+  TOPIC_PARTITION,
+} from './offsets.ts'
 import { RECORD_ACTIONS } from './progress.ts'
 
 /** The progress of the offset with the same index. The list may be shorter than the offsets. */
@@ -12,11 +18,21 @@ const PROGRESS_LIST = s.list(s.blob, { max: [PARTITIONS_MAX, 'partitions'] })
 export const PROGRESS_COMMIT = { ...COMMIT_REQUEST, progress: PROGRESS_LIST }
 export type ProgressCommit = s.Struct<typeof PROGRESS_COMMIT>
 
+const TRAILING_U32: s.Schema<number | undefined> = {
+  minBytes: 0,
+  write(w, value) {
+    if (value !== undefined) w.u32(value)
+  },
+  read: (r) => (r.left === 0 ? undefined : r.u32()),
+}
+
 export const PROGRESS_COMMIT_RESULT = s.struct({
   /** False below feature level 4, where only the offsets are committed. */
   isSupported: s.bool,
   /** The indexes of the offsets that were committed without their progress. */
   refused: s.list(s.u32),
+  /** By how much the group's keys and records may still grow. Only after progress of format 2. */
+  freeBytes: s.omittable(TRAILING_U32),
 })
 export type ProgressCommitResult = s.ValueOf<typeof PROGRESS_COMMIT_RESULT>
 
@@ -33,6 +49,12 @@ export const FETCHED_PROGRESS = s.struct({
   partitions: groupPartitionList(PARTITION_PROGRESS),
 })
 export type FetchedProgress = s.ValueOf<typeof FETCHED_PROGRESS>
+
+/** Undefined below feature level 5, where nothing is claimed. */
+export const CLAIMED_PROGRESS = s.optional(
+  s.struct({ claim: CLAIM_RESULT, partitions: groupPartitionList(PARTITION_PROGRESS) }),
+)
+export type ClaimedProgress = s.ValueOf<typeof CLAIMED_PROGRESS>
 
 /** In id order. */
 export const GROUP_REQUESTS = s.list(s.struct({ ...TOPIC_PARTITION, ...RECORD_REQUEST }))

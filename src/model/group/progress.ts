@@ -9,6 +9,8 @@ export interface UnfinishedKey {
   /** The key's records from this offset up to and including `lastOffset` are unfinished. */
   readonly offset: number
   readonly lastOffset: number
+  /** How many they are. Absent or 0 if unknown. */
+  readonly count?: number
 }
 
 /**
@@ -33,6 +35,8 @@ export interface TrackedRecord {
   readonly dueAtMs: number
   /** How often the process has ended while the record ran alone. */
   readonly crashes: number
+  /** How often it has ended while a commit named the record as running. Absent or 0 if unknown. */
+  readonly totalCrashes?: number
   /** The last error, or empty. */
   readonly error: string
 }
@@ -57,6 +61,11 @@ export interface Progress {
   readonly suspectsEnd: number
   /** The id of the latest operator's request that this progress includes, or 0. */
   readonly appliedRequest: number
+  /**
+   * The epoch of the latest claim by a member that continues from this progress. It needs feature
+   * level 5, and without it neither `count` nor `totalCrashes` is stored.
+   */
+  readonly claimEpoch?: number
 }
 
 export const RECORD_ACTIONS = ['retry', 'give-up'] as const
@@ -72,3 +81,5 @@ export interface RecordRequest {
 /** The owner reads no further in a partition while this many of its keys wait. */
 export const WAITING_KEYS_MAX = 2000
 export const RECORD_ERROR_CHARS_MAX = 200
+/** Keeps `totalCrashes` within two bytes. */
+export const TOTAL_CRASHES_MAX = 8000

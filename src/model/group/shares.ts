@@ -74,6 +74,14 @@ export class Shares {
     return `the groups of user '${user}' need ${needed} bytes in the partition that stores group '${group}'; the user's share is ${share}`
   }
 
+  /** How many of the partition's `free` bytes an existing group's user may still take. */
+  roomOf(group: string, free: number): number {
+    const user = this.userOf(group)
+    if (user === undefined) return free
+    const held = this.bytesByUser.get(user) ?? 0
+    return Math.max(0, Math.floor((free + held) * GROWTH_SHARE) - held)
+  }
+
   /** Records the group's size, which is positive. A user whose name does not fit is not recorded. */
   set(group: string, writer: string | undefined, bytes: number): void {
     const known = this.byGroup.get(group)

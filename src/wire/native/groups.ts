@@ -16,6 +16,7 @@ import {
   RESET_REQUEST,
 } from '../../model/group/offsets.ts'
 import {
+  CLAIMED_PROGRESS,
   DESCRIBED_PROGRESS,
   FETCHED_PROGRESS,
   GROUP_REQUESTS,
@@ -104,4 +105,17 @@ export const describeProgress = {
   operation: OPERATION.DESCRIBE_PROGRESS,
   request: s.struct({ group: s.text }),
   response: s.struct({ partitions: DESCRIBED_PROGRESS }),
+}
+
+// Only the responses below carry progress of format 2.
+
+export const claimProgress = {
+  operation: OPERATION.CLAIM_PROGRESS,
+  request: claimOffsets.request,
+  response: s.struct({ claimed: CLAIMED_PROGRESS }),
+}
+
+export const describeProgressDetails = {
+  ...describeProgress,
+  operation: OPERATION.DESCRIBE_PROGRESS_DETAILS,
 }

@@ -35,10 +35,12 @@ import { fetch } from '../../../src/wire/native/fetch.ts'
 import {
   addRecordRequest,
   claimOffsets,
+  claimProgress,
   commitOffsets,
   commitProgress,
   deleteGroup,
   describeProgress,
+  describeProgressDetails,
   fetchOffsets,
   fetchProgress,
   fetchRecordRequests,
@@ -317,6 +319,7 @@ const CASES: Partial<Record<OperationName, Case>> = {
     allowed: 'STALE_EPOCH',
     after: 'CLAIM_OFFSETS',
   },
+  CLAIM_PROGRESS: needing(MEMBER, claimProgress, (t) => ({ group, partitions: first(t) })),
   FETCH_PROGRESS: needing(MEMBER, fetchProgress, (t) => ({ group, partitions: first(t) })),
   FETCH_RECORD_REQUESTS: needing(['consume group'], fetchRecordRequests, () => ({ group })),
   ADD_RECORD_REQUEST: {
@@ -341,6 +344,10 @@ const CASES: Partial<Record<OperationName, Case>> = {
   },
   DESCRIBE_PROGRESS: {
     ...needing(['describe group'], describeProgress, () => ({ group })),
+    after: 'RESET_OFFSETS',
+  },
+  DESCRIBE_PROGRESS_DETAILS: {
+    ...needing(['describe group'], describeProgressDetails, () => ({ group })),
     after: 'RESET_OFFSETS',
   },
   DELETE_GROUP: {

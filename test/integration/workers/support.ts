@@ -1,14 +1,30 @@
 // Processes that call `run` in virtual time.
 
 import { sleep } from '../../../src/base/timing.ts'
+import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { ConsumerRecord } from '../../../src/client/api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from '../../../src/client/group/api.ts'
 import type { RunOptions } from '../../../src/client/run/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import type { LogLine } from '../../../src/sim/ports/log.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
+import { unsecured } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
 
 export const HOUR_MS = 3_600_000
+
+/** Runs on one broker that has the empty topic `t`. */
+export function withPartitions(
+  partitions: number,
+  body: (c: Cluster) => Promise<void>,
+  featureLevel: number = CAPABILITIES.featureLevel,
+): Promise<void> {
+  const setup = unsecured(1, { capabilities: { ...CAPABILITIES, featureLevel } })
+  return simulate(setup, { diskLatencyMs: 2, deadlineMs: HOUR_MS }, async (c) => {
+    await c.admin.createTopic('t', { policy: { partitions } })
+    await body(c)
+  })
+}
 
 export interface Worker {
   readonly process: SimProcess

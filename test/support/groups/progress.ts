@@ -66,7 +66,7 @@ export async function claimAll(client: object, topic = 't', group = 'g', epoch =
         cluster,
         { group, incarnation, rewind: false, offsets: commits },
         deadline(),
-      )
+      ).then(({ outcomes }) => outcomes)
     },
     fetch: () => fetchProgress(cluster, { group, partitions }, deadline()),
     requests: () => fetchRecordRequests(cluster, group, deadline()),

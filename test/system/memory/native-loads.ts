@@ -242,6 +242,10 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
       partitions: () => progressCommit(50_000, 0),
       keys: () => progressCommit(8, 20_000),
     },
+    CLAIM_PROGRESS: one(groups.claimProgress, () => ({
+      group,
+      partitions: commits(WIDE_PARTITIONS, ''),
+    })),
     FETCH_PROGRESS: one(groups.fetchProgress, () => ({
       group,
       partitions: commits(WIDE_PARTITIONS, ''),
@@ -260,6 +264,7 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
       offsets: commits(PARTITIONS_MAX, ''),
     })),
     DESCRIBE_PROGRESS: one(groups.describeProgress, () => ({ group })),
+    DESCRIBE_PROGRESS_DETAILS: one(groups.describeProgressDetails, () => ({ group })),
     FETCH_OFFSETS: one(groups.fetchOffsets, () => ({ group, liveMembers: true })),
     DELETE_GROUP: one(groups.deleteGroup, () => ({ group: TEXT })),
     LIST_GROUPS: one(groups.listGroups, () => ({})),

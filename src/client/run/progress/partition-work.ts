@@ -28,6 +28,8 @@ export interface SharedWork {
   readonly memory: BacklogMemory
   readonly watchedStarts: WatchedStarts
   readonly partitions: Set<PartitionWork>
+  /** Whether the brokers store the fields of progress that need feature level 5. */
+  readonly storesDetails: boolean
   /** The numbers of deliveries in the task queue, without those of paused partitions. */
   readonly queued: { fromLog: number; fromBacklog: number }
   /** The key's first record is due and in memory. */
@@ -258,6 +260,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
       crashes: this.watch.crashes,
       suspectsEnd: tracked.suspectsEnd > finished ? tracked.suspectsEnd : 0,
       appliedRequest: tracked.appliedRequest,
+      ...(this.shared.storesDetails && { claimEpoch: this.owned.epoch }),
     }
   }
 

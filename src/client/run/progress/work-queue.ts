@@ -27,6 +27,7 @@ export class WorkQueue implements SharedWork {
   readonly watchedStarts: WatchedStarts = { count: 0 }
   readonly partitions: Set<PartitionWork> = new Set()
   readonly queued: SharedWork['queued'] = { fromLog: 0, fromBacklog: 0 }
+  storesDetails = false
   private readonly tasks: KeyedQueue
   private readonly taskOf: (record: ConsumerRecord, keyId: number) => Task
   /** Bounded by the keys in the backlogs. */
@@ -61,6 +62,7 @@ export class WorkQueue implements SharedWork {
       this.hasWarned = true
       cluster.ports.log.warn(NOT_STORED, { group: settings.group })
     }
+    this.storesDetails ||= stored?.storesDetails === true
     const work = new PartitionWork(this, owned)
     const { progress, requests = [] } = stored ?? {}
     // A consumer that was evicted could not release the partition, but it has not crashed.

@@ -3,13 +3,16 @@
 import { EastGuardError } from '../../../base/errors.ts'
 import { partitionKey } from '../../../model/group/membership.ts'
 import type { TopicPartition } from '../../../model/group/offsets.ts'
+import { withoutDetails } from '../../../model/group/progress-codec.ts'
 import {
   addRecordRequest,
   claimOffsets,
+  claimProgress,
   commitOffsets,
   commitProgress,
   deleteGroup,
   describeProgress,
+  describeProgressDetails,
   fetchOffsets,
   fetchProgress,
   fetchRecordRequests,
@@ -47,14 +50,22 @@ export const GROUP_HANDLERS: readonly HandlerEntry[] = [
   }),
   handler(listGroups, async (api, context) => ({ groups: await api.offsets.list(context) })),
   handler(commitProgress, (api, context, request) => api.offsets.commitProgress(context, request)),
-  handler(fetchProgress, (api, context, query) => {
+  handler(claimProgress, async (api, context, request) => {
+    checkDistinct('the claim', request.partitions)
+    return { claimed: await api.offsets.claimProgress(context, request) }
+  }),
+  handler(fetchProgress, async (api, context, query) => {
     checkDistinct('the request', query.partitions)
-    return api.offsets.fetchProgress(context, query)
+    const { isSupported, partitions } = await api.offsets.fetchProgress(context, query)
+    return { isSupported, partitions: partitions.map(inFormat1) }
   }),
   handler(fetchRecordRequests, async (api, context, { group }) => ({
     requests: await api.offsets.fetchRecordRequests(context, group),
   })),
   handler(describeProgress, async (api, context, { group }) => ({
+    partitions: (await api.offsets.describeProgress(context, group)).map(inFormat1),
+  })),
+  handler(describeProgressDetails, async (api, context, { group }) => ({
     partitions: await api.offsets.describeProgress(context, group),
   })),
   handler(addRecordRequest, async (api, context, request) => {
@@ -62,6 +73,10 @@ export const GROUP_HANDLERS: readonly HandlerEntry[] = [
     return {}
   }),
 ]
+
+function inFormat1<T extends { readonly progress: Uint8Array }>(partition: T): T {
+  return { ...partition, progress: withoutDetails(partition.progress) }
+}
 
 /** The response would repeat the partition's commit metadata or progress. */
 function checkDistinct(what: string, partitions: readonly TopicPartition[]): void {

@@ -105,8 +105,27 @@ export const OFFSET_MESSAGES: readonly MessageCase[] = [
     response: empty,
   },
   {
-    name: 'DESCRIBE_PROGRESS',
-    message: wire.describeProgress,
+    name: 'CLAIM_PROGRESS',
+    message: wire.claimProgress,
+    request: fc.record({ group: text, partitions: list(fc.record({ ...partition, epoch: u53 })) }),
+    response: fc.record({
+      claimed: fc.option(
+        fc.record({
+          claim: fc.record({ incarnation: u53, offsets }),
+          partitions: list(fc.record({ progress, requests })),
+        }),
+        { nil: undefined },
+      ),
+    }),
+  },
+  ...(
+    [
+      ['DESCRIBE_PROGRESS', wire.describeProgress],
+      ['DESCRIBE_PROGRESS_DETAILS', wire.describeProgressDetails],
+    ] as const
+  ).map(([name, message]) => ({
+    name,
+    message,
     request: fc.record({ group: text }),
     response: fc.record({
       partitions: list(
@@ -121,5 +140,5 @@ export const OFFSET_MESSAGES: readonly MessageCase[] = [
         }),
       ),
     }),
-  },
+  })),
 ]
