@@ -39,7 +39,7 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a crash of a record that runs alone is not counted',
     file: 'src/client/run/progress/tracked-records.js',
-    find: 'crashes + Number(hasCrashed)',
-    replace: 'crashes',
+    find: '? crashes + Number(hasCrashed)',
+    replace: '? crashes',
   },
 ]

@@ -6,6 +6,7 @@ import { backoffMs, type Deadline, deadlineIn, sleep } from '../../base/timing.t
 import {
   MEMBER_NAME_MAX,
   type MemberProfile,
+  partitionKey,
   type SubscribedTopic,
 } from '../../model/group/membership.ts'
 import { groupWatch } from '../../wire/native/groups.ts'
@@ -173,8 +174,9 @@ export class Member {
     if (!hasCode(error, 'UNKNOWN_MEMBER')) throw error
     const { clock, log } = this.cluster.ports
     const { group, reading } = this.settings
+    const { uncommitted } = rebalancer
     const wasBlocked =
-      blockedMs > 0 && blockedMs <= EVENT_LOOP_BLOCK_MS_MAX && rebalancer.hasUncommitted
+      blockedMs > 0 && blockedMs <= EVENT_LOOP_BLOCK_MS_MAX && uncommitted.length > 0
     // A peer started the same work about one session later, and so ends it that much later.
     const peerDoneMs = clock.monotonic() + 2 * Math.min(blockedMs, this.profile.sessionTimeoutMs)
     if (wasBlocked) this.onBlocked(blockedMs)
@@ -189,7 +191,8 @@ export class Member {
       { group, sessionTimeoutMs, blockedMs: Math.round(blockedMs), backoffMs: delayMs },
     )
     await sleep(clock, delayMs, this.closed.signal)
-    if (wasBlocked) await this.waitForPeers(peerDoneMs)
+    if (wasBlocked && (await this.waitForPeers(peerDoneMs, new Set(uncommitted))))
+      this.onBlocked(blockedMs)
     this.join(true, reading.unavailableTimeoutMs)
   }
 
@@ -202,21 +205,30 @@ export class Member {
 
   /**
    * Stays out of the group until `atMs`, unless it is empty. The record that blocked this member now
-   * blocks its next owner, and evicting that one would run the record a third time.
+   * blocks its next owner, and evicting that one would run the record a third time. Resolves with
+   * whether an owner of one of `partitions` has dropped out too, as the next would without a longer session.
    */
-  private async waitForPeers(atMs: number): Promise<void> {
+  private async waitForPeers(atMs: number, partitions: ReadonlySet<string>): Promise<boolean> {
     const { clock } = this.cluster.ports
     const { signal } = this.closed
     const request = { group: this.settings.group, version: -1 }
+    const owners = new Set<number>()
     try {
       while (clock.monotonic() < atMs) {
         const { response } = await this.channel.call(groupWatch, request, { atMs, signal })
-        if ('members' in response && response.members.length === 0) return
+        if ('members' in response) {
+          const members = new Set(response.members.map(({ memberId }) => memberId))
+          if (members.size === 0) return false
+          if ([...owners].some((id) => !members.has(id))) return true
+          for (const owner of response.owners)
+            if (partitions.has(partitionKey(owner))) owners.add(owner.memberId)
+        }
         await sleep(clock, PEER_CHECK_MS, signal)
       }
     } catch (error) {
       if (!isTransient(error)) throw error
     }
+    return false
   }
 
   private async followTopics(session: GroupSession): Promise<void> {

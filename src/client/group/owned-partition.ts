@@ -25,7 +25,7 @@ export interface PartitionProgress {
   /** Returns the empty progress that replaces this one. */
   afterSeek(): PartitionProgress
   /** The next commit is this owner's last. */
-  release(): void
+  release(isClosing: boolean): void
   snapshot(): Progress
   onCommitted(snapshot: Progress, outcome: ProgressOutcome): void
 }

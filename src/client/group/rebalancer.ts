@@ -71,11 +71,11 @@ export class Rebalancer {
     this.events = events
   }
 
-  /** Whether the next owners would repeat records that this member has read. */
-  get hasUncommitted(): boolean {
-    return [...this.owned.values()].some(
-      ({ position, committed }) => position > Math.max(0, committed),
-    )
+  /** By `partitionKey`: the partitions whose next owners would repeat records that this member has read. */
+  get uncommitted(): string[] {
+    return [...this.owned.values()]
+      .filter(({ position, committed }) => position > Math.max(0, committed))
+      .map(partitionKey)
   }
 
   /** Whether every partition of the assignment is being delivered. */
@@ -312,7 +312,7 @@ export class Rebalancer {
       await this.waitForCalls(partitions)
       await this.waitForApplication(announce(), signal)
       earlyCommit.cancel()
-      for (const owned of partitions) owned.progress?.release()
+      for (const owned of partitions) owned.progress?.release(reason === 'close')
       await this.offsets.autoCommit(partitions, signal)
     } finally {
       earlyCommit.cancel()

@@ -6,6 +6,11 @@ export interface HandlerContext {
   /** Starts at 1. With `autoCommit`, it goes on after a restart or a rebalance. */
   readonly attempt: number
   /**
+   * How often a process has ended while it ran this record or batch. The first crash in a row is
+   * not included, because nothing has recorded what was running. Always 0 without `autoCommit`.
+   */
+  readonly crashes: number
+  /**
    * Fires when the partition is revoked, lost or moved by `seek`, the consumer closes, or
    * `handlerTimeoutMs` passes. A call that has seen it fire does not finish its records.
    */

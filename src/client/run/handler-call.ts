@@ -31,13 +31,14 @@ export class HandlerCall {
     })
   }
 
-  start<T>(handler: (context: HandlerContext) => T, attempt: number): T {
+  start<T>(handler: (context: HandlerContext) => T, attempt: number, crashes: number): T {
     const signalOf = (): AbortSignal => {
       this.hasTakenSignal = true
       return this.hasEnded ? (this.watched?.signal ?? this.partitionSignal) : this.watch().signal
     }
     return inOwnScope(handler, {
       attempt,
+      crashes,
       get signal() {
         return signalOf()
       },

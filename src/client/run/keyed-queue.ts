@@ -28,6 +28,8 @@ export interface RunningTask {
   onAttemptFailed(): void
   /** Counts the task as waiting for a retry until `wait` settles. It keeps its slot. */
   waitForRetry(wait: Promise<void>): Promise<void>
+  /** The same, but others may use its slot. Call `whilePaused` afterwards to get one again. */
+  waitWithoutSlot(wait: Promise<void>): Promise<void>
 }
 
 interface QueueEvents {
@@ -68,11 +70,13 @@ interface PendingFailure {
 /** Limits on reading ahead to find work for free slots. */
 const TASKS_MAX = 20_000
 const BYTES_MAX = 32 * 1024 * 1024
+/** In an outage, each task that frees its slot lets one more record become a suspect. */
+const WITHOUT_SLOT_MAX = 500
 
 export class KeyedQueue {
   /** When an attempt last failed that will be repeated. */
   retriedMs = 0
-  /** The tasks that wait for a retry in their slots. */
+  /** The tasks that wait for a retry. */
   waitingForRetry = 0
   /** When each running call passed `handlerTimeoutMs`, oldest first. */
   readonly overdueCalls: Map<object, number> = new Map()
@@ -85,6 +89,8 @@ export class KeyedQueue {
   /** No longer paused, and waiting for a slot. */
   private readonly resumed = new Set<Paused>()
   private running = 0
+  /** A part of `waitingForRetry`. */
+  private withoutSlot = 0
   private size = 0
   private bytes = 0
   private added = 0
@@ -112,7 +118,7 @@ export class KeyedQueue {
 
   /** Whether a task has a slot, and does not wait for a retry. */
   get isBusy(): boolean {
-    return this.running > this.waitingForRetry
+    return this.running > this.waitingForRetry - this.withoutSlot
   }
 
   get isFull(): boolean {
@@ -133,6 +139,7 @@ export class KeyedQueue {
       overdueCalls: this.overdueCalls,
       onAttemptFailed: this.onAttemptFailed,
       waitForRetry: this.waitForRetry,
+      waitWithoutSlot: this.waitWithoutSlot,
     }
     const previous = this.lastByKey.get(task.key)
     this.lastByKey.set(task.key, queued)
@@ -193,6 +200,18 @@ export class KeyedQueue {
   private readonly waitForRetry = (wait: Promise<void>): Promise<void> => {
     this.waitingForRetry++
     return wait.finally(() => this.waitingForRetry--)
+  }
+
+  private readonly waitWithoutSlot = (wait: Promise<void>): Promise<void> => {
+    if (this.withoutSlot >= WITHOUT_SLOT_MAX) return this.waitForRetry(wait)
+    this.withoutSlot++
+    this.running--
+    this.fillSlots()
+    this.wake()
+    return this.waitForRetry(wait).finally(() => {
+      this.withoutSlot--
+      this.running++
+    })
   }
 
   private takeFollowing(queued: Queued): Delivery[] {

@@ -16,6 +16,8 @@ import type { RetrySettings } from './settings.ts'
 export interface AttemptHistory {
   /** The attempts that have failed so far, also under earlier owners. */
   readonly attempts: number
+  /** See `HandlerContext`. */
+  readonly crashes: number
   /** Undefined if the next attempt is due. Throws if this task must not make it. */
   untilDue(): Promise<void> | undefined
   /** Undefined if the attempt may start. It then counts as running until `end` or `cancel`. */
@@ -23,6 +25,7 @@ export interface AttemptHistory {
   end(): void
   /** Takes back `begin` without an attempt. */
   cancel(): void
+  onSucceeded(): void
   onFailed(attempts: number, delayMs: number, error: unknown): void
   onLastError(error: unknown): void
 }
@@ -63,8 +66,9 @@ export async function withRetries<T>(
       })
     let err: unknown
     try {
-      const result = await call.start(handler, attempt)
+      const result = await call.start(handler, attempt, history?.crashes ?? 0)
       call.checkCompleted()
+      history?.onSucceeded()
       return result
     } catch (error) {
       err = error

@@ -109,6 +109,7 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
       settings,
       run,
       hasLease: this.hasLease,
+      hasJoinedBefore: (epoch) => (member.session?.memberId ?? Infinity) < epoch,
       hasNewRecords: () => this.pollable.size > 0,
       isPaused: this.host.isPaused,
       commitSoon: (owned) => member.commitSoon(owned),

@@ -15,9 +15,9 @@ export interface UnfinishedKey {
 
 /**
  * - `waiting`: for its next attempt, which may be in progress.
- * - `started`: it runs after a crash, beside other records.
- * - `suspect`: it was running at a repeated crash, and will be run alone.
- * - `alone`: it runs while no other record does.
+ * - `started`: it runs after a crash, and another crash would not count against it.
+ * - `suspect`: it was running at a repeated crash, and will run apart from other records.
+ * - `alone`: it runs while no other record does, and a crash would count against it.
  * - `given-up`: an operator has given it up, and the owner has yet to pass it.
  */
 export const RECORD_STATES = ['waiting', 'started', 'suspect', 'alone', 'given-up'] as const
@@ -33,7 +33,7 @@ export interface TrackedRecord {
   readonly attempts: number
   /** The wall time before which it is not tried again, or 0. */
   readonly dueAtMs: number
-  /** How often the process has ended while the record ran alone. */
+  /** How often the process has ended while the record was `alone`. */
   readonly crashes: number
   /** How often it has ended while a commit named the record as running. Absent or 0 if unknown. */
   readonly totalCrashes?: number

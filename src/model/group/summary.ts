@@ -27,7 +27,7 @@ export interface WaitingRecord {
   /** Above `offset` only for a batch of `eachBatch`. */
   readonly lastOffset: number
   readonly timestamp: number | null
-  /** `suspect` and `alone` records may have ended the process, and are run one at a time. */
+  /** `suspect` and `alone` records may have ended the process, and run apart from the others. */
   readonly state: TrackedRecord['state']
   /** The attempts that have failed. */
   readonly attempts: number

@@ -60,7 +60,8 @@ for (const handler of ['eachRecord', 'eachBatch'])
           [done.size, failed, [...attempts]],
           [999, [`${poison} HANDLER_CRASHED`], [1]],
         )
-        assert.ok(crashes === 5 || crashes === 6, `${crashes}`)
+        const halvings = Math.floor(Math.log2(handler === 'eachRecord' ? 16 / 2 : 50))
+        assert.ok(crashes >= 5 && crashes <= 6 + halvings, `${crashes}`)
         const line = logs.find(({ level }) => level === 'error')
         assert.deepEqual(Object.keys(line?.fields ?? {}), ['group', 'topic', 'partition', 'offset'])
         assert.deepEqual(await uncommittedOf(c), [])
@@ -68,13 +69,14 @@ for (const handler of ['eachRecord', 'eachBatch'])
 
 test('by default run() rejects at a record that ends the process, and a corrected handler gets it', () =>
   withTopic({ records: 3 }, async (c) => {
-    const { error } = await supervise(c, () =>
+    const { error, crashes } = await supervise(c, () =>
       startWorker(
         c,
         (own) => ({ eachRecord: ({ offset }) => offset === 1 && own.crash() }),
         OPTIONS,
       ),
     )
+    assert.equal(crashes, 5)
     assert.match(String(error), /offset 1 of t\/0 ended the process 3 times/)
     const done: number[] = []
     await startWorker(c, { eachRecord: ({ offset }) => done.push(offset) }, OPTIONS).ended

@@ -3,18 +3,19 @@
 //
 //   after one crash    commits are frequent, which brings the progress close to the record
 //   after two or more  each record starts after a commit that names it, and those that the last
-//                      commit named are suspects, which run alone
+//                      commit named are suspects, which run in ever smaller rounds
 //
-// The count of crashes is cleared once the partition has run long enough to have met the record.
+// The count of crashes is cleared once the partition has run long enough to have met the record, or
+// its owner has shown in another way that it is healthy.
 
 /** The number of crashes in a row from which running records become suspects. */
-export const REPEATED_CRASHES = 2
-/** A record fails when the process has ended this often while the record ran alone. */
-export const RECORD_CRASHES_MAX = 3
+const REPEATED_CRASHES = 2
 /** After one crash, a consumer names this many records, and then commits once per this many. */
 const STARTS_PER_COMMIT = 100
 /** A crash repeats one commit interval of work, which the additional commits make slower. */
 const WATCHED_INTERVALS = 5
+/** A partition that has had nothing to do for this long is not just waiting for its first fetch. */
+const IDLE_MS = 30_000
 
 /** The starts that all partitions of a consumer have made after a crash. */
 export interface WatchedStarts {
@@ -28,6 +29,7 @@ export class CrashWatch {
   private readonly consumerStarts: WatchedStarts
   /** Set at the first start, because other partitions may keep the consumer busy until then. */
   private endMs = Infinity
+  private idleEndMs = Infinity
   private starts = 0
   private running = 0
 
@@ -56,9 +58,20 @@ export class CrashWatch {
     this.running--
   }
 
-  /** Returns whether the count was cleared. */
-  clearIfPassed(nowMs: number): boolean {
-    if (this.crashes === 0 || this.running > 0 || this.isWatching(nowMs)) return false
+  /** Returns whether the count was cleared. `isIdle`: no record of the partition can start. */
+  clearIfPassed(nowMs: number, isIdle: boolean): boolean {
+    this.idleEndMs = isIdle ? Math.min(this.idleEndMs, nowMs + IDLE_MS) : Infinity
+    const hasCaughtUp = isIdle && nowMs >= Math.min(this.endMs, this.idleEndMs)
+    return (hasCaughtUp || !this.isWatching(nowMs)) && this.clear()
+  }
+
+  /** A rebalance may come before the owner has had the chance to crash. */
+  onReleased(isClosing: boolean): void {
+    if (isClosing || this.starts > 0) this.clear()
+  }
+
+  private clear(): boolean {
+    if (this.crashes === 0 || this.running > 0) return false
     this.crashes = 0
     return true
   }

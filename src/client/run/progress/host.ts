@@ -10,6 +10,8 @@ export interface WorkHost {
   readonly settings: GroupSettings
   readonly run: RunSettings
   hasLease(): boolean
+  /** Whether this member was already in the group when a partition was acquired with `epoch`. */
+  hasJoinedBefore(epoch: number): boolean
   /** False once the loop has taken all fetched records, and waits for more. */
   hasNewRecords(): boolean
   isPaused(owned: OwnedPartition): boolean

@@ -18,8 +18,9 @@ import { BacklogReader } from './backlog-reader.ts'
 import { CrashWatch, type WatchedStarts } from './crash-watch.ts'
 import type { WorkHost } from './host.ts'
 import type { StartLock } from './start-lock.ts'
+import { delayAfterCrash } from './suspect-rules.ts'
 import { type DeliveryPartition, TrackedDelivery } from './tracked-delivery.ts'
-import { TrackedRecords } from './tracked-records.ts'
+import { isRunning, type RecordSpan, TrackedRecords } from './tracked-records.ts'
 
 /** The state that the partitions of one consumer share. */
 export interface SharedWork {
@@ -32,6 +33,10 @@ export interface SharedWork {
   readonly storesDetails: boolean
   /** The numbers of deliveries in the task queue, without those of paused partitions. */
   readonly queued: { fromLog: number; fromBacklog: number }
+  /** The handler calls that have succeeded. */
+  successes: number
+  /** In the whole group. */
+  hasSeveralSuspects(signal: AbortSignal): Promise<boolean>
   /** The key's first record is due and in memory. */
   onReady(work: PartitionWork, key: BacklogKey): void
   /** Keys have become ready or have left the backlog, other than by the end of a task. */
@@ -47,6 +52,9 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   readonly tracked: TrackedRecords
   readonly watch: CrashWatch
   isFull = false
+  /** The calls during which this member lost its lease or the partition, and stayed alive. */
+  readonly survived: RecordSpan[] = []
+  private readonly earlierSuccesses: number
   private readonly shared: SharedWork
   /** In offset order. An abandoned delivery stays, because its records are unfinished. */
   private readonly queued = new Set<TrackedDelivery>()
@@ -73,6 +81,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     this.signal = owned.signal
     this.callSignal = owned.callSignal
     this.lock = shared.lock
+    this.earlierSuccesses = shared.successes
     this.sequence = owned.progress instanceof PartitionWork ? owned.progress.sequence + 1 : 1
     this.tracked = new TrackedRecords(host.cluster.ports.clock, () => this.sequence++)
     this.watch = new CrashWatch(0, host.settings.autoCommitIntervalMs, shared.watchedStarts)
@@ -81,9 +90,11 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   }
 
   /** Continues from stored progress. An explicit commit may have moved the offset past parts of it. */
-  restore(progress: Progress, hasCrashed: boolean): void {
+  restore(progress: Progress, hasCrashed: boolean, survived: readonly RecordSpan[]): void {
     const { owned } = this
     this.tracked.restore(progress, hasCrashed)
+    this.tracked.withdrawCrash(survived)
+    if (hasCrashed) this.delaySuspects(progress)
     this.watch.crashes = progress.crashes + Number(hasCrashed)
     // A batch has no gaps, so `eachBatch` repeats what an earlier `eachRecord` finished early.
     if (this.host.run.eachBatch !== undefined) return
@@ -95,6 +106,18 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
       const key = this.backlog.add(id, timestamp)
       key.unreadFrom = Math.max(offset, owned.committed)
       key.lastOffset = lastOffset
+    }
+  }
+
+  private delaySuspects({ records, epoch }: Progress): void {
+    const { host, tracked } = this
+    const { clock, random } = host.cluster.ports
+    const running = new Set(records.filter(isRunning).map(({ offset }) => offset))
+    const mayReturn = host.hasJoinedBefore(epoch)
+    for (const record of tracked.suspects()) {
+      const crash = { wasRunning: running.has(record.offset), mayReturn, jitter: random.float() }
+      const delayMs = delayAfterCrash(host.run, record, crash)
+      if (delayMs > Math.max(0, record.dueAtMs - clock.wall())) tracked.delay(record, delayMs)
     }
   }
 
@@ -129,10 +152,29 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
 
   onAbort(): void {
     this.shared.partitions.delete(this)
+    if (this.owned.phase === 'ended')
+      for (const record of this.tracked.values()) if (isRunning(record)) this.survived.push(record)
     this.reader.close()
     this.backlog.release()
     this.tracked.close()
     for (const { resolve } of this.commitWaiters.splice(0)) resolve()
+  }
+
+  get storesDetails(): boolean {
+    return this.shared.storesDetails
+  }
+
+  onCallEnded(span: RecordSpan): void {
+    if (this.owned.phase === 'ended' || !this.host.hasLease()) this.survived.push(span)
+  }
+
+  onCallSucceeded(): void {
+    this.shared.successes++
+  }
+
+  async mayHaveOutage(): Promise<boolean> {
+    const { shared } = this
+    return shared.successes === this.earlierSuccesses && shared.hasSeveralSuspects(this.signal)
   }
 
   get hasBacklog(): boolean {
@@ -220,15 +262,23 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   }
 
   tick(nowMs: number): void {
-    if (this.watch.clearIfPassed(nowMs)) this.sequence++
+    if (this.watch.crashes > 0 && this.watch.clearIfPassed(nowMs, this.isIdle)) this.sequence++
+    if (this.host.hasLease()) this.survived.length = 0
     this.checkLimit()
+  }
+
+  private get isIdle(): boolean {
+    if (this.queued.size > 0 || this.pausedKeys !== undefined || this.host.hasNewRecords())
+      return false
+    return [...this.backlog.keys.values()].every(({ state }) => state === 'waiting')
   }
 
   get needsCommit(): boolean {
     return this.sequence > this.committedSequence || this.outcome === 'refused'
   }
 
-  release(): void {
+  release(isClosing: boolean): void {
+    this.watch.onReleased(isClosing)
     this.isReleased = true
     this.sequence++
   }

@@ -1,31 +1,23 @@
 // Decides from the committed history of a record or batch when, and whether, its handler is called.
 
 import { EastGuardError } from '../../../base/errors.ts'
-import { nextTurn } from '../../../base/timing.ts'
 import { RECORD_ERROR_CHARS_MAX } from '../../../model/group/progress.ts'
 import { errorText } from '../../error-summary.ts'
-import type { OwnedPartition } from '../../group/owned-partition.ts'
 import type { RunningTask } from '../keyed-queue.ts'
 import type { AttemptHistory } from '../retry.ts'
-import { type CrashWatch, RECORD_CRASHES_MAX } from './crash-watch.ts'
-import type { WorkHost } from './host.ts'
-import { processLock, type StartLock } from './start-lock.ts'
-import type { RecordSpan, TrackedRecords } from './tracked-records.ts'
+import type { Round } from './start-lock.ts'
+import { SuspectCall, type SuspectPartition } from './suspect-call.ts'
+import { hasFailed, totalCrashesOf, waitsWithoutSlot } from './suspect-rules.ts'
+import type { RecordSpan } from './tracked-records.ts'
 
 /** Ends a task whose record has moved to the backlog, where it waits without a slot. */
 export const MOVED_TO_BACKLOG: Error = new Error('the record waits in the backlog')
 /** Ends the attempts of a batch that has to be divided, because one of its records was given up. */
 export const BATCH_DIVIDED: Error = new Error('a record of the batch was given up')
 
-export interface HistoryPartition {
-  readonly host: WorkHost
-  readonly owned: OwnedPartition
-  readonly signal: AbortSignal
-  readonly tracked: TrackedRecords
-  readonly watch: CrashWatch
-  readonly lock: StartLock
-  /** Resolves when a commit has included all changes so far, or the partition is given up. */
-  untilCommitted(): Promise<void>
+export interface HistoryPartition extends SuspectPartition {
+  onCallEnded(span: RecordSpan): void
+  onCallSucceeded(): void
 }
 
 interface HistoryDelivery {
@@ -38,8 +30,10 @@ export class RecordHistory implements AttemptHistory {
   private readonly delivery: HistoryDelivery
   private readonly task: RunningTask
   private readonly span: RecordSpan
-  /** How the attempt runs, from `begin` until `end`. It holds the partition's lock meanwhile. */
-  private running: 'unnamed' | 'started' | 'alone' | undefined
+  /** The attempt's hold on the partition's lock, from `begin` until `end`. */
+  private running: Round | SuspectCall | undefined
+  /** Commits name the record as running, although it is no suspect. */
+  private isWatched = false
 
   constructor(
     partition: HistoryPartition,
@@ -57,6 +51,10 @@ export class RecordHistory implements AttemptHistory {
     return this.partition.tracked.get(this.span.offset)?.attempts ?? 0
   }
 
+  get crashes(): number {
+    return totalCrashesOf(this.partition.tracked.get(this.span.offset))
+  }
+
   /** Whether the record has no history, and the partition is not looking for the cause of a crash. */
   get isPlain(): boolean {
     const { tracked, watch } = this.partition
@@ -65,25 +63,30 @@ export class RecordHistory implements AttemptHistory {
   }
 
   untilDue(): Promise<void> | undefined {
-    const { tracked } = this.partition
+    const { tracked, host } = this.partition
     if (tracked.size === 0) return undefined
     const { offset, lastOffset } = this.span
     if (lastOffset > offset && tracked.firstGivenUp(offset) <= lastOffset) throw BATCH_DIVIDED
     const record = tracked.get(offset)
     if (record === undefined) return undefined
     if (record.state === 'given-up') throw this.givenUp(record.error)
-    if (record.crashes >= RECORD_CRASHES_MAX) throw this.crashed(record.crashes)
-    if (tracked.isDue(offset)) return undefined
+    if (tracked.isDue(offset)) {
+      if (hasFailed(host.run, record)) throw this.crashed(record.crashes)
+      return undefined
+    }
     if (this.delivery.moveToBacklog(this.task)) throw MOVED_TO_BACKLOG
-    return this.task.waitForRetry(new Promise((resolve) => tracked.whenDue(offset, resolve)))
+    const due = new Promise<void>((resolve) => tracked.whenDue(offset, resolve))
+    const freesSlot = record.state === 'suspect' && waitsWithoutSlot(host.run)
+    return freesSlot ? this.task.waitWithoutSlot(due) : this.task.waitForRetry(due)
   }
 
   begin(): Promise<void> | undefined {
     if (this.running !== undefined) return undefined
     const { tracked, lock, signal } = this.partition
-    if (tracked.isSuspect(this.span.offset)) return this.beginAlone()
-    if (lock.tryShared()) return this.beginShared()
-    return lock.acquire(false, signal).then(() => this.beginShared())
+    if (tracked.isSuspect(this.span.offset)) return this.beginSuspect()
+    const round = lock.tryAcquire()
+    if (round !== undefined) return this.beginShared(round)
+    return lock.acquire(undefined, signal).then((granted) => this.beginShared(granted))
   }
 
   end(): void {
@@ -92,6 +95,10 @@ export class RecordHistory implements AttemptHistory {
 
   cancel(): void {
     this.leave(false)
+  }
+
+  onSucceeded(): void {
+    this.partition.onCallSucceeded()
   }
 
   onFailed(attempts: number, delayMs: number, error: unknown): void {
@@ -111,64 +118,35 @@ export class RecordHistory implements AttemptHistory {
     this.partition.tracked.update(this.span, { attempts: 0, dueAtMs: 0, error: '' })
   }
 
-  private beginShared(): Promise<void> | undefined {
+  private beginShared(round: Round): Promise<void> | undefined {
     const { host, tracked, watch } = this.partition
-    this.running = 'unnamed'
+    this.running = round
     if (watch.crashes === 0) return undefined
     const nowMs = host.cluster.ports.clock.monotonic()
     if (!watch.isWatching(nowMs)) return undefined
-    this.running = 'started'
+    this.isWatched = true
     tracked.update(this.span, { state: 'started' })
     return watch.onStart(nowMs) ? this.partition.untilCommitted() : undefined
   }
 
-  private async beginAlone(): Promise<void> {
-    const { host, tracked, lock, signal } = this.partition
-    await lock.acquire(true, signal)
-    try {
-      await this.processLock.acquire(true, signal)
-    } catch (error) {
-      lock.release()
-      throw error
-    }
-    this.running = 'alone'
-    tracked.update(this.span, { state: 'alone' })
-    host.cluster.ports.log.warn(
-      'running a record alone, because it was running when the process ended',
-      this.logFields(),
-    )
-    await this.partition.untilCommitted()
+  private async beginSuspect(): Promise<void> {
+    const call = new SuspectCall(this.partition, this.span)
+    await call.begin(this.logFields())
+    this.running = call
   }
 
   private leave(hasRun: boolean): void {
     const { running, partition } = this
     if (running === undefined) return
     this.running = undefined
-    if (running === 'alone') {
-      partition.tracked.update(
-        this.span,
-        hasRun ? { state: 'waiting', crashes: 0 } : { state: 'suspect' },
-      )
-      return void this.releaseAlone()
-    }
-    if (running === 'started') {
+    if (hasRun) partition.onCallEnded(this.span)
+    if (running instanceof SuspectCall) return void running.end(hasRun)
+    if (this.isWatched) {
+      this.isWatched = false
       partition.watch.onEnd()
       partition.tracked.update(this.span, { state: 'waiting' })
     }
-    partition.lock.release()
-  }
-
-  /** Until a commit says that the record has ended, another record's crash would count against it. */
-  private async releaseAlone(): Promise<void> {
-    await nextTurn(this.partition.host.cluster.ports.clock)
-    await this.partition.untilCommitted()
-    this.processLock.release()
-    this.partition.lock.release()
-  }
-
-  private get processLock(): StartLock {
-    const { ports } = this.partition.host.cluster
-    return processLock(ports.process ?? ports.clock)
+    partition.lock.release(running)
   }
 
   private givenUp(lastError: string): EastGuardError {

@@ -67,10 +67,8 @@ export class TrackedDelivery implements Delivery, DeferredRecords {
 
   advance(offset: number): void {
     if (offset <= this.offset) return
-    const { tracked } = this.partition
     this.offset = Math.min(offset, this.end)
-    for (const record of tracked.values())
-      if (record.offset < this.offset) tracked.delete(record.offset)
+    this.partition.tracked.deleteBefore(this.offset)
   }
 
   finish(): void {
@@ -86,14 +84,16 @@ export class TrackedDelivery implements Delivery, DeferredRecords {
     return new RecordHistory(this.partition, this, task, span)
   }
 
-  /** How many of a batch's records may go to one call. Suspects and given-up records go singly. */
+  /** How many of a batch's records may go to one call. Suspects go in halves, and given-up ones singly. */
   callSize(records: readonly ConsumerRecord[]): number {
     const { tracked } = this.partition
     const { offset } = records[0] as ConsumerRecord
-    if (tracked.isSuspect(offset)) return 1
-    const givenUp = tracked.firstGivenUp(offset)
-    if (givenUp === Infinity) return records.length
-    return Math.max(1, records.filter((record) => record.offset < givenUp).length)
+    const countBefore = (end: number): number =>
+      end === Infinity ? records.length : records.filter((record) => record.offset < end).length
+    const size = countBefore(tracked.firstGivenUp(offset))
+    if (!tracked.isSuspect(offset)) return Math.max(1, size)
+    if ((tracked.get(offset)?.crashes ?? 0) > 0) return 1
+    return Math.max(1, Math.min(size, countBefore(tracked.suspectsEnd) >> 1))
   }
 
   moveToBacklog(task: RunningTask): boolean {

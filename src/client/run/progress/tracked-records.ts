@@ -1,9 +1,14 @@
 // The attempts, due times and crashes of a partition's unfinished records, by offset.
 
 import { TIMER_MS_MAX } from '../../../base/timing.ts'
-import type { Progress, RecordRequest, TrackedRecord } from '../../../model/group/progress.ts'
+import {
+  type Progress,
+  type RecordRequest,
+  TOTAL_CRASHES_MAX,
+  type TrackedRecord,
+} from '../../../model/group/progress.ts'
 import type { Clock, Timer } from '../../../ports/clock.ts'
-import { REPEATED_CRASHES } from './crash-watch.ts'
+import { RECORD_CRASHES_MAX, totalCrashesOf } from './suspect-rules.ts'
 
 /** A record, or the records of a batch. */
 export type RecordSpan = Pick<TrackedRecord, 'offset' | 'lastOffset' | 'timestamp'>
@@ -15,7 +20,18 @@ interface Wait {
   onDue?: () => void
 }
 
-const UNTRIED = { state: 'waiting', attempts: 0, dueAtMs: 0, crashes: 0, error: '' } as const
+const UNTRIED = {
+  state: 'waiting',
+  attempts: 0,
+  dueAtMs: 0,
+  crashes: 0,
+  error: '',
+  totalCrashes: 0,
+} as const
+
+export function isRunning({ state }: TrackedRecord): boolean {
+  return state === 'started' || state === 'alone'
+}
 
 export class TrackedRecords {
   /** These two are described in `Progress`. */
@@ -45,7 +61,6 @@ export class TrackedRecords {
 
   /** Continues from the previous owner's last commit. */
   restore(progress: Progress, hasCrashed: boolean): void {
-    const isRepeated = hasCrashed && progress.crashes + 1 >= REPEATED_CRASHES
     this.suspectsEnd = progress.suspectsEnd
     this.appliedRequest = progress.appliedRequest
     for (const record of progress.records) {
@@ -53,12 +68,43 @@ export class TrackedRecords {
       this.records.set(offset, record)
       const leftMs = dueAtMs - this.clock.wall()
       if (leftMs > 0) this.waits.set(offset, { dueMs: this.clock.monotonic() + leftMs })
-      if (state === 'alone')
-        this.update(record, { state: 'suspect', crashes: crashes + Number(hasCrashed) })
-      if (state !== 'started') continue
-      this.update(record, { state: isRepeated ? 'suspect' : 'waiting' })
-      if (isRepeated && lastOffset > offset)
-        this.suspectsEnd = Math.max(this.suspectsEnd, lastOffset + 1)
+      if (!isRunning(record)) continue
+      const isSuspect = hasCrashed || state === 'alone' || crashes > 0
+      this.update(record, {
+        state: isSuspect ? 'suspect' : 'waiting',
+        crashes: state === 'alone' ? crashes + Number(hasCrashed) : crashes,
+        totalCrashes: Math.min(TOTAL_CRASHES_MAX, totalCrashesOf(record) + Number(hasCrashed)),
+      })
+      // Only the part of a batch that was running stays suspect.
+      if (hasCrashed && (lastOffset > offset || offset < this.suspectsEnd))
+        this.suspectsEnd = lastOffset + 1
+    }
+  }
+
+  suspects(): TrackedRecord[] {
+    return [...this.records.values()].filter(({ state }) => state === 'suspect')
+  }
+
+  /** Clears the suspects whose calls made an owner lose the partition without ending its process. */
+  withdrawCrash(survived: readonly RecordSpan[]): void {
+    for (const record of this.suspects()) {
+      const { offset } = record
+      if (!survived.some((span) => span.offset <= offset && offset <= span.lastOffset)) continue
+      this.endWait(offset)
+      this.update(record, { state: 'waiting', crashes: 0, totalCrashes: 0, dueAtMs: 0 })
+      if (offset < this.suspectsEnd) this.suspectsEnd = 0
+    }
+  }
+
+  /** A batch has finished up to `offset`. If its rest is suspect, that keeps the total of crashes. */
+  deleteBefore(offset: number): void {
+    for (const record of this.records.values()) {
+      if (record.offset >= offset) continue
+      this.delete(record.offset)
+      if (offset >= this.suspectsEnd) continue
+      const rest = { offset, lastOffset: this.suspectsEnd - 1, timestamp: record.timestamp }
+      if (!this.records.has(offset))
+        this.update(rest, { state: 'suspect', totalCrashes: totalCrashesOf(record) })
     }
   }
 
@@ -67,7 +113,8 @@ export class TrackedRecords {
     const old = this.records.get(offset)
     const record = { offset, timestamp, ...UNTRIED, ...old, ...changes, lastOffset }
     if (old?.state === 'given-up') record.state = old.state
-    if (record.state === 'waiting' && record.attempts + record.dueAtMs === 0 && record.error === '')
+    const counts = record.attempts + record.dueAtMs + record.totalCrashes
+    if (record.state === 'waiting' && counts === 0 && record.error === '')
       return this.delete(offset)
     this.records.set(offset, record)
     this.onChange()
@@ -122,7 +169,8 @@ export class TrackedRecords {
       this.records.get(offset) ??
       [...this.records.values()].find((each) => each.offset <= offset && offset <= each.lastOffset)
     if (record === undefined) return false
-    this.update(record, { dueAtMs: Math.floor(this.clock.wall()) })
+    const crashes = Math.min(record.crashes, RECORD_CRASHES_MAX - 1)
+    this.update(record, { dueAtMs: Math.floor(this.clock.wall()), crashes })
     if (action === 'give-up')
       this.update(
         { offset, lastOffset: offset, timestamp: record.timestamp },

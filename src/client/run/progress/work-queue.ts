@@ -5,16 +5,23 @@ import { AsyncResource } from 'node:async_hooks'
 import { Deque } from '../../../base/collections/deque.ts'
 import { deadlineIn, sleep } from '../../../base/timing.ts'
 import { partitionKey } from '../../../model/group/membership.ts'
+import { decodeProgress } from '../../../model/group/progress-codec.ts'
 import type { ConsumerRecord } from '../../api.ts'
 import { isTransient } from '../../group/member-offsets.ts'
 import type { OwnedPartition } from '../../group/owned-partition.ts'
-import { fetchRecordRequests, type StoredProgress } from '../../offsets/progress.ts'
+import { BACKGROUND_CALL_TIMEOUT_MS } from '../../group/timings.ts'
+import {
+  fetchGroupProgress,
+  fetchRecordRequests,
+  type StoredProgress,
+} from '../../offsets/progress.ts'
 import type { KeyedQueue, Task } from '../keyed-queue.ts'
 import type { BacklogKey, BacklogMemory } from './backlog.ts'
 import type { WatchedStarts } from './crash-watch.ts'
 import type { WorkHost } from './host.ts'
 import { PartitionWork, type SharedWork } from './partition-work.ts'
 import { StartLock } from './start-lock.ts'
+import type { RecordSpan } from './tracked-records.ts'
 
 const TICK_MS = 1000
 const NOT_STORED =
@@ -22,18 +29,19 @@ const NOT_STORED =
 
 export class WorkQueue implements SharedWork {
   readonly host: WorkHost
-  readonly lock: StartLock = new StartLock()
+  readonly lock: StartLock
   readonly memory: BacklogMemory = { bytes: 0 }
   readonly watchedStarts: WatchedStarts = { count: 0 }
   readonly partitions: Set<PartitionWork> = new Set()
   readonly queued: SharedWork['queued'] = { fromLog: 0, fromBacklog: 0 }
   storesDetails = false
+  successes = 0
   private readonly tasks: KeyedQueue
   private readonly taskOf: (record: ConsumerRecord, keyId: number) => Task
   /** Bounded by the keys in the backlogs. */
   private readonly ready = new Deque<{ readonly work: PartitionWork; readonly key: BacklogKey }>()
-  /** By `partitionKey`: the epoch with which this consumer last owned the partition. */
-  private readonly epochs = new Map<string, number>()
+  /** By `partitionKey`: this consumer's latest ownership of the partition. */
+  private readonly earlier = new Map<string, { epoch: number; survived: readonly RecordSpan[] }>()
   /** Gives the handlers of the backlogs the `AsyncLocalStorage` context in which `run` was called. */
   private readonly scope = new AsyncResource('EastGuardRun')
   private isFeeding = false
@@ -42,6 +50,7 @@ export class WorkQueue implements SharedWork {
   constructor(host: WorkHost, tasks: KeyedQueue, taskOf: WorkQueue['taskOf']) {
     this.host = host
     this.tasks = tasks
+    this.lock = new StartLock(host.cluster.ports.clock, () => this.suspects)
     this.taskOf = taskOf
   }
 
@@ -65,12 +74,27 @@ export class WorkQueue implements SharedWork {
     this.storesDetails ||= stored?.storesDetails === true
     const work = new PartitionWork(this, owned)
     const { progress, requests = [] } = stored ?? {}
+    const { epoch, survived = [] } = this.earlier.get(partitionKey(owned)) ?? {}
     // A consumer that was evicted could not release the partition, but it has not crashed.
-    const isOwn = progress?.epoch === this.epochs.get(partitionKey(owned))
-    this.epochs.set(partitionKey(owned), owned.epoch)
-    if (progress !== undefined) work.restore(progress, !progress.isReleased && !isOwn)
+    const isOwn = progress?.epoch === epoch
+    this.earlier.set(partitionKey(owned), { epoch: owned.epoch, survived: work.survived })
+    if (progress !== undefined) work.restore(progress, !progress.isReleased && !isOwn, survived)
     for (const request of requests) work.apply(request)
     return work
+  }
+
+  private get suspects(): number {
+    return [...this.partitions].reduce((sum, { tracked }) => sum + tracked.suspects().length, 0)
+  }
+
+  async hasSeveralSuspects(signal: AbortSignal): Promise<boolean> {
+    if (this.suspects > 1) return true
+    const { cluster, settings } = this.host
+    const own = new Set([...this.partitions].map(({ owned }) => partitionKey(owned)))
+    const deadline = deadlineIn(cluster.ports.clock, BACKGROUND_CALL_TIMEOUT_MS, signal)
+    // A failed lookup is no fault of the record, so it must neither fail it nor count against it.
+    const all = await fetchGroupProgress(cluster, settings.group, deadline).catch(() => undefined)
+    return all?.some((each) => !own.has(partitionKey(each)) && hasSuspect(each.progress)) ?? true
   }
 
   onReady(work: PartitionWork, key: BacklogKey): void {
@@ -132,4 +156,12 @@ export class WorkQueue implements SharedWork {
       if (work?.signal.aborted === false) work.apply(request)
     }
   }
+}
+
+function hasSuspect(progress: Uint8Array): boolean {
+  const { records = [], crashes = 0 } = decodeProgress(progress)?.progress ?? {}
+  return records.some(
+    ({ state, totalCrashes = crashes - 1 }) =>
+      state === 'suspect' || state === 'alone' || (state === 'started' && totalCrashes > 0),
+  )
 }

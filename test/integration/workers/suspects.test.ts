@@ -1,0 +1,207 @@
+// Crashes that are not the fault of the records that were running.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { RunOptions } from '../../../src/client/run/api.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { numbers } from '../../support/groups/records.ts'
+import { uncommittedOf, writeEach } from '../groups/support.ts'
+import { HOUR_MS, type Own, send, startWorker, type Worker, withPartitions } from './support.ts'
+
+const OPTIONS = { sessionTimeoutMs: 1000 }
+type Run = (own: Own) => RunOptions
+
+/** Keeps that many workers running until `isDone`. */
+async function supervise(c: Cluster, run: Run, isDone: () => boolean, members = 1): Promise<void> {
+  const workers: Worker[] = []
+  while (!isDone()) {
+    for (const i of numbers(members))
+      if (workers[i]?.process.alive !== true) workers[i] = startWorker(c, run, OPTIONS)
+    await c.sleep(200)
+  }
+}
+
+async function killAfter(c: Cluster, run: Run, ...lives: number[]): Promise<void> {
+  for (const ms of lives) {
+    const { process, consumer } = startWorker(c, run, OPTIONS)
+    await c.until(() => consumer.assignment().length > 0, 10_000)
+    await c.sleep(ms)
+    process.kill()
+  }
+}
+
+for (const [attempts, concurrency, members, level] of [
+  [Infinity, 16, 1, 5],
+  [3, 16, 1, 5],
+  [3, 1, 1, 5],
+  [3, 16, 3, 5],
+  [3, 16, 1, 4],
+] as const)
+  test(`an outage that ends the process 15 times fails no record: ${attempts} attempts, concurrency ${concurrency}, ${members} members, level ${level}`, () =>
+    withPartitions(
+      3,
+      async (c) => {
+        const count = members === 1 ? 12 : 3
+        await (members === 1 ? send(c, count, String) : writeEach(c, 't', 3, 1))
+        const done = new Set<string>()
+        const failed: unknown[] = []
+        let crashes = 0
+        const run: Run = (own) => ({
+          concurrency,
+          retry: { attempts },
+          onFailure: (_, error) => failed.push(String(error)),
+          eachRecord: async ({ partition, offset }) => {
+            await own.sleep(50)
+            if (crashes++ < 15 * members) await own.crash()
+            done.add(`${partition} ${offset}`)
+          },
+        })
+        await supervise(c, run, () => done.size === count || failed.length > 0, members)
+        assert.deepEqual(failed, [])
+      },
+      level,
+    ))
+
+test('with unlimited attempts, a lone crashing record is listed, told its crashes and retried with growing delays', () =>
+  withPartitions(1, async (c) => {
+    await send(c, 1, String)
+    const times: number[] = []
+    const told: number[] = []
+    const failed: string[] = []
+    const run: Run = (own) => ({
+      retry: { attempts: Infinity },
+      onFailure: (_, error) => failed.push((error as { code: string }).code),
+      eachRecord: (_, { crashes }) => {
+        times.push(c.now)
+        told.push(crashes)
+        return own.crash()
+      },
+    })
+    await supervise(c, run, () => times.length === 8 || failed.length > 0)
+    assert.deepEqual([failed, told], [[], [0, 0, 1, 2, 3, 4, 5, 6]])
+    const [first = 0, second = 0, third = 0] = times.slice(-3)
+    assert.ok(third - second > 1.5 * (second - first), times.join())
+    startWorker(c, run)
+    await c.sleep(5000)
+    const [listed] = (await c.admin.describeProgress('g')).waitingRecords
+    assert.deepEqual([listed?.state, listed?.crashes], ['suspect', 6])
+    await c.admin.giveUpRecord('g', { topic: 't', partition: 0, offset: 0 })
+    await c.sleep(3000)
+    assert.deepEqual(failed, ['RECORD_GIVEN_UP'])
+  }))
+
+for (const concurrency of [1, 8])
+  test(`several crashing records fail while others succeed, at concurrency ${concurrency}`, () =>
+    withPartitions(1, async (c) => {
+      await send(c, 10_000, String)
+      const failed = new Set<number>()
+      const run: Run = (own) => ({
+        concurrency,
+        onFailure: ({ offset }) => failed.add(offset),
+        eachRecord: ({ offset }) => (offset < 3 ? own.crash() : own.sleep(200)),
+      })
+      await supervise(c, run, () => failed.size === 3)
+      assert.deepEqual(failed, new Set([0, 1, 2]))
+    }))
+
+for (const [members, blockMs, runsMax] of [
+  [4, 8000, 6],
+  [8, 30_000, 8],
+] as const)
+  test(`${members} members get past a record that blocks for ${blockMs} ms, and do not fail it`, () =>
+    withPartitions(1, async (c) => {
+      const failed: unknown[] = []
+      let runs = 0
+      const workers = numbers(members).map(() => {
+        const process = c.clientProcess()
+        const eachRecord = async (): Promise<void> => {
+          runs++
+          process.pause()
+          await c.sleep(blockMs)
+          c.world.clock.after(0, () => process.resume())
+        }
+        return startWorker(
+          c,
+          { eachRecord, onFailure: (_, error) => failed.push(String(error)) },
+          {},
+          process,
+        )
+      })
+      await c.sleep(3000)
+      await send(c, 1, String)
+      await c.sleep(6 * blockMs)
+      for (const { consumer } of workers) await consumer.close()
+      assert.deepEqual([failed, await uncommittedOf(c)], [[], []])
+      assert.ok(runs <= runsMax, `${runs} runs`)
+    }))
+
+for (const handler of ['eachRecord', 'eachBatch'])
+  test(`after two kills, ${handler} clears hundreds of suspects within seconds`, () =>
+    withPartitions(1, async (c) => {
+      await send(c, handler === 'eachRecord' ? 1000 : 300, String)
+      const run: Run = (own) => ({ concurrency: 100, [handler]: () => own.sleep(1000) })
+      await killAfter(c, run, 500, 500)
+      const startMs = c.now
+      await startWorker(c, run, { stopAtEnd: true }).ended
+      assert.ok(c.now - startMs < 25_000, `${c.now - startMs} ms`)
+    }))
+
+for (const isGivenUp of [false, true])
+  test(`a hung suspect lets other records run ${isGivenUp ? 'once it is given up' : 'after its time alone'}`, () =>
+    withPartitions(1, async (c) => {
+      await send(c, 1, () => 'hung')
+      let done = 0
+      const run: Run = (own) => ({
+        concurrency: 4,
+        eachRecord: ({ offset }) => (offset === 0 ? own.sleep(HOUR_MS) : done++),
+      })
+      await killAfter(c, run, 500, 500)
+      const { logs } = startWorker(c, run)
+      await c.until(() => logs.some(({ message }) => message.includes('alone')), 10_000)
+      await send(c, 5, String)
+      await c.sleep(1000)
+      assert.equal(done, 0)
+      if (isGivenUp) await c.admin.giveUpRecord('g', { topic: 't', partition: 0, offset: 0 })
+      await c.until(() => done === 5, isGivenUp ? 3000 : 11_000)
+    }))
+
+test('a suspect does not wait for ever for a hung call, nor do the records after it', () =>
+  withPartitions(1, async (c) => {
+    await send(c, 1, () => 'suspect')
+    await killAfter(c, (own) => ({ eachRecord: () => own.sleep(HOUR_MS) }), 500, 500)
+    await send(c, 1, () => 'hung')
+    let done = 0
+    startWorker(c, (own) => ({
+      concurrency: 4,
+      eachRecord: ({ offset }) => (offset === 1 ? own.sleep(HOUR_MS) : done++),
+    }))
+    await c.sleep(6000)
+    await send(c, 5, String)
+    await c.until(() => done === 6, 11_000)
+  }))
+
+for (const life of ['a clean stop', 'a little work', 'an idle time'])
+  test(`${life} ends a row of crashes`, () =>
+    withPartitions(1, async (c) => {
+      const quick: Run = () => ({ eachRecord() {} })
+      await killAfter(c, quick, 500, 500)
+      if (life === 'a little work') await send(c, 3, String)
+      const hung: Run = (own) => ({
+        eachRecord: ({ key }) => String(key) === 'hung' && own.sleep(HOUR_MS),
+      })
+      let worker = startWorker(c, hung, OPTIONS)
+      await c.sleep(life === 'an idle time' ? 35_000 : 10_000)
+      if (life === 'a clean stop') {
+        await worker.consumer.close()
+        worker = startWorker(c, hung, OPTIONS)
+      }
+      await send(c, 1, () => 'hung')
+      await c.sleep(1000)
+      worker.process.kill()
+      const { ended, logs } = startWorker(c, quick, { stopAtEnd: true })
+      await ended
+      assert.deepEqual(
+        logs.filter(({ message }) => message.includes('alone')),
+        [],
+      )
+    }))
