@@ -232,9 +232,19 @@ export class MemberOffsets {
       const offset = request.rewind ? commit.offset : Math.max(commit.offset, owned.committed)
       return { source, progress: source.snapshot(), ...commit, offset }
     })
-    const { outcomes } = await commitProgress(this.cluster, { ...request, offsets }, deadline)
+    const { outcomes, freeBytes } = await commitProgress(
+      this.cluster,
+      { ...request, offsets },
+      deadline,
+    )
     for (const [i, { source, progress }] of offsets.entries())
-      source.onCommitted(progress, outcomes[i] ?? 'refused')
+      source.onCommitted(progress, outcomes[i] ?? 'refused', freeBytes)
+    // Otherwise operators would not see the stop, and the next owner would take a close for a crash.
+    const refused = offsets
+      .filter((_, i) => outcomes[i] === 'refused')
+      .map((each) => ({ ...each, progress: each.source.shorten(each.progress) }))
+    if (refused.length > 0)
+      await commitProgress(this.cluster, { ...request, rewind: false, offsets: refused }, deadline)
   }
 
   private async findOffsets(

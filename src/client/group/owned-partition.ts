@@ -27,7 +27,9 @@ export interface PartitionProgress {
   /** The next commit is this owner's last. */
   release(isClosing: boolean): void
   snapshot(): Progress
-  onCommitted(snapshot: Progress, outcome: ProgressOutcome): void
+  onCommitted(snapshot: Progress, outcome: ProgressOutcome, freeBytes: number | undefined): void
+  /** As much of a refused snapshot as needs no more room than the stored progress. */
+  shorten(snapshot: Progress): Progress
 }
 
 export class OwnedPartition implements PartitionEpoch {

@@ -110,6 +110,7 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
       run,
       hasLease: this.hasLease,
       hasJoinedBefore: (epoch) => (member.session?.memberId ?? Infinity) < epoch,
+      groupPartitions: () => member.session?.state.owners.size ?? 0,
       hasNewRecords: () => this.pollable.size > 0,
       isPaused: this.host.isPaused,
       commitSoon: (owned) => member.commitSoon(owned),

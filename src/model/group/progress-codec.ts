@@ -45,6 +45,7 @@ const NUMBER = new Uint8Array(8)
 export const PROGRESS_HEAD_BYTES = 64
 const KEY_BYTES = 24
 const RECORD_BYTES = 48
+export const WAITING_KEY_BYTES: number = KEY_BYTES + RECORD_BYTES
 /** The keys and records of one group: over 20,000 of each. */
 export const GROUP_LISTS_BYTES_MAX: number = 1536 * 1024
 export const GROUP_ERRORS_BYTES_MAX: number = 256 * 1024

@@ -12,6 +12,8 @@ export interface WorkHost {
   hasLease(): boolean
   /** Whether this member was already in the group when a partition was acquired with `epoch`. */
   hasJoinedBefore(epoch: number): boolean
+  /** The number of partitions that the group's members own. */
+  groupPartitions(): number
   /** False once the loop has taken all fetched records, and waits for more. */
   hasNewRecords(): boolean
   isPaused(owned: OwnedPartition): boolean

@@ -17,6 +17,7 @@ import { Backlog, type BacklogKey, type BacklogMemory } from './backlog.ts'
 import { BacklogReader } from './backlog-reader.ts'
 import { CrashWatch, type WatchedStarts } from './crash-watch.ts'
 import type { WorkHost } from './host.ts'
+import { type KeyBudget, type ListLengths, shortened } from './key-budget.ts'
 import type { StartLock } from './start-lock.ts'
 import { delayAfterCrash } from './suspect-rules.ts'
 import { type DeliveryPartition, TrackedDelivery } from './tracked-delivery.ts'
@@ -27,6 +28,8 @@ export interface SharedWork {
   readonly host: WorkHost
   readonly lock: StartLock
   readonly memory: BacklogMemory
+  readonly budget: KeyBudget
+  readonly isOverBudget: boolean
   readonly watchedStarts: WatchedStarts
   readonly partitions: Set<PartitionWork>
   /** Whether the brokers store the fields of progress that need feature level 5. */
@@ -72,6 +75,15 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   private commitWaiters: { readonly sequence: number; readonly resolve: () => void }[] = []
   private outcome: ProgressOutcome = 'stored'
   private isReleased = false
+  private storedLengths: ListLengths = { keys: 0, records: 0 }
+  /** The keys in the backlog at the latest snapshot, and at the latest one that was stored. */
+  private snapshotKeys = 0
+  private storedKeys = 0
+  /** This partition's part of `shared.budget`. */
+  private readonly charged = { keys: 0, storedKeys: 0 }
+  /** The keys in the backlog when the partition became full. */
+  private fullKeys = 0
+  private hasWarned = false
 
   constructor(shared: SharedWork, owned: OwnedPartition) {
     const { host } = shared
@@ -92,6 +104,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   /** Continues from stored progress. An explicit commit may have moved the offset past parts of it. */
   restore(progress: Progress, hasCrashed: boolean, survived: readonly RecordSpan[]): void {
     const { owned } = this
+    this.storedLengths = lengthsOf(progress)
     this.tracked.restore(progress, hasCrashed)
     this.tracked.withdrawCrash(survived)
     if (hasCrashed) this.delaySuspects(progress)
@@ -154,6 +167,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     this.shared.partitions.delete(this)
     if (this.owned.phase === 'ended')
       for (const record of this.tracked.values()) if (isRunning(record)) this.survived.push(record)
+    this.charge(0, 0)
     this.reader.close()
     this.backlog.release()
     this.tracked.close()
@@ -245,7 +259,10 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
       delivery.abandon()
     }
     this.schedule(key)
-    if (!this.isFull) this.checkLimit()
+    if (this.isFull) return
+    this.checkLimit()
+    // Each stop discards prefetched records, so those that the budget causes are made together.
+    if (this.isFull) for (const work of this.shared.partitions) work.checkLimit()
   }
 
   apply(request: RecordRequest): void {
@@ -265,6 +282,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     if (this.watch.crashes > 0 && this.watch.clearIfPassed(nowMs, this.isIdle)) this.sequence++
     if (this.host.hasLease()) this.survived.length = 0
     this.checkLimit()
+    if (this.isFull && !this.hasWarned) this.warnOfStop()
   }
 
   private get isIdle(): boolean {
@@ -274,7 +292,9 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   }
 
   get needsCommit(): boolean {
-    return this.sequence > this.committedSequence || this.outcome === 'refused'
+    // Only the answer to a commit shows that the group has room again.
+    const waitsForRoom = this.isFull && this.backlog.keys.size < WAITING_KEYS_MAX
+    return this.sequence > this.committedSequence || this.outcome === 'refused' || waitsForRoom
   }
 
   release(isClosing: boolean): void {
@@ -292,6 +312,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     const firsts = new Set(unfinished.map(({ offset }) => offset))
     for (const { offset } of tracked.values())
       if (offset < (isBatch ? finished : readEnd) && !firsts.has(offset)) tracked.delete(offset)
+    this.snapshotKeys = this.backlog.keys.size
     const position = Math.max(finished, this.finishedEnd)
     return {
       epoch: this.owned.epoch,
@@ -314,13 +335,29 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     }
   }
 
-  onCommitted({ sequence }: Progress, outcome: ProgressOutcome): void {
+  shorten(snapshot: Progress): Progress {
+    const progress = { ...shortened(snapshot, this.storedLengths), isFull: this.isFull }
+    this.storedLengths = lengthsOf(progress)
+    return progress
+  }
+
+  onCommitted(snapshot: Progress, outcome: ProgressOutcome, freeBytes: number | undefined): void {
+    const { sequence } = snapshot
+    this.shared.budget.freeBytes = freeBytes
+    if (outcome === 'stored') {
+      this.storedLengths = lengthsOf(snapshot)
+      this.storedKeys = this.snapshotKeys
+    }
     this.committedSequence = sequence
     this.outcome = outcome
     for (const waiter of this.commitWaiters.splice(0))
       if (waiter.sequence <= sequence) waiter.resolve()
       else this.commitWaiters.push(waiter)
-    if (this.owned.phase === 'active' && !this.signal.aborted) this.checkLimit()
+    if (this.owned.phase !== 'active' || this.signal.aborted) return
+    this.charge(this.backlog.keys.size, this.storedKeys)
+    // The other partitions of the commit are charged first.
+    if (outcome === 'stored') void Promise.resolve().then(() => this.checkLimit())
+    else this.checkLimit()
   }
 
   /** If the commit fails, the next periodic one ends the wait. */
@@ -373,7 +410,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     if (this.signal.aborted) return
     if (offset === Infinity) {
       // Reading on discards the topic's prefetched records, so a little room waits for the tick.
-      if (this.isFull && backlog.keys.size <= WAITING_KEYS_MAX / 2) this.checkLimit()
+      if (this.isFull && backlog.keys.size <= this.fullKeys / 2) this.checkLimit()
     } else if (!tracked.isDue(offset)) {
       key.state = 'waiting'
       backlog.trim(key)
@@ -386,14 +423,33 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     this.reader.wake()
   }
 
+  private charge(keys: number, storedKeys: number): void {
+    const { charged, shared } = this
+    shared.budget.keys += keys - charged.keys
+    shared.budget.storedKeys += storedKeys - charged.storedKeys
+    charged.keys = keys
+    charged.storedKeys = storedKeys
+  }
+
   private checkLimit(): void {
+    if (this.signal.aborted) return
+    const { outcome } = this
     const keys = this.backlog.keys.size
-    const isFull = keys >= WAITING_KEYS_MAX || (keys > 0 && this.outcome === 'refused')
+    this.charge(keys, this.storedKeys)
+    const lacksRoom = outcome === 'refused' || (outcome === 'stored' && this.shared.isOverBudget)
+    const isFull = keys >= WAITING_KEYS_MAX || (keys > 0 && lacksRoom)
     if (isFull === this.isFull) return
     this.isFull = isFull
+    this.fullKeys = keys
+    this.hasWarned = false
     this.sequence++
     this.host.onFullChanged(this.owned)
-    if (!isFull) return
+    if (isFull) this.host.commitSoon(this.owned)
+  }
+
+  private warnOfStop(): void {
+    const keys = this.backlog.keys.size
+    this.hasWarned = true
     const reason =
       keys >= WAITING_KEYS_MAX
         ? 'it has reached its limit of unfinished keys'
@@ -408,6 +464,10 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     const { topic, partition } = this.owned
     return { group: this.host.settings.group, topic, partition }
   }
+}
+
+function lengthsOf({ keys, records }: Progress): ListLengths {
+  return { keys: keys.length, records: records.length }
 }
 
 function byOffset(a: { readonly offset: number }, b: { readonly offset: number }): number {

@@ -19,6 +19,7 @@ import type { KeyedQueue, Task } from '../keyed-queue.ts'
 import type { BacklogKey, BacklogMemory } from './backlog.ts'
 import type { WatchedStarts } from './crash-watch.ts'
 import type { WorkHost } from './host.ts'
+import { KeyBudget } from './key-budget.ts'
 import { PartitionWork, type SharedWork } from './partition-work.ts'
 import { StartLock } from './start-lock.ts'
 import type { RecordSpan } from './tracked-records.ts'
@@ -31,6 +32,7 @@ export class WorkQueue implements SharedWork {
   readonly host: WorkHost
   readonly lock: StartLock
   readonly memory: BacklogMemory = { bytes: 0 }
+  readonly budget: KeyBudget = new KeyBudget()
   readonly watchedStarts: WatchedStarts = { count: 0 }
   readonly partitions: Set<PartitionWork> = new Set()
   readonly queued: SharedWork['queued'] = { fromLog: 0, fromBacklog: 0 }
@@ -95,6 +97,10 @@ export class WorkQueue implements SharedWork {
     // A failed lookup is no fault of the record, so it must neither fail it nor count against it.
     const all = await fetchGroupProgress(cluster, settings.group, deadline).catch(() => undefined)
     return all?.some((each) => !own.has(partitionKey(each)) && hasSuspect(each.progress)) ?? true
+  }
+
+  get isOverBudget(): boolean {
+    return this.budget.isUsedUp(this.partitions.size / Math.max(1, this.host.groupPartitions()))
   }
 
   onReady(work: PartitionWork, key: BacklogKey): void {
