@@ -53,7 +53,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
   private readonly onClosed: () => void
   protected readonly member: Member
   /** By `nameOf`. */
-  private readonly assigned = new Map<string, OwnedPartition>()
+  protected readonly assigned: Map<string, OwnedPartition> = new Map()
   protected readonly readers: Map<TopicId, TopicReader> = new Map()
   /** The readers to poll, in turn. Replaced whenever it empties, for the reason in PendingCalls. */
   protected pollable: Set<TopicReader> = new Set()
@@ -172,6 +172,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
     return {
       deferred,
       callSignal: owned.callSignal,
+      queueShare: owned.queueShare,
       isPaused: () => this.host.isPaused(owned),
       followsUnfinished: () => !deferred.signal.aborted && owned.hasDeferredBefore(position),
       onSkipped: (offset, previous) => {

@@ -8,6 +8,7 @@ import type { PartitionEpoch } from '../../model/group/membership.ts'
 import type { Progress } from '../../model/group/progress.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { ProgressOutcome } from '../offsets/progress.ts'
+import type { QueueShare } from '../run/queue-limits.ts'
 import type { DeferredRecords } from './api.ts'
 
 type Phase = 'claiming' | 'starting' | 'active' | 'revoking' | 'ended'
@@ -46,6 +47,7 @@ export class OwnedPartition implements PartitionEpoch {
   /** Stored with every commit. */
   metadata = ''
   progress: PartitionProgress | undefined
+  readonly queueShare: QueueShare = { tasks: 0, bytes: 0, stoppedAbove: 0 }
   seeks = 0
   /** Counts the seeks after which the first commit may move the offset back. */
   rewinds = 0
@@ -89,6 +91,11 @@ export class OwnedPartition implements PartitionEpoch {
   /** Whether the application sees the partition as its own. */
   get assigned(): boolean {
     return this.phase !== 'claiming' && this.phase !== 'ended'
+  }
+
+  /** Whether `run` has too much unfinished work to read on. */
+  get isFull(): boolean {
+    return this.queueShare.stoppedAbove > 0 || this.progress?.isFull === true
   }
 
   /** All records before this offset are finished. */

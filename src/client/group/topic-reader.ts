@@ -124,7 +124,7 @@ export class TopicReader {
 
   private open(): LogConsumer | undefined {
     const active = [...this.partitions.values()].filter(
-      (owned) => !this.host.isPaused(owned) && owned.progress?.isFull !== true,
+      (owned) => !this.host.isPaused(owned) && !owned.isFull,
     )
     const [first] = active
     if (first === undefined) return undefined

@@ -5,12 +5,14 @@ import { type Abortable, unwatchAbort, watchAbort } from '../../base/aborts.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { DeferredRecords } from '../group/api.ts'
 import { isDeserializerError } from '../record-conversion.ts'
+import { QueueLimits, type QueueShare, type QueueSources } from './queue-limits.ts'
 
 /** A deferred record or batch, and its partition. */
 export interface Delivery {
   readonly deferred: DeferredRecords
   /** For running calls. It fires with `deferred.signal`, or after their grace time. */
   readonly callSignal: AbortSignal
+  readonly queueShare: QueueShare
   isPaused(): boolean
   /** Whether an earlier delivery of the partition is unfinished. */
   followsUnfinished(): boolean
@@ -32,7 +34,7 @@ export interface RunningTask {
   waitWithoutSlot(wait: Promise<void>): Promise<void>
 }
 
-interface QueueEvents {
+interface QueueEvents extends QueueSources {
   /** A slot may have become free, or `wake` was called. */
   onChange(): void
   onError(error: unknown): void
@@ -67,9 +69,6 @@ interface PendingFailure {
   readonly delivery: Delivery | undefined
 }
 
-/** Limits on reading ahead to find work for free slots. */
-const TASKS_MAX = 20_000
-const BYTES_MAX = 32 * 1024 * 1024
 /** In an outage, each task that frees its slot lets one more record become a suspect. */
 const WITHOUT_SLOT_MAX = 500
 
@@ -91,8 +90,7 @@ export class KeyedQueue {
   private running = 0
   /** A part of `waitingForRetry`. */
   private withoutSlot = 0
-  private size = 0
-  private bytes = 0
+  private readonly limits: QueueLimits
   private added = 0
   /** After a failure, the tasks from this serial on are not started. */
   private stopAt = Infinity
@@ -106,6 +104,7 @@ export class KeyedQueue {
     this.concurrency = concurrency
     this.failureWaitMs = failureWaitMs
     this.events = events
+    this.limits = new QueueLimits(clock, events)
   }
 
   get isEmpty(): boolean {
@@ -123,7 +122,7 @@ export class KeyedQueue {
 
   get isFull(): boolean {
     if (this.hasFailed) return true
-    return this.running >= this.concurrency || this.size >= TASKS_MAX || this.bytes >= BYTES_MAX
+    return this.running >= this.concurrency || this.limits.areReached
   }
 
   /** Resumed keys may have taken the slots since `isFull` was false. The task then waits for one. */
@@ -143,8 +142,7 @@ export class KeyedQueue {
     }
     const previous = this.lastByKey.get(task.key)
     this.lastByKey.set(task.key, queued)
-    this.size++
-    this.bytes += task.bytes
+    this.limits.count(delivery.queueShare, 1, task.bytes)
     if (previous === undefined) void this.runKey(queued)
     else {
       previous.next = queued
@@ -218,8 +216,7 @@ export class KeyedQueue {
     const following: Delivery[] = []
     for (let each = queued.next; each !== undefined; each = each.next) {
       unwatchAbort(each.delivery.deferred.signal, each)
-      this.size--
-      this.bytes -= each.task.bytes
+      this.limits.count(each.delivery.queueShare, -1, -each.task.bytes)
       following.push(each.delivery)
     }
     queued.next = undefined
@@ -242,8 +239,7 @@ export class KeyedQueue {
       if (isPaused) this.paused.add(paused)
       else this.resumed.add(paused)
       this.running--
-      this.size -= size
-      this.bytes -= bytes
+      this.limits.count(delivery.queueShare, -size, -bytes)
       this.fillSlots()
       this.wake()
     })
@@ -261,8 +257,7 @@ export class KeyedQueue {
     this.paused.delete(paused)
     this.resumed.delete(paused)
     this.running++
-    this.size += paused.size
-    this.bytes += paused.bytes
+    this.limits.count(paused.delivery.queueShare, paused.size, paused.bytes)
     paused.proceed()
   }
 
@@ -272,8 +267,7 @@ export class KeyedQueue {
     unwatchAbort(delivery.deferred.signal, queued)
     await this.attempt(queued)
     this.running--
-    this.size--
-    this.bytes -= task.bytes
+    this.limits.count(delivery.queueShare, -1, -task.bytes)
     if (queued.next === undefined) this.lastByKey.delete(task.key)
     else void this.runKey(queued.next)
     if (this.resumed.size > 0) this.fillSlots()

@@ -90,6 +90,12 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
     const { clock, log } = this.cluster.ports
     if (!WatchedSignal.isExact) log.warn(SIGNALS_NOT_WATCHED, { group: this.settings.group })
     this.tasks = new KeyedQueue(clock, concurrency, this.settings.releaseTimeoutMs, {
+      shares: () => Array.from(this.assigned.values(), ({ queueShare }) => queueShare),
+      onStopChanged: (share) => {
+        for (const { topicId, queueShare } of this.assigned.values())
+          if (queueShare === share) this.readers.get(topicId)?.reset()
+        if (share.stoppedAbove > 0) this.tasks?.wake()
+      },
       onChange: () => {
         this.work?.feed()
         this.onTasksChanged()

@@ -53,6 +53,10 @@ export class TrackedDelivery implements Delivery, DeferredRecords {
     return this.partition.callSignal
   }
 
+  get queueShare(): Delivery['queueShare'] {
+    return this.partition.owned.queueShare
+  }
+
   get active(): boolean {
     return !this.signal.aborted && this.partition.host.hasLease()
   }
