@@ -19,14 +19,18 @@ export function independentId({ offset }: ConsumerRecord): number {
   return -1 - offset
 }
 
-export function bytesOf({ key, value, headers }: ConsumerRecord): number {
-  const data = RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
+export function bytesOf(record: ConsumerRecord): number {
+  return RECORD_OVERHEAD_BYTES + dataBytesOf(record)
+}
+
+export function dataBytesOf({ key, value, headers }: ConsumerRecord): number {
+  const data = (key?.length ?? 0) + (value?.length ?? 0)
   return headers.reduce((sum, header) => sum + (header.value?.length ?? 0), data)
 }
 
 /** A record is a view into a fetched buffer, all of which it would keep in memory while it waits. */
 export function detached(record: ConsumerRecord): ConsumerRecord {
-  const buffer = Buffer.alloc(bytesOf(record) - RECORD_OVERHEAD_BYTES)
+  const buffer = Buffer.alloc(dataBytesOf(record))
   let at = 0
   const copy = (bytes: Bytes | null): Bytes | null => {
     if (bytes === null) return null

@@ -9,14 +9,15 @@ import { isTransient } from '../../group/member-offsets.ts'
 import type { OwnedPartition } from '../../group/owned-partition.ts'
 import { READ_RETRY_MS } from '../../group/timings.ts'
 import { withGroupHint } from '../../group/topic-reader.ts'
+import { dataBytesOf } from '../records.ts'
 import type { Backlog, BacklogKey } from './backlog.ts'
 import type { WorkHost } from './host.ts'
 
 const PREFETCH_BYTES = MIB
 /** Each read visits all keys of the backlog, so small batches are merged. */
 const MERGED_RECORDS = 4096
-/** Reading through this many offsets costs less than opening another stream. */
-const GAP_MAX = 1000
+/** Reading through this much costs less than opening another stream. */
+const GAP_BYTES_MAX = 2 * PREFETCH_BYTES
 
 export class BacklogReader {
   private readonly host: WorkHost
@@ -25,6 +26,8 @@ export class BacklogReader {
   private readonly onRead: (keys: readonly BacklogKey[]) => void
   private consumer: LogConsumer | undefined
   private position = 0
+  /** The average in the latest read. */
+  private recordBytes = 1024
   /** The key for which a read is in progress. */
   private target: BacklogKey | undefined
   private timer: Timer | undefined
@@ -60,7 +63,7 @@ export class BacklogReader {
   private async readAll(): Promise<void> {
     try {
       while (!this.isClosed) {
-        this.target = this.backlog.nextToRead()
+        this.target = this.backlog.nextToRead(this.position)
         if (this.target === undefined) break
         const consumer = this.streamAt(this.target.unreadFrom)
         const next = await consumer.nextBatch()
@@ -82,12 +85,16 @@ export class BacklogReader {
   private deliver(end: number, records: readonly ConsumerRecord[]): void {
     const from = this.position
     this.position = end
+    if (records.length > 0)
+      this.recordBytes =
+        records.reduce((sum, record) => sum + dataBytesOf(record), records.length) / records.length
     this.onRead(this.backlog.onRead(this.target as BacklogKey, from, end, records))
   }
 
   private streamAt(offset: number): LogConsumer {
     const gap = offset - this.position
-    if (this.consumer !== undefined && gap >= 0 && gap <= GAP_MAX) return this.consumer
+    if (this.consumer !== undefined && gap >= 0 && gap * this.recordBytes <= GAP_BYTES_MAX)
+      return this.consumer
     this.closeStream()
     const { topic, topicId, partition } = this.owned
     const { reading } = this.host.settings

@@ -3,6 +3,9 @@
 //
 //   [ records in memory ] [ records that must be read again ]
 //   ^ offset              ^ unreadFrom           lastOffset ^
+//
+// A read for one key passes the records of many others. So when a key that has waited needs a read,
+// the same pass reads ahead for the keys that are due next, as far as a separate limit allows.
 
 import { assert } from '../../../base/assert.ts'
 import { Deque } from '../../../base/collections/deque.ts'
@@ -12,8 +15,13 @@ import type { ConsumerRecord } from '../../api.ts'
 import { bytesOf, detached, independentId, keyId } from '../records.ts'
 
 /** The bytes of the records that all backlogs of a consumer hold. */
-export interface BacklogMemory {
-  bytes: number
+export class BacklogMemory {
+  bytes = 0
+  /** Of the records that were read ahead, which are not part of `bytes`. */
+  aheadBytes = 0
+  readonly backlogs: Set<Backlog> = new Set()
+  /** The keys that have or want such records, by due time. The last is the first to lose them. */
+  aheadKeys: { readonly backlog: Backlog; readonly key: BacklogKey }[] = []
 }
 
 /**
@@ -25,6 +33,7 @@ const BYTES_MAX = {
   due: { later: 24 * MIB, first: 32 * MIB },
 }
 const KEY_BYTES_MAX = 2 * MIB
+const AHEAD_BYTES_MAX = 24 * MIB
 
 export class BacklogKey implements UnfinishedKey {
   readonly id: number
@@ -32,6 +41,12 @@ export class BacklogKey implements UnfinishedKey {
   state: 'waiting' | 'unread' | 'queued' = 'waiting'
   readonly records: Deque<ConsumerRecord> = new Deque()
   bytes = 0
+  /** The part of `bytes` that was read ahead. */
+  aheadBytes = 0
+  /** While it waits, it is read ahead until it has this many records in memory. */
+  wanted = 0
+  /** The end of its latest wait. Undefined once that has led to reading ahead for whole keys. */
+  dueAtMs: number | undefined
   unreadFrom: number = Infinity
   /** `unreadFrom` was the offset of one of its records, so a single read should find that. */
   isLocated = true
@@ -44,6 +59,12 @@ export class BacklogKey implements UnfinishedKey {
     this.timestamp = timestamp
   }
 
+  get wantsRead(): boolean {
+    return (
+      this.state === 'waiting' && this.records.size < this.wanted && this.unreadFrom !== Infinity
+    )
+  }
+
   /** Infinity once all its records have finished. */
   get offset(): number {
     return this.records.peek()?.offset ?? this.unreadFrom
@@ -54,6 +75,8 @@ export class Backlog {
   readonly keys: Map<number, BacklogKey> = new Map()
   private readonly memory: BacklogMemory
   private isReleased = false
+  /** The `wanted` of the keys in the current pass, or 0. */
+  private readingAhead = 0
 
   constructor(memory: BacklogMemory) {
     this.memory = memory
@@ -83,17 +106,69 @@ export class Backlog {
   }
 
   /** Drops the records for which a key that starts to wait has no room. */
-  trim(key: BacklogKey): void {
-    while (key.records.size > 0 && !this.hasRoom(key, key.records.size - 1)) {
-      const record = key.records.pop() as ConsumerRecord
-      this.count(key, -bytesOf(record))
-      unreadFrom(key, record)
+  wait(key: BacklogKey, dueAtMs: number): void {
+    if (key.state === 'waiting' && key.dueAtMs !== undefined) return
+    key.state = 'waiting'
+    key.dueAtMs = dueAtMs
+    key.wanted = 0
+    this.countAhead(key, -key.aheadBytes)
+    while (key.records.size > 0 && !this.hasRoom(key, key.records.size - 1)) this.dropLast(key)
+  }
+
+  /**
+   * The key is due, and has no record in memory. While retries keep failing, only the first record
+   * of each key is needed.
+   */
+  onMissing(key: BacklogKey, isRetry: boolean): void {
+    if (key.state === 'unread') return
+    key.state = 'unread'
+    if (key.dueAtMs === undefined) return
+    if (!isRetry) key.dueAtMs = undefined
+    this.readAhead(isRetry ? 1 : Infinity)
+  }
+
+  private readAhead(wanted: number): void {
+    if (wanted <= this.readingAhead) return
+    this.readingAhead = wanted
+    for (const key of this.keys.values()) key.wanted = wanted
+    const { memory } = this
+    memory.backlogs.add(this)
+    memory.aheadKeys = [...memory.backlogs]
+      .flatMap((backlog) => Array.from(backlog.keys.values(), (key) => ({ backlog, key })))
+      .filter(({ key }) => key.aheadBytes > 0 || key.wantsRead)
+      .sort((a, b) => (a.key.dueAtMs ?? 0) - (b.key.dueAtMs ?? 0))
+  }
+
+  /** Takes room from the keys that are due later, which leave `reading`. */
+  private makeRoomAhead(key: BacklogKey, reading: Set<BacklogKey>): boolean {
+    const { memory } = this
+    while (memory.aheadBytes >= AHEAD_BYTES_MAX) {
+      const last = memory.aheadKeys.at(-1)
+      if (last === undefined || last.key === key) return false
+      memory.aheadKeys.pop()
+      last.key.wanted = 0
+      if (last.key.state !== 'waiting' || last.key.aheadBytes === 0) continue
+      while (last.key.aheadBytes > 0) last.backlog.dropLast(last.key)
+      reading.delete(last.key)
     }
+    return true
+  }
+
+  private dropLast(key: BacklogKey): void {
+    const record = key.records.pop() as ConsumerRecord
+    this.count(key, -bytesOf(record))
+    unreadFrom(key, record)
   }
 
   /** Returns the memory of a partition that is given up. The keys stay for its last commit. */
   release(): void {
-    for (const key of this.keys.values()) this.memory.bytes -= key.bytes
+    const { memory } = this
+    for (const key of this.keys.values()) {
+      this.countAhead(key, -key.aheadBytes)
+      memory.bytes -= key.bytes
+    }
+    if (memory.backlogs.delete(this))
+      memory.aheadKeys = memory.aheadKeys.filter(({ backlog }) => backlog !== this)
     this.isReleased = true
   }
 
@@ -101,7 +176,7 @@ export class Backlog {
    * The key for which to read next. Located keys go first, so that a long search does not delay
    * them. Searches start at the lowest offset, and serve the other keys when they reach them.
    */
-  nextToRead(): BacklogKey | undefined {
+  nextToRead(position: number): BacklogKey | undefined {
     let next: BacklogKey | undefined
     for (const key of this.keys.values()) {
       // The end of that key's record makes room, and the reader then asks again.
@@ -112,7 +187,26 @@ export class Backlog {
         (key.isLocated === next.isLocated ? key.unreadFrom < next.unreadFrom : key.isLocated)
       if (isBetter) next = key
     }
-    return next
+    if (this.readingAhead === 0) return next
+    const lowest = this.firstWanted(0)
+    if (lowest === undefined) this.readingAhead = 0
+    if (next === undefined) return this.firstWanted(position) ?? lowest
+    if (next.dueAtMs !== undefined) return next
+    // A search starts earlier to take waiting keys along, which makes it at most twice as long.
+    const earlier = this.firstWanted(2 * next.unreadFrom - next.lastOffset)
+    return earlier !== undefined && earlier.unreadFrom < next.unreadFrom ? earlier : next
+  }
+
+  private firstWanted(from: number): BacklogKey | undefined {
+    let first: BacklogKey | undefined
+    for (const key of this.keys.values())
+      if (
+        key.wantsRead &&
+        key.unreadFrom >= from &&
+        key.unreadFrom < (first?.unreadFrom ?? Infinity)
+      )
+        first = key
+    return first
   }
 
   /** Whether a key that does not wait has unread records. */
@@ -142,8 +236,13 @@ export class Backlog {
       if (key === undefined || !reading.has(key)) continue
       if (record.offset < key.unreadFrom || record.offset > key.lastOffset) continue
       const { size } = key.records
-      if (this.hasRoom(key, size) || (key === target && size === 0)) this.keep(key, record)
-      else {
+      const isNeeded = key === target && size === 0 && key.state !== 'waiting'
+      if (isNeeded || this.hasRoom(key, size)) this.keep(key, record)
+      else if (key.wantsRead && this.makeRoomAhead(key, reading)) {
+        this.keep(key, record)
+        this.countAhead(key, bytesOf(record))
+      } else {
+        key.wanted = 0
         unreadFrom(key, record)
         reading.delete(key)
       }
@@ -176,6 +275,14 @@ export class Backlog {
   private count(key: BacklogKey, bytes: number): void {
     key.bytes += bytes
     if (!this.isReleased) this.memory.bytes += bytes
+    if (bytes < 0 && key.aheadBytes > 0) this.countAhead(key, Math.max(bytes, -key.aheadBytes))
+  }
+
+  /** Moves bytes of the key to the limit for reading ahead, or back. */
+  private countAhead(key: BacklogKey, bytes: number): void {
+    key.aheadBytes += bytes
+    this.memory.aheadBytes += bytes
+    this.memory.bytes -= bytes
   }
 }
 

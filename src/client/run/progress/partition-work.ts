@@ -412,10 +412,9 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
       // Reading on discards the topic's prefetched records, so a little room waits for the tick.
       if (this.isFull && backlog.keys.size <= this.fullKeys / 2) this.checkLimit()
     } else if (!tracked.isDue(offset)) {
-      key.state = 'waiting'
-      backlog.trim(key)
+      backlog.wait(key, tracked.get(offset)?.dueAtMs ?? 0)
       tracked.whenDue(offset, () => this.onKeysChanged([key]))
-    } else if (key.records.size === 0) key.state = 'unread'
+    } else if (key.records.size === 0) backlog.onMissing(key, tracked.get(offset) !== undefined)
     else {
       key.state = 'queued'
       this.shared.onReady(this, key)

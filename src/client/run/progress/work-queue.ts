@@ -16,7 +16,7 @@ import {
   type StoredProgress,
 } from '../../offsets/progress.ts'
 import type { KeyedQueue, Task } from '../keyed-queue.ts'
-import type { BacklogKey, BacklogMemory } from './backlog.ts'
+import { type BacklogKey, BacklogMemory } from './backlog.ts'
 import type { WatchedStarts } from './crash-watch.ts'
 import type { WorkHost } from './host.ts'
 import { KeyBudget } from './key-budget.ts'
@@ -31,7 +31,7 @@ const NOT_STORED =
 export class WorkQueue implements SharedWork {
   readonly host: WorkHost
   readonly lock: StartLock
-  readonly memory: BacklogMemory = { bytes: 0 }
+  readonly memory: BacklogMemory = new BacklogMemory()
   readonly budget: KeyBudget = new KeyBudget()
   readonly watchedStarts: WatchedStarts = { count: 0 }
   readonly partitions: Set<PartitionWork> = new Set()
