@@ -95,8 +95,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
       this.pollable.add(reader)
       this.wake?.()
     },
-    onUnreadable: (error) =>
-      this.tasks === undefined ? this.fail(error) : this.tasks.failAfterEarlier(error),
+    onUnreadable: (error) => this.onUnreadable(error),
     onResetToLatest: (owned) => this.member.commitSoon(owned),
     onError: (error) => this.fail(error),
   }
@@ -145,6 +144,11 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
   /** Whether `run` has unfinished records outside `tasks`. */
   protected get hasBacklog(): boolean {
     return false
+  }
+
+  protected onUnreadable(error: EastGuardError): void {
+    if (this.tasks === undefined) this.fail(error)
+    else this.tasks.failAfterEarlier(error)
   }
 
   protected onPauseChanged(): void {}

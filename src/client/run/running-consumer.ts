@@ -9,6 +9,7 @@ import { FailedRecords } from './failed-records.ts'
 import { type Delivery, KeyedQueue, type Task } from './keyed-queue.ts'
 import type { WorkHost } from './progress/host.ts'
 import type { PartitionWork } from './progress/partition-work.ts'
+import { removalOf, withGiveUpHint } from './progress/removed-records.ts'
 import { WorkQueue } from './progress/work-queue.ts'
 import { independentId, keyId } from './records.ts'
 import { type RunSettings, runSettings } from './settings.ts'
@@ -71,6 +72,22 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
 
   protected override get hasBacklog(): boolean {
     return this.work?.hasBacklog === true
+  }
+
+  /** A record that waited in its slot is read again from the log, and not through the backlog. */
+  protected override onUnreadable(error: EastGuardError): void {
+    const removal = removalOf(error)
+    const { topic, partition } = error.detail
+    const work = [...(this.work?.partitions ?? [])].find(
+      ({ owned }) => owned.topic === topic && owned.partition === partition,
+    )
+    const record = work?.tracked.get(work.owned.position)
+    if (work === undefined || record === undefined || removal?.offset !== record.offset)
+      return super.onUnreadable(error)
+    if (!work.onRemoved(record))
+      return super.onUnreadable(withGiveUpHint(removal, this.settings.group))
+    work.owned.moveTo(record.offset + 1)
+    this.readers.get(work.owned.topicId)?.reset()
   }
 
   protected override onPauseChanged(): void {

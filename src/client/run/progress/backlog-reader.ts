@@ -12,6 +12,7 @@ import { withGroupHint } from '../../group/topic-reader.ts'
 import { dataBytesOf } from '../records.ts'
 import type { Backlog, BacklogKey } from './backlog.ts'
 import type { WorkHost } from './host.ts'
+import { type Removal, removalOf, withGiveUpHint } from './removed-records.ts'
 
 const PREFETCH_BYTES = MIB
 /** Each read visits all keys of the backlog, so small batches are merged. */
@@ -19,11 +20,17 @@ const MERGED_RECORDS = 4096
 /** Reading through this much costs less than opening another stream. */
 const GAP_BYTES_MAX = 2 * PREFETCH_BYTES
 
+interface ReaderEvents {
+  onRead(keys: readonly BacklogKey[]): void
+  /** The key's next record is gone. Returns whether the key may go on without it. */
+  onRemoved(key: BacklogKey): boolean
+}
+
 export class BacklogReader {
   private readonly host: WorkHost
   private readonly owned: OwnedPartition
   private readonly backlog: Backlog
-  private readonly onRead: (keys: readonly BacklogKey[]) => void
+  private readonly events: ReaderEvents
   private consumer: LogConsumer | undefined
   private position = 0
   /** The average in the latest read. */
@@ -33,16 +40,11 @@ export class BacklogReader {
   private timer: Timer | undefined
   private isClosed = false
 
-  constructor(
-    host: WorkHost,
-    owned: OwnedPartition,
-    backlog: Backlog,
-    onRead: (keys: readonly BacklogKey[]) => void,
-  ) {
+  constructor(host: WorkHost, owned: OwnedPartition, backlog: Backlog, events: ReaderEvents) {
     this.host = host
     this.owned = owned
     this.backlog = backlog
-    this.onRead = onRead
+    this.events = events
   }
 
   /** The backlog has changed. The changes of one turn share one search for the next read. */
@@ -74,12 +76,32 @@ export class BacklogReader {
     } catch (error) {
       this.closeStream()
       this.target = undefined
-      if (isTransient(error)) this.wake(READ_RETRY_MS)
-      else if (!this.isClosed) {
-        this.close()
-        this.host.onUnreadable(withGroupHint(error, this.host.settings.group) ?? error)
-      }
+      if (this.isClosed) return
+      const removal = removalOf(error)
+      if (removal !== undefined) this.onRemoval(removal)
+      else if (isTransient(error)) this.wake(READ_RETRY_MS)
+      else this.fail(withGroupHint(error, this.host.settings.group) ?? error)
     }
+  }
+
+  private onRemoval(removal: Removal): void {
+    const { earliest } = removal
+    const removed = [...this.backlog.keys.values()].filter((key) => key.unreadFrom < earliest)
+    let offset = Infinity
+    for (const key of removed) {
+      key.wanted = 0
+      if (key.state !== 'unread') continue
+      if (this.events.onRemoved(key)) key.skipTo(earliest)
+      else offset = Math.min(offset, key.offset)
+    }
+    this.events.onRead(removed)
+    if (offset === Infinity) this.wake()
+    else this.fail(withGiveUpHint({ ...removal, offset }, this.host.settings.group))
+  }
+
+  private fail(error: unknown): void {
+    this.close()
+    this.host.onUnreadable(error)
   }
 
   private deliver(end: number, records: readonly ConsumerRecord[]): void {
@@ -88,7 +110,7 @@ export class BacklogReader {
     if (records.length > 0)
       this.recordBytes =
         records.reduce((sum, record) => sum + dataBytesOf(record), records.length) / records.length
-    this.onRead(this.backlog.onRead(this.target as BacklogKey, from, end, records))
+    this.events.onRead(this.backlog.onRead(this.target as BacklogKey, from, end, records))
   }
 
   private streamAt(offset: number): LogConsumer {

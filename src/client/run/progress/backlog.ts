@@ -59,6 +59,12 @@ export class BacklogKey implements UnfinishedKey {
     this.timestamp = timestamp
   }
 
+  /** The partition has no unread record of the key before `offset`. */
+  skipTo(offset: number): void {
+    this.unreadFrom = offset > this.lastOffset ? Infinity : offset
+    this.isLocated = false
+  }
+
   get wantsRead(): boolean {
     return (
       this.state === 'waiting' && this.records.size < this.wanted && this.unreadFrom !== Infinity
@@ -247,10 +253,7 @@ export class Backlog {
         reading.delete(key)
       }
     }
-    for (const key of reading) {
-      key.unreadFrom = end > key.lastOffset ? Infinity : end
-      key.isLocated = false
-    }
+    for (const key of reading) key.skipTo(end)
     return reached
   }
 

@@ -98,7 +98,10 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     this.tracked = new TrackedRecords(host.cluster.ports.clock, () => this.sequence++)
     this.watch = new CrashWatch(0, host.settings.autoCommitIntervalMs, shared.watchedStarts)
     this.backlog = new Backlog(shared.memory)
-    this.reader = new BacklogReader(host, owned, this.backlog, (keys) => this.onKeysChanged(keys))
+    this.reader = new BacklogReader(host, owned, this.backlog, {
+      onRead: (keys) => this.onKeysChanged(keys),
+      onRemoved: (key) => this.onRemoved(key),
+    })
   }
 
   /** Continues from stored progress. An explicit commit may have moved the offset past parts of it. */
@@ -270,6 +273,25 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     const { action, offset } = request
     const fields = { ...this.logFields(), offset, action }
     this.host.cluster.ports.log.info("applied an operator's request for a record", fields)
+  }
+
+  /** Returns whether the removed record was given up. Otherwise it is listed, so that it can be. */
+  onRemoved({ offset, timestamp }: Pick<RecordSpan, 'offset' | 'timestamp'>): boolean {
+    const { tracked, host } = this
+    const { state, lastOffset = offset } = tracked.get(offset) ?? {}
+    if (state !== 'given-up') {
+      tracked.update(
+        { offset, lastOffset, timestamp },
+        { error: 'the record was removed from the topic' },
+      )
+      return false
+    }
+    tracked.delete(offset)
+    host.cluster.ports.log.warn('skipped a removed record that was given up', {
+      ...this.logFields(),
+      offset,
+    })
+    return true
   }
 
   /** After `run` has rejected, the next start has fresh attempts. */
