@@ -1,13 +1,16 @@
 // Finds how long ago a group's oldest unfinished record in a partition was appended.
 //
 // That is the first record from the committed offset on. Its time comes from the log, because the
-// owner may be stopped or may not have read it, and a producer can set any timestamp. Times are
-// cached by offset, so this reads at most one batch for each commit.
+// owner may be stopped or may not have read it. The log has no wall time of an append: log time
+// falls behind at each restart, and a producer can set any timestamp. So this takes the latest time
+// that is known to precede the append. Times are cached by offset, so this reads at most one batch
+// for each commit.
 
 import { LruMap } from '../../base/collections/lru-map.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { type Deadline, deadlineIn, remainingMs, within } from '../../base/timing.ts'
+import { segmentAt } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { positionKey } from '../../core/offsets/rules.ts'
 import { baseTimestamp, maxTimestamp, recordCount } from '../../model/batch/header.ts'
@@ -22,6 +25,8 @@ import { RECORD_AGE_READS_MS } from './timings.ts'
 
 const CACHED_TIMES_MAX = 50_000
 const CONCURRENT_READS = 8
+/** A time that lies further in the future says nothing about an append. */
+const CLOCK_SKEW_MS = 5000
 /** Transaction markers, aborted batches and compacted ones have no records. */
 const EMPTY_READS_MAX = 64
 
@@ -35,10 +40,16 @@ export class RecordAges {
   private readonly records: Pick<RecordsApi, 'openReader'>
   private readonly context: RequestContext = { ...requestContext(), routing: 'remote-reads' }
   private readonly times = new LruMap<string, number>(CACHED_TIMES_MAX)
+  /** By position: when the partition was last seen to end there. */
+  private readonly endTimes = new LruMap<string, number>(CACHED_TIMES_MAX)
 
   constructor(clock: Clock, records: Pick<RecordsApi, 'openReader'>) {
     this.clock = clock
     this.records = records
+  }
+
+  onEndSeen(end: ReadPosition, wallMs: number): void {
+    this.endTimes.set(`${positionKey(end)}/${end.offset}`, wallMs)
   }
 
   /** In milliseconds, for each position: 0 if no record follows it, and undefined if unknown. */
@@ -58,10 +69,11 @@ export class RecordAges {
   }
 
   private async timeAt(
-    { topicId, logStartOffsets, compaction }: Topic,
+    topic: Topic,
     { partition, offset }: ReadPosition,
     deadline: Deadline,
   ): Promise<number | undefined> {
+    const { topicId, logStartOffsets, compaction } = topic
     const position = {
       topicId,
       partition,
@@ -75,8 +87,13 @@ export class RecordAges {
     const reader = this.records.openReader(this.context, position)
     if (reader instanceof EastGuardError) return undefined
     // A slow read, as from the object store, still fills the cache for the next call.
-    const read = firstLogTime(reader).then((timeMs) => {
-      if (timeMs !== undefined && timeMs !== Infinity) this.times.set(key, timeMs)
+    const read = firstEntry(reader).then((entry) => {
+      if (typeof entry !== 'object') return entry
+      const timeMs =
+        entry.logTimeMs === 0
+          ? compactedTime(entry, reader.offset)
+          : this.appendTime(topic, partition, entry)
+      this.times.set(key, timeMs)
       return timeMs
     })
     try {
@@ -87,16 +104,30 @@ export class RecordAges {
       throw error
     }
   }
+
+  private appendTime(
+    topic: Topic,
+    partition: number,
+    { baseOffset, logTimeMs, batch }: Entry,
+  ): number {
+    const latestMs = this.clock.wall() + CLOCK_SKEW_MS
+    const earlier = [
+      maxTimestamp(batch),
+      segmentAt(topic, partition, baseOffset)?.segment.openedAtMs ?? 0,
+      this.endTimes.get(`${positionKey({ topicId: topic.topicId, partition })}/${baseOffset}`) ?? 0,
+    ]
+    return Math.max(logTimeMs, ...earlier.filter((timeMs) => timeMs <= latestMs))
+  }
 }
 
 /** Infinity if no record follows, and undefined if the search gives up. */
-async function firstLogTime(reader: PartitionReader): Promise<number | undefined> {
+async function firstEntry(reader: PartitionReader): Promise<Entry | number | undefined> {
   await reader.highWatermark()
   for (let reads = 0; reads < EMPTY_READS_MAX; reads++) {
     const entries = await reader.next(1)
     if (entries.length === 0) return Infinity
     const first = entries.find(({ batch }) => recordCount(batch) > 0)
-    if (first !== undefined) return first.logTimeMs || compactedTime(first, reader.offset)
+    if (first !== undefined) return first
     reader.seek(endOf(entries))
   }
   return undefined

@@ -85,6 +85,7 @@ export class GroupLagMeter {
     const behind: OffsetCommit[] = []
     while (committed.length > 0) {
       const chunk = committed.splice(-CONCURRENT_LOOKUPS)
+      const askedMs = this.deps.clock.wall()
       const ends = await records.findOffsets(
         this.context,
         chunk.map(({ topicId, partition }) => ({ topicId, partition, at: 'latest' })),
@@ -94,6 +95,7 @@ export class GroupLagMeter {
         if (end === undefined || end instanceof EastGuardError) return undefined
         const { lag, heldBack } = backlogOf(end, commit.offset)
         if (lag !== 0) behind.push(commit)
+        else if (heldBack === 0) this.ages.onEndSeen({ ...commit, offset: end.offset }, askedMs)
         total.records += lag ?? 0
         total.heldBack += heldBack
       }

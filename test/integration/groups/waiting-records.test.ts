@@ -44,6 +44,22 @@ test('the age counts from the append of the first retained record, also of one t
       assert.doesNotMatch(await metrics.render(), /consumed_records_total\{topic="t"\} [1-9]/)
   }))
 
+for (const timestamp of [undefined, 1, 2 ** 45])
+  test(`a quiet time before a restart does not age a later record with the timestamp ${timestamp}`, () =>
+    simulate(unsecured(1), async (c) => {
+      await createFilled(c, 't', 1, 1)
+      await (await claimAll(c.client)).commit(1, waitingAt([], { position: 1 }))
+      await c.sleep(100_000)
+      c.kill(0)
+      await c.start(0)
+      await c.sleep(40_000)
+      await c.client.producer().send({ topic: 't', value: 'v', ...(timestamp && { timestamp }) })
+      await c.sleep(11_000)
+      const [age] = await agesOf(c)
+      // With a wrong timestamp, the age counts from the last measurement of the lag before the append.
+      assert.ok(age === 10 || (timestamp !== undefined && age === 20), `${age}`)
+    }))
+
 test('aborted records, markers and open transactions have no age', () =>
   withTopic({}, async (c) => {
     await (await claimAll(c.client)).commit(0, waitingAt([], { position: 0 }))
