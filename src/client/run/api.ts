@@ -6,15 +6,24 @@ export interface HandlerContext {
   /** Starts at 1. With `autoCommit`, it goes on after a restart or a rebalance. */
   readonly attempt: number
   /**
-   * How often a process has ended while it ran this record or batch. The first crash in a row is
-   * not included, because nothing has recorded what was running. Always 0 without `autoCommit`.
-   */
-  readonly crashes: number
-  /**
    * Fires when the partition is revoked, lost or moved by `seek`, the consumer closes, or
    * `handlerTimeoutMs` passes. A call that has seen it fire does not finish its records.
    */
   readonly signal: AbortSignal
+}
+
+export interface RunContext extends HandlerContext {
+  /**
+   * How often a process has ended while it ran this record or batch. The first crash in a row is
+   * not included, because nothing has recorded what was running. Always 0 without `autoCommit`.
+   */
+  readonly crashes: number
+}
+
+/** At most `calls` handler calls start in any `intervalMs`. */
+export interface RateLimit {
+  readonly calls: number
+  readonly intervalMs: number
 }
 
 export interface RetryOptions {
@@ -42,11 +51,13 @@ export interface FailureOptions {
 /** Give exactly one of `eachRecord` and `eachBatch`. */
 export interface RunOptions<K = Bytes, V = Bytes> extends FailureOptions {
   /** Records with the same partition and key are handled one at a time, in order. */
-  readonly eachRecord?: (record: ConsumerRecord<K, V>, context: HandlerContext) => unknown
+  readonly eachRecord?: (record: ConsumerRecord<K, V>, context: RunContext) => unknown
   /** Batches of one partition are handled one at a time, in order. */
-  readonly eachBatch?: (batch: ConsumerBatch<K, V>, context: HandlerContext) => unknown
+  readonly eachBatch?: (batch: ConsumerBatch<K, V>, context: RunContext) => unknown
   /** Maximum handler calls in progress. Default 1. */
   readonly concurrency?: number
+  /** For this consumer, including its retries. Default: no limit. */
+  readonly rateLimit?: RateLimit | undefined
   /** Default: no retries. */
   readonly retry?: RetryOptions | undefined
   /**

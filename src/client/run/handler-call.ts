@@ -3,7 +3,7 @@
 import { AsyncResource } from 'node:async_hooks'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
-import type { HandlerContext } from './api.ts'
+import type { RunContext } from './api.ts'
 import { WatchedSignal } from './watched-signal.ts'
 
 /** Keeps a call's `AsyncLocalStorage.enterWith` from reaching the calls that follow it. */
@@ -31,7 +31,7 @@ export class HandlerCall {
     })
   }
 
-  start<T>(handler: (context: HandlerContext) => T, attempt: number, crashes: number): T {
+  start<T>(handler: (context: RunContext) => T, attempt: number, crashes: number): T {
     const signalOf = (): AbortSignal => {
       this.hasTakenSignal = true
       return this.hasEnded ? (this.watched?.signal ?? this.partitionSignal) : this.watch().signal

@@ -5,6 +5,7 @@ import { type Abortable, unwatchAbort, watchAbort } from '../../base/aborts.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { DeferredRecords } from '../group/api.ts'
 import { isDeserializerError } from '../record-conversion.ts'
+import { CallGate } from './call-gate.ts'
 import { QueueLimits, type QueueShare, type QueueSources } from './queue-limits.ts'
 
 /** A deferred record or batch, and its partition. */
@@ -27,6 +28,7 @@ export interface RunningTask {
   /** Removes the later tasks of the same key, and returns their deliveries, which are not settled. */
   takeFollowing(): Delivery[]
   readonly overdueCalls: KeyedQueue['overdueCalls']
+  readonly gate: CallGate
   onAttemptFailed(): void
   /** Counts the task as waiting for a retry until `wait` settles. It keeps its slot. */
   waitForRetry(wait: Promise<void>): Promise<void>
@@ -79,6 +81,7 @@ export class KeyedQueue {
   waitingForRetry = 0
   /** When each running call passed `handlerTimeoutMs`, oldest first. */
   readonly overdueCalls: Map<object, number> = new Map()
+  readonly gate: CallGate
   private readonly clock: Clock
   private readonly concurrency: number
   private readonly failureWaitMs: number
@@ -104,6 +107,7 @@ export class KeyedQueue {
     this.concurrency = concurrency
     this.failureWaitMs = failureWaitMs
     this.events = events
+    this.gate = new CallGate(clock)
     this.limits = new QueueLimits(clock, events)
   }
 
@@ -135,6 +139,7 @@ export class KeyedQueue {
       onAbort: () => deferred.abandon(),
       whilePaused: () => this.whilePaused(queued),
       takeFollowing: () => this.takeFollowing(queued),
+      gate: this.gate,
       overdueCalls: this.overdueCalls,
       onAttemptFailed: this.onAttemptFailed,
       waitForRetry: this.waitForRetry,

@@ -7,6 +7,8 @@ const DELAY_MS_MAX = 3650 * 86_400_000
 export interface RetryAfterOptions {
   /** Whether the call counts towards `retry.attempts`. Default false. */
   readonly usesAttempt?: boolean
+  /** Whether the consumer starts no call at all during the delay. Default false. */
+  readonly pausesConsumer?: boolean
   readonly cause?: unknown
 }
 
@@ -15,9 +17,13 @@ export class RetryAfter extends Error {
   override readonly name: string = 'RetryAfter'
   readonly delayMs: number
   readonly usesAttempt: boolean
+  readonly pausesConsumer: boolean
 
   /** A negative delay counts as 0. Throws INVALID_ARGUMENT. */
-  constructor(delayMs: number, { usesAttempt = false, cause }: RetryAfterOptions = {}) {
+  constructor(
+    delayMs: number,
+    { usesAttempt = false, pausesConsumer = false, cause }: RetryAfterOptions = {},
+  ) {
     if (typeof delayMs !== 'number' || !(delayMs <= DELAY_MS_MAX))
       throw invalidArgument(
         'delayMs',
@@ -27,6 +33,7 @@ export class RetryAfter extends Error {
     super('the handler asked for a delay', cause === undefined ? {} : { cause })
     this.delayMs = Math.max(0, delayMs)
     this.usesAttempt = usesAttempt
+    this.pausesConsumer = pausesConsumer
     Object.defineProperty(this, BRAND, { value: true })
   }
 }

@@ -6,7 +6,7 @@ import type { ConsumerRecord } from '../api.ts'
 import { HEARTBEAT_YIELD_MS } from '../group/timings.ts'
 import type { ClientPorts } from '../ports.ts'
 import { type AnyDeserializers, type AnyRecord, deserializeRecord } from '../record-conversion.ts'
-import type { HandlerContext } from './api.ts'
+import type { RunContext } from './api.ts'
 import { HandlerCall } from './handler-call.ts'
 import type { RunningTask } from './keyed-queue.ts'
 import { isRetryAfter } from './retry-after.ts'
@@ -16,7 +16,7 @@ import type { RetrySettings } from './settings.ts'
 export interface AttemptHistory {
   /** The attempts that have failed so far, also under earlier owners. */
   readonly attempts: number
-  /** See `HandlerContext`. */
+  /** See `RunContext`. */
   readonly crashes: number
   /** Undefined if the next attempt is due. Throws if this task must not make it. */
   untilDue(): Promise<void> | undefined
@@ -37,6 +37,8 @@ export interface Attempts {
   readonly task: RunningTask
   readonly history?: AttemptHistory | undefined
   readonly timeoutMs?: number | undefined
+  /** The calls of a serializer or deserializer do not count towards `rateLimit`. */
+  readonly isConversion?: boolean
 }
 
 const OVERDUE = 'a handler has passed handlerTimeoutMs; its key stays blocked until it settles'
@@ -47,7 +49,7 @@ const yieldAtMs = new WeakMap<Clock, number>()
 export async function withRetries<T>(
   attempts: Attempts,
   { topic, partition, offset }: Pick<ConsumerRecord, 'topic' | 'partition' | 'offset'>,
-  handler: (context: HandlerContext) => T,
+  handler: (context: RunContext) => T,
 ): Promise<Awaited<T>> {
   const { ports, retry, task, history, timeoutMs } = attempts
   const { clock, random, log } = ports
@@ -56,6 +58,7 @@ export async function withRetries<T>(
   for (let isFirst = true; ; isFirst = false) {
     for (let wait = nextWait(attempts, isFirst); wait; wait = nextWait(attempts, isFirst))
       await wait
+    if (attempts.isConversion !== true) task.gate.onCall()
     const attempt = failed + 1
     const call = new HandlerCall(callSignal)
     if (timeoutMs !== undefined)
@@ -78,6 +81,7 @@ export async function withRetries<T>(
       history?.end()
     }
     const asked = isRetryAfter(err) ? err : undefined
+    if (asked?.pausesConsumer === true) task.gate.pause(asked.delayMs)
     // The signal may have caused an error, but not a request for a delay, which is still stored.
     if (callSignal.aborted && asked === undefined) throw err
     if (asked?.usesAttempt !== false) {
@@ -104,7 +108,7 @@ export function nextWait(
   // A lapsed lease is either renewed, or ends the session and fires the signal.
   const wait = deferred.active
     ? // A handler that pauses and throws may rely on its retry to resume.
-      (history?.untilDue() ?? (isFirst ? task.whilePaused() : undefined))
+      (history?.untilDue() ?? (isFirst ? task.whilePaused() : undefined) ?? whileLimited(task))
     : sleep(clock, LEASE_POLL_MS, deferred.signal)
   if (wait !== undefined) {
     history?.cancel()
@@ -112,6 +116,11 @@ export function nextWait(
   }
   if (clock.monotonic() < (yieldAtMs.get(clock) ?? 0)) return history?.begin()
   return nextTurn(clock).then(() => yieldAtMs.set(clock, clock.monotonic() + HEARTBEAT_YIELD_MS))
+}
+
+function whileLimited(task: RunningTask): Promise<void> | undefined {
+  const wait = task.gate.untilOpen(task.delivery.deferred.signal)
+  return wait && task.waitForRetry(wait)
 }
 
 async function longSleep(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
@@ -132,10 +141,14 @@ export function retryConversion<T>(
   const { retry } = attempts
   const isRetriable = (each: unknown): boolean => retry.isRetriable((each as Error).cause ?? each)
   let calls = 0
-  return withRetries({ ...attempts, retry: { ...retry, isRetriable } }, record, () => {
-    if (++calls === 1) throw error
-    return convert()
-  })
+  return withRetries(
+    { isConversion: true, ...attempts, retry: { ...retry, isRetriable } },
+    record,
+    () => {
+      if (++calls === 1) throw error
+      return convert()
+    },
+  )
 }
 
 /** Returns a promise only if a deserializer does. */

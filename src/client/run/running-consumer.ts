@@ -33,6 +33,7 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
     const tasks = new HandlerTasks(cluster, this.settings, settings, failures)
     await this.prepare(failures.check())
     const queue = this.startQueue(settings.concurrency)
+    queue.gate.limit = settings.rateLimit
     if (settings.eachRecord !== undefined) this.graceMs = settings.handlerGraceMs
     if (autoCommit) this.trackProgress(queue, settings, tasks)
     // The base class's iterators yield the raw bytes, which dead letters need.
@@ -140,6 +141,7 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
       onFinished: () => {
         this.progressMs = cluster.ports.clock.monotonic()
       },
+      onRetryRequested: () => queue.gate.resume(),
       onFullChanged: ({ topicId }) => this.readers.get(topicId)?.reset(),
       onUnreadable: (error) => queue.failAfterEarlier(error),
     }

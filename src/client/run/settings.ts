@@ -5,7 +5,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { checkTopicName, isSystemTopic } from '../../model/topic/name.ts'
 import type { GroupSettings } from '../group/settings.ts'
 import { callback, checkOptions, flag, milliseconds, text, whole } from '../validation/options.ts'
-import type { FailureOptions, RetryOptions, RunOptions } from './api.ts'
+import type { FailureOptions, RateLimit, RetryOptions, RunOptions } from './api.ts'
 
 export type RetrySettings = Required<RetryOptions>
 
@@ -18,6 +18,7 @@ export interface RunSettings extends FailureSettings {
   readonly eachRecord?: RunOptions<unknown, unknown>['eachRecord']
   readonly eachBatch?: RunOptions<unknown, unknown>['eachBatch']
   readonly concurrency: number
+  readonly rateLimit: RateLimit | undefined
   readonly retry: RetrySettings
   readonly nonBlockingRetries: boolean
   readonly handlerGraceMs: number
@@ -38,6 +39,8 @@ const RETRY = z.object({
   isRetriable: callback<RetrySettings['isRetriable']>().optional(),
 })
 
+const RATE_LIMIT = z.object({ calls: whole(1, 1_000_000), intervalMs: milliseconds(1) })
+
 export const FAILURE_OPTIONS: {
   readonly [Name in keyof FailureSettings]-?: z.ZodType<FailureSettings[Name]>
 } = {
@@ -54,6 +57,7 @@ const OPTIONS = z.object({
   eachRecord: callback<RunSettings['eachRecord']>().optional(),
   eachBatch: callback<RunSettings['eachBatch']>().optional(),
   concurrency: whole(1, CONCURRENCY_MAX).default(1),
+  rateLimit: z.unknown().optional(),
   retry: z.unknown().optional(),
   nonBlockingRetries: flag().default(false),
   handlerGraceMs: milliseconds(0).default(2000),
@@ -88,7 +92,11 @@ export function runSettings(
       { hint: 'a batch or a manual commit cannot leave out a record that waits' },
     )
   checkFailureSettings(settings, subscription)
-  return { ...settings, retry: retrySettings(settings.retry) }
+  const rateLimit =
+    settings.rateLimit === undefined
+      ? undefined
+      : checkOptions('rateLimit', RATE_LIMIT, settings.rateLimit)
+  return { ...settings, rateLimit, retry: retrySettings(settings.retry) }
 }
 
 export function checkFailureSettings(

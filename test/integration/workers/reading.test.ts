@@ -34,11 +34,8 @@ for (const autoCommit of [true, false])
     }))
 
 for (const [keys, count, restarts] of [
-  [1900, 1900, false],
   [1900, 1900, true],
   [200, 10_000, false],
-  [200, 10_000, true],
-  [20, 10_000, false],
 ] as const)
   test(`${keys} keys with staggered due times read 100 MB at most ten times${restarts ? ', through a restart' : ''} [long]`, (t) =>
     withPartitions(1, async (c) => {

@@ -22,5 +22,7 @@ export interface WorkHost {
   onFinished(): void
   /** The partition has reached its limit of unfinished keys, or has room again. */
   onFullChanged(owned: OwnedPartition): void
+  /** An operator has asked to try a waiting record now. */
+  onRetryRequested(): void
   onUnreadable(error: unknown): void
 }

@@ -271,6 +271,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   apply(request: RecordRequest): void {
     if (!this.tracked.apply(request)) return
     const { action, offset } = request
+    if (action === 'retry') this.host.onRetryRequested()
     const fields = { ...this.logFields(), offset, action }
     this.host.cluster.ports.log.info("applied an operator's request for a record", fields)
   }
