@@ -9,6 +9,7 @@ import { UsageError } from '../failure.ts'
 import { type Cell, type Json, type Output, plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 
+const WHEN_APPLIED = 'a running group does so within seconds, and a stopped one when it starts'
 const RECORDS_SHOWN = 20
 const FULL_PARTITIONS_SHOWN = 8
 
@@ -30,9 +31,22 @@ export function addWaitingRecordCommands(program: Command, context: () => Comman
         ) => request(context(), action, group, { topic, partition, offset }, options.yes === true),
       )
   add('retry').description('make a group try a waiting record now')
+  program
+    .command('retry-all-records')
+    .description('make a group try all its waiting records now')
+    .argument('<group>')
+    .action((group: string) => retryAll(context(), group))
   add('give-up')
     .description('make a group treat a waiting record as failed')
     .option('--yes', 'skip the confirmation prompt')
+}
+
+async function retryAll({ out, client, call }: CommandContext, group: string): Promise<void> {
+  const records = await client.admin().retryAllRecords(group, call)
+  if (out.json) return out.document({ group, records })
+  if (records === 0) return out.line(`${group} has no waiting records`)
+  await out.line(`asked ${group} to retry ${plural(records, 'record')}`)
+  out.note(WHEN_APPLIED)
 }
 
 async function request(
@@ -55,7 +69,7 @@ async function request(
   else await client.admin().giveUpRecord(group, record, call)
   if (out.json) return out.document({ group, ...record, requested: action })
   await out.line(`asked ${group} to ${action.replace('-', ' ')} ${what}`)
-  out.note('a running group does so within seconds, and a stopped one when it starts')
+  out.note(WHEN_APPLIED)
 }
 
 export async function printProgress(
@@ -82,7 +96,7 @@ export async function printProgress(
   const shown = all ? waitingRecords : waitingRecords.slice(0, RECORDS_SHOWN)
   const hidden = waitingRecords.length - shown.length
   await out.line(
-    `${plural(waitingRecords.length, 'waiting record')}; see retry-record and give-up-record`,
+    `${plural(waitingRecords.length, 'waiting record')}; see retry-record, retry-all-records and give-up-record`,
   )
   await out.table(
     ['topic', 'partition', 'offset', 'state', 'attempts', 'next try', 'last error'],

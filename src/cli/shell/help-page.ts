@@ -6,7 +6,7 @@ const SUBJECTS: Readonly<Record<string, string>> = {
   'Records:': 'produce publish consume delete-records',
   'Topics:': 'list-topics describe-topic create-topic alter-topic delete-topic compact',
   'Consumer groups:':
-    'list-groups describe-group retry-record give-up-record reset-offsets delete-group',
+    'list-groups describe-group retry-record retry-all-records give-up-record reset-offsets delete-group',
   'Transactions:': 'list-transactions abort-transaction',
   'Cluster:':
     'describe-cluster health rolling-restart decommission-broker can-stop drain-broker remove-broker',

@@ -107,7 +107,7 @@ import { scrubCluster } from './scrub.ts'
 import type { ScrubOptions, ScrubReport } from './scrub-api.ts'
 import { JOB_POLL_MS } from './timings.ts'
 import type { TransactionInfo } from './transactions-api.ts'
-import { addRecordRequest, describeProgress } from './waiting-records.ts'
+import { addRecordRequest, describeProgress, retryAllRecords } from './waiting-records.ts'
 
 const TOKEN_BYTES = 16
 const CALL_OPTIONS: readonly (keyof CallOptions)[] = ['timeoutMs', 'signal']
@@ -249,6 +249,10 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
 
   async describeProgress(group: string, options: CallOptions = {}): Promise<GroupProgress> {
     return describeProgress(this.cluster, group, this.deadline('describeProgress', options))
+  }
+
+  async retryAllRecords(group: string, options: CallOptions = {}): Promise<number> {
+    return retryAllRecords(this.cluster, group, this.deadline('retryAllRecords', options))
   }
 
   async retryRecord(

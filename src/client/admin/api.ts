@@ -164,6 +164,8 @@ export interface Admin extends BackupAdmin, ConfigAdmin, RecoveryAdmin {
    * RECORD_NOT_WAITING, TOO_MANY_RECORD_REQUESTS or UNKNOWN_GROUP.
    */
   retryRecord(group: string, record: RecordLocation, options?: CallOptions): Promise<void>
+  /** Like `retryRecord`, for every waiting record. Resolves with their number. */
+  retryAllRecords(group: string, options?: CallOptions): Promise<number>
   /** Like `retryRecord`. The record goes to `deadLetterTopic` or `onFailure`, or else is skipped. */
   giveUpRecord(group: string, record: RecordLocation, options?: CallOptions): Promise<void>
   /**

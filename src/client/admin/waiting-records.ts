@@ -5,6 +5,7 @@ import { hasCode } from '../../base/has-code.ts'
 import type { Deadline } from '../../base/timing.ts'
 import type { RecordRequest } from '../../model/group/progress.ts'
 import { summariseProgress } from '../../model/group/progress-summary.ts'
+import { retryAll } from '../../model/group/retry-all.ts'
 import type { GroupProgress } from '../../model/group/summary.ts'
 import * as wire from '../../wire/native/groups.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -19,6 +20,18 @@ export async function describeProgress(
   deadline: Deadline,
 ): Promise<GroupProgress> {
   return summariseProgress(await fetchGroupProgress(cluster, groupArgument(group), deadline))
+}
+
+export async function retryAllRecords(
+  cluster: Cluster,
+  group: string,
+  deadline: Deadline,
+): Promise<number> {
+  const what = `retrying the records of group '${groupArgument(group)}'`
+  await cluster.checkSeeds(what, deadline)
+  return retryAll(group, await fetchGroupProgress(cluster, group, deadline), (request) =>
+    cluster.call(what, wire.addRecordRequest, request, deadline),
+  )
 }
 
 export async function addRecordRequest(

@@ -7,7 +7,7 @@ import type { RecordRequest } from '../../model/group/progress.ts'
 import type { WaitingRecord } from '../../model/group/summary.ts'
 import type { ApiGroupProgress } from '../../model/http-api.ts'
 import { pathOf, post, queryOf } from '../api.ts'
-import { count, dateTime, duration, spans } from '../format.ts'
+import { count, dateTime, duration, plural, spans } from '../format.ts'
 import { usePoll } from '../hooks.ts'
 import { type Denied, requireGrant } from '../permissions.ts'
 import { Action, type Plan } from '../ui/action.tsx'
@@ -52,6 +52,21 @@ async function planRequest(
         partition,
         offset,
       })
+      return 'The request was stored.'
+    },
+  }
+}
+
+function planRetryAll(group: string, total: number): Plan {
+  return {
+    summary: (
+      <p>
+        Retry {plural(total, 'waiting record')}, including those that a handler has postponed? A
+        running group does so within seconds, and a stopped one when it starts.
+      </p>
+    ),
+    async apply() {
+      await post(`${pathOf('groups', group)}/retry-all`, {})
       return 'The request was stored.'
     },
   }
@@ -153,6 +168,11 @@ export function WaitingRecords({ group, denied }: Props): VNode {
       )}
       {waitingRecords.total > 0 && (
         <Card title="Waiting records">
+          <Action
+            title="Retry all"
+            blocked={denied.consume}
+            review={async () => planRetryAll(group, waitingRecords.total)}
+          />
           <Records group={group} denied={denied} progress={data} />
           <Pager skip={skip} total={waitingRecords.total} onSkip={setSkip} />
         </Card>

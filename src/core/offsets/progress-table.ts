@@ -17,7 +17,7 @@ import {
   TOPIC_PARTITION,
   type TopicPartition,
 } from '../../model/group/offsets.ts'
-import type { Progress, RecordRequest } from '../../model/group/progress.ts'
+import { ALL_RECORDS, type Progress, type RecordRequest } from '../../model/group/progress.ts'
 import {
   decodeProgress,
   encodeProgress,
@@ -205,12 +205,14 @@ export class ProgressTable {
     const isTracked = decoded?.progress.records.some(
       (record) => Math.max(committed, record.offset) <= offset && offset <= record.lastOffset,
     )
-    if (old === undefined || decoded === undefined || !isTracked) {
+    const isAll =
+      action === 'retry' && offset === ALL_RECORDS && decoded?.progress.claimEpoch !== undefined
+    if (old === undefined || decoded === undefined || !(isTracked || isAll)) {
       const message = `group '${group}' has no waiting record at offset ${offset} of partition ${partition}`
       throw new EastGuardError('RECORD_NOT_WAITING', message)
     }
     if (old.requests.some((each) => each.offset === offset && each.action === action)) return
-    checkRequests(`group '${group}'`, this.byGroup.get(group), GROUP_REQUESTS_MAX)
+    if (!isAll) checkRequests(`group '${group}'`, this.byGroup.get(group), GROUP_REQUESTS_MAX)
     checkRequests(`the offsets partition of group '${group}'`, this.total, TABLE_REQUESTS_MAX)
     const id = Math.max(serial, (old.requests.at(-1)?.id ?? decoded.progress.appliedRequest) + 1)
     this.replace(group, old, entryOf(old, decoded, [...old.requests, { id, action, offset }]))

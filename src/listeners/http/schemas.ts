@@ -384,6 +384,8 @@ export const REQUESTED: z.ZodType<{ requested: string }> = z.object({
   requested: z.enum(RECORD_ACTIONS),
 })
 
+export const RETRIED: z.ZodType<{ records: number }> = z.object({ records: int })
+
 export const RESET: z.ZodType<Api.ApiReset> = z.object({
   topicId: text,
   partitions: z.array(commit.extend({ offset: int })),

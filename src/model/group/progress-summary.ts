@@ -1,5 +1,6 @@
 // Turns stored progress into what the SDK and the HTTP API show to operators.
 
+import { ALL_RECORDS } from './progress.ts'
 import { decodeProgress } from './progress-codec.ts'
 import type { DescribedProgress } from './progress-messages.ts'
 import type { GroupProgress, PartitionProgressSummary, WaitingRecord } from './summary.ts'
@@ -20,7 +21,9 @@ export function summariseProgress(described: DescribedProgress): GroupProgress {
       const { offset, lastOffset, timestamp, dueAtMs } = record
       if (lastOffset < committed) continue
       const own = requests.filter(
-        (request) => offset <= request.offset && request.offset <= lastOffset,
+        (request) =>
+          request.offset === ALL_RECORDS ||
+          (offset <= request.offset && request.offset <= lastOffset),
       )
       waitingRecords.push({
         topic,

@@ -70,6 +70,9 @@ export interface Progress {
 
 export const RECORD_ACTIONS = ['retry', 'give-up'] as const
 
+/** As the offset of a retry: every waiting record of the partition. Needs progress of format 2. */
+export const ALL_RECORDS: number = Number.MAX_SAFE_INTEGER
+
 /** An operator's request about a tracked record. It is stored until the owner has applied it. */
 export interface RecordRequest {
   /** Positive, and higher than the partition's `appliedRequest` and its earlier requests. */

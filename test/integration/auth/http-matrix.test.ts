@@ -68,6 +68,8 @@ const CASES: Record<string, HttpCase> = {
   resetOffsets: { needs: ['consume group', 'consume topic'], body: RESET },
   describeProgress: { needs: ['describe group'] },
   retryRecord: RECORD_REQUEST,
+  // The group has no waiting record. A request for one needs the grants of `retryRecord`.
+  retryAllRecords: { needs: ['describe group'], body: {} },
   giveUpRecord: RECORD_REQUEST,
   deleteGroup: { needs: ['delete group'] },
   listTransactions: { needs: ['describe transactional-id'] },

@@ -151,6 +151,8 @@ test('describe-group lists waiting records, which can be retried and given up', 
     progress: { waiting_records: object[] }
   }
   assert.equal(progress.waiting_records.length, 30)
+  assert.match(await cli(client, 'retry-all-records g'), /asked g to retry 30 records/)
+  assert.match(await cli(client, 'describe-group g --all'), /29\W+waiting, retry requested/)
   assert.deepEqual(progress.waiting_records[0], {
     topic: 't',
     partition: 0,

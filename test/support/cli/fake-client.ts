@@ -189,6 +189,7 @@ export class FakeClient implements Client {
       listGroups: async () => [],
       describeGroup: (group) => Promise.reject(unknownGroup(group)),
       describeProgress: (group) => Promise.reject(unknownGroup(group)),
+      retryAllRecords: (group) => Promise.reject(unknownGroup(group)),
       retryRecord: (group) => Promise.reject(unknownGroup(group)),
       giveUpRecord: (group) => Promise.reject(unknownGroup(group)),
       resetOffsets: (group) => Promise.reject(unknownGroup(group)),

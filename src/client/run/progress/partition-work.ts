@@ -5,6 +5,7 @@
 import { watchAbort } from '../../../base/aborts.ts'
 import { assert } from '../../../base/assert.ts'
 import {
+  ALL_RECORDS,
   type Progress,
   type RecordRequest,
   type UnfinishedKey,
@@ -272,7 +273,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     if (!this.tracked.apply(request)) return
     const { action, offset } = request
     if (action === 'retry') this.host.onRetryRequested()
-    const fields = { ...this.logFields(), offset, action }
+    const fields = { ...this.logFields(), ...(offset !== ALL_RECORDS && { offset }), action }
     this.host.cluster.ports.log.info("applied an operator's request for a record", fields)
   }
 

@@ -2,6 +2,7 @@
 
 import { TIMER_MS_MAX } from '../../../base/timing.ts'
 import {
+  ALL_RECORDS,
   type Progress,
   type RecordRequest,
   TOTAL_CRASHES_MAX,
@@ -165,19 +166,28 @@ export class TrackedRecords {
     if (id <= this.appliedRequest) return false
     this.appliedRequest = id
     this.onChange()
+    if (offset === ALL_RECORDS) {
+      for (const record of Array.from(this.records.values())) this.makeDue(record)
+      return this.records.size > 0
+    }
     const record =
       this.records.get(offset) ??
       [...this.records.values()].find((each) => each.offset <= offset && offset <= each.lastOffset)
     if (record === undefined) return false
-    const crashes = Math.min(record.crashes, RECORD_CRASHES_MAX - 1)
-    this.update(record, { dueAtMs: Math.floor(this.clock.wall()), crashes })
     if (action === 'give-up')
       this.update(
         { offset, lastOffset: offset, timestamp: record.timestamp },
         { state: 'given-up', error: record.error },
       )
-    this.endWait(record.offset)
+    this.makeDue(this.records.get(record.offset) ?? record)
     return true
+  }
+
+  /** A record that was about to fail for its crashes gets another call. */
+  private makeDue(record: TrackedRecord): void {
+    const crashes = Math.min(record.crashes, RECORD_CRASHES_MAX - 1)
+    this.update(record, { dueAtMs: Math.floor(this.clock.wall()), crashes })
+    this.endWait(record.offset)
   }
 
   /** Ends all waits, for a partition that is given up. The due times stay for its last commit. */

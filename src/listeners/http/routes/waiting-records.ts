@@ -3,10 +3,11 @@
 import * as z from 'zod'
 import type { RecordRequest } from '../../../model/group/progress.ts'
 import { summariseProgress } from '../../../model/group/progress-summary.ts'
+import { retryAll } from '../../../model/group/retry-all.ts'
 import { pageOf, SLICE } from '../paging.ts'
 import { jsonRoute, PLAIN, QUERY, type Route } from '../route.ts'
 import { findSameTopic, SAME_TOPIC } from '../same-topic.ts'
-import { GROUP_PROGRESS, REQUESTED } from '../schemas.ts'
+import { GROUP_PROGRESS, REQUESTED, RETRIED } from '../schemas.ts'
 
 const RECORD = z.strictObject({
   topic: z.string(),
@@ -53,5 +54,23 @@ export const WAITING_RECORD_ROUTES: readonly Route[] = [
     },
   ),
   requestRoute('retry', 'retryRecord', 'Make a group try a waiting record now'),
+  jsonRoute(
+    {
+      id: 'retryAllRecords',
+      method: 'POST',
+      path: '/v1/groups/:name/retry-all',
+      summary: 'Make a group try all its waiting records now',
+      cost: QUERY,
+      query: z.strictObject({}),
+      body: z.strictObject({}),
+      example: {},
+      response: RETRIED,
+    },
+    async ({ api: { offsets }, context, name }) => ({
+      records: await retryAll(name, await offsets.describeProgress(context, name), (request) =>
+        offsets.addRecordRequest(context, request),
+      ),
+    }),
+  ),
   requestRoute('give-up', 'giveUpRecord', 'Make a group treat a waiting record as failed'),
 ]
