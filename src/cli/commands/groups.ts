@@ -9,6 +9,7 @@ import type {
   GroupPartition,
   ResetTarget,
 } from '../../client/admin/groups-api.ts'
+import { countUnfinished } from '../../model/group/lag.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { type Cell, type Json, type Output, plural } from '../output.ts'
@@ -124,24 +125,31 @@ async function describeGroup(
 ): Promise<void> {
   const description = await client.admin().describeGroup(group, call)
   const progress = await client.admin().describeProgress(group, call)
+  const unfinished = countUnfinished(description.partitions, progress.partitions)
   if (out.json) {
     const hasProgress = progress.partitions.length > 0
     return out.document({
       ...groupJson(description),
-      ...(hasProgress && { progress: progressJson(progress) }),
+      ...(hasProgress && { progress: progressJson(progress, unfinished) }),
     })
   }
   if (clearsScreen) await out.write(CLEAR_SCREEN)
-  await printGroup(out, description, all)
+  await printGroup(out, description, unfinished, all)
   await printProgress(out, progress, all)
 }
 
-async function printGroup(out: Output, description: GroupDescription, all: boolean): Promise<void> {
+async function printGroup(
+  out: Output,
+  description: GroupDescription,
+  unfinished: number | null,
+  all: boolean,
+): Promise<void> {
   const { group, kind, state, members, partitions, lag, heldBack } = description
   const unknown = partitions.filter((each) => each.lag === null && !isEmpty(each)).length
   const note = unknown === 0 ? '' : ` (unknown for ${plural(unknown, 'partition')})`
+  const part = unfinished === null || unfinished === lag ? '' : `, ${unfinished} unfinished`
   await out.line(
-    `${group}: ${kind} group, ${state}, ${plural(members.length, 'member')}, lag ${lag}${note}`,
+    `${group}: ${kind} group, ${state}, ${plural(members.length, 'member')}, lag ${lag}${note}${part}`,
   )
   if (heldBack > 0)
     await out.line(

@@ -130,12 +130,12 @@ function roughly(ms: number): string {
   return seconds < 7200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`
 }
 
-export function progressJson({
-  oldestUnfinishedAgeMs,
-  partitions,
-  waitingRecords,
-}: GroupProgress): Json {
+export function progressJson(
+  { oldestUnfinishedAgeMs, partitions, waitingRecords }: GroupProgress,
+  unfinished: number | null,
+): Json {
   return {
+    unfinished,
     oldest_unfinished_age_ms: oldestUnfinishedAgeMs,
     partitions: partitions.map((each) => ({
       topic: each.topic,

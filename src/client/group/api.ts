@@ -101,6 +101,8 @@ export interface PartitionStatus extends TopicPartition {
   readonly lag: number | null
   /** The further offsets that an open transaction holds back. */
   readonly heldBack: number | null
+  /** The lag without the records that `run` has finished out of order. Null if unknown. */
+  readonly unfinished: number | null
   readonly paused: boolean
 }
 
@@ -126,9 +128,10 @@ export interface ConsumerStatus {
   readonly waiting: number
   /** The number of partitions that `run` does not read, because too many keys are unfinished. */
   readonly fullPartitions: number
-  /** These two are sums over `partitions`, and null unless `connected`. */
+  /** These three are sums over `partitions`, and null unless `connected`. */
   readonly lag: number | null
   readonly heldBack: number | null
+  readonly unfinished: number | null
   readonly partitions: readonly PartitionStatus[]
 }
 

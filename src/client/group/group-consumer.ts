@@ -307,6 +307,10 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
       fullPartitions: progress.filter(({ isFull }) => isFull).length,
       lag: isKnown ? total(partitions, 'lag') : null,
       heldBack: isKnown ? total(partitions, 'heldBack') : null,
+      unfinished:
+        member && partitions.every(({ unfinished }) => unfinished !== null)
+          ? total(partitions, 'unfinished')
+          : null,
       partitions,
     }
   }

@@ -21,6 +21,8 @@ export interface PartitionProgress {
   /** Too many keys are unfinished, so the partition must not be read. */
   readonly isFull: boolean
   readonly needsCommit: boolean
+  /** The offsets that have not been read count as records. Null if unknown. */
+  unfinishedBefore(end: number): number | null
   /** The partition has become active. */
   start(): void
   /** Returns the empty progress that replaces this one. */

@@ -36,13 +36,18 @@ export async function partitionStatuses(
       const { topic, partition, finished: offset } = owned
       const end = ends[i]
       const backlog = end === undefined ? { lag: null, heldBack: null } : backlogOf(end, offset)
-      return { topic, partition, offset, ...backlog, paused: query.isPaused(owned) }
+      const { lag } = backlog
+      const unfinished = lag && owned.progress ? owned.progress.unfinishedBefore(offset + lag) : lag
+      return { topic, partition, offset, ...backlog, unfinished, paused: query.isPaused(owned) }
     })
   })
   return (await Promise.all(topics)).flat()
 }
 
-export function total(partitions: readonly PartitionStatus[], key: 'lag' | 'heldBack'): number {
+export function total(
+  partitions: readonly PartitionStatus[],
+  key: 'lag' | 'heldBack' | 'unfinished',
+): number {
   return partitions.reduce((sum, partition) => sum + (partition[key] ?? 0), 0)
 }
 

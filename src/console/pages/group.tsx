@@ -174,7 +174,13 @@ export function GroupPage({ name }: { name: string }): VNode {
             }}
           />
           <Warnings group={group} />
-          {group.kind === 'native' && denied && <WaitingRecords group={name} denied={denied} />}
+          {group.kind === 'native' && denied && (
+            <WaitingRecords
+              group={name}
+              denied={denied}
+              lags={group.lag === null ? undefined : group.partitions}
+            />
+          )}
           <Plot title="Lag" series={['Records behind']} points={history} format={count} />
           {group.members.length > 0 && <Members group={group} />}
           <Partitions group={group} />

@@ -3,9 +3,10 @@
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { printable } from '../../base/printable.ts'
+import { countUnfinished } from '../../model/group/lag.ts'
 import type { RecordRequest } from '../../model/group/progress.ts'
 import type { WaitingRecord } from '../../model/group/summary.ts'
-import type { ApiGroupProgress } from '../../model/http-api.ts'
+import type { ApiGroupPartition, ApiGroupProgress } from '../../model/http-api.ts'
 import { pathOf, post, queryOf } from '../api.ts'
 import { count, dateTime, duration, plural, spans } from '../format.ts'
 import { usePoll } from '../hooks.ts'
@@ -138,7 +139,11 @@ function Records({ group, denied, progress }: Props & { progress: ApiGroupProgre
   )
 }
 
-export function WaitingRecords({ group, denied }: Props): VNode {
+export function WaitingRecords({
+  group,
+  denied,
+  lags,
+}: Props & { lags: readonly ApiGroupPartition[] | undefined }): VNode {
   const [skip, setSkip] = useState(0)
   const { data, error } = usePoll<ApiGroupProgress>(
     `${pathOf('groups', group)}/progress?${queryOf({ skip, limit: PAGE_ROWS })}`,
@@ -156,6 +161,7 @@ export function WaitingRecords({ group, denied }: Props): VNode {
       <Failure error={error} />
       <Stats
         values={{
+          'Unfinished records': count(lags && countUnfinished(lags, data.partitions)),
           'Oldest unfinished record': ageMs === null ? '–' : ageMs === 0 ? 'none' : duration(ageMs),
           'Waiting records': count(waitingRecords.total),
         }}

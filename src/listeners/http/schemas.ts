@@ -361,6 +361,10 @@ export const GROUP_PROGRESS: z.ZodType<Api.ApiGroupProgress> = z.object({
       partition: int,
       oldestUnfinishedAgeMs,
       isFull: z.boolean().describe('Reading has paused, because too many keys are unfinished.'),
+      position: int.describe('No record from this offset on has finished.'),
+      unfinishedBefore: int
+        .nullable()
+        .describe('The unfinished records before `position`; null if unknown.'),
     }),
   ),
   waitingRecords: listOf(

@@ -1,6 +1,7 @@
 // The rule for lag and held-back records, shared by the SDK, the HTTP API and the metrics.
 
 import { isProducerGroup } from './name.ts'
+import type { PartitionProgressSummary } from './summary.ts'
 
 /** The end of a partition for readers of committed records. */
 export interface PartitionEnd {
@@ -41,4 +42,27 @@ export function backlogOf(end: PartitionEnd, committed: number | null = null): B
     lag: committed === null ? null : Math.max(0, Math.min(offset, recordsEnd) - committed),
     heldBack: Math.max(0, highWatermark - Math.max(offset, committed ?? 0)),
   }
+}
+
+interface PartitionLag {
+  readonly topic: string
+  readonly partition: number
+  readonly committed: number | null
+  readonly lag: number | null
+}
+
+/** The known lag without the records that `run` has finished out of order. Null if those are unknown. */
+export function countUnfinished(
+  lags: readonly PartitionLag[],
+  progress: readonly PartitionProgressSummary[],
+): number | null {
+  const byName = new Map(progress.map((each) => [`${each.topic}/${each.partition}`, each]))
+  let sum = 0
+  for (const { topic, partition, committed, lag } of lags) {
+    if (committed === null || lag === null) continue
+    const { position = committed, unfinishedBefore = 0 } = byName.get(`${topic}/${partition}`) ?? {}
+    if (unfinishedBefore === null) return null
+    sum += Math.min(lag, unfinishedBefore + Math.max(0, committed + lag - position))
+  }
+  return sum
 }

@@ -1,6 +1,6 @@
 // Turns stored progress into what the SDK and the HTTP API show to operators.
 
-import { ALL_RECORDS } from './progress.ts'
+import { ALL_RECORDS, countRecords } from './progress.ts'
 import { decodeProgress } from './progress-codec.ts'
 import type { DescribedProgress } from './progress-messages.ts'
 import type { GroupProgress, PartitionProgressSummary, WaitingRecord } from './summary.ts'
@@ -14,8 +14,21 @@ export function summariseProgress(described: DescribedProgress): GroupProgress {
   )
   for (const each of sorted) {
     const { topic, topicId, partition, committed, requests, ageMs = null } = each
-    const { records = [], isFull = false } = decodeProgress(each.progress)?.progress ?? {}
-    partitions.push({ topic, topicId, partition, oldestUnfinishedAgeMs: ageMs, isFull })
+    const {
+      records = [],
+      isFull = false,
+      keys = [],
+      position = 0,
+    } = decodeProgress(each.progress)?.progress ?? {}
+    partitions.push({
+      topic,
+      topicId,
+      partition,
+      oldestUnfinishedAgeMs: ageMs,
+      isFull,
+      position: Math.max(position, committed),
+      unfinishedBefore: countRecords(keys.filter(({ lastOffset }) => lastOffset >= committed)),
+    })
     if (ageMs !== null) oldest = Math.max(oldest ?? 0, ageMs)
     for (const record of records) {
       const { offset, lastOffset, timestamp, dueAtMs } = record

@@ -86,3 +86,13 @@ export const WAITING_KEYS_MAX = 2000
 export const RECORD_ERROR_CHARS_MAX = 200
 /** Keeps `totalCrashes` within two bytes. */
 export const TOTAL_CRASHES_MAX = 8000
+
+/** Null if the count of a key is unknown. */
+export function countRecords(keys: Iterable<UnfinishedKey>): number | null {
+  let sum = 0
+  for (const { offset, lastOffset, count = 0 } of keys) {
+    if (count === 0 && lastOffset > offset) return null
+    sum += Math.max(1, count)
+  }
+  return sum
+}

@@ -49,6 +49,10 @@ export interface PartitionProgressSummary {
   readonly oldestUnfinishedAgeMs: number | null
   /** Its owner reads no further, because too many keys are unfinished. */
   readonly isFull: boolean
+  /** No record from this offset on has finished. */
+  readonly position: number
+  /** The number of unfinished records before `position`; null if unknown. */
+  readonly unfinishedBefore: number | null
 }
 
 /** The state of a group that uses `run`, as of its last commits. Any other has empty lists. */

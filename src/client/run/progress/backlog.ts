@@ -51,6 +51,8 @@ export class BacklogKey implements UnfinishedKey {
   /** `unreadFrom` was the offset of one of its records, so a single read should find that. */
   isLocated = true
   lastOffset = -1
+  /** Its unfinished records, including any that compaction has removed unnoticed. NaN if unknown. */
+  unfinished = 0
   /** Of its first record, or of an earlier one while that is unread. */
   timestamp: number
 
@@ -63,6 +65,12 @@ export class BacklogKey implements UnfinishedKey {
   skipTo(offset: number): void {
     this.unreadFrom = offset > this.lastOffset ? Infinity : offset
     this.isLocated = false
+    if (this.unreadFrom === Infinity) this.unfinished = this.records.size
+  }
+
+  get count(): number {
+    const span = this.lastOffset - this.offset + 1
+    return span === 1 ? 1 : Math.max(0, Math.min(span, this.unfinished)) || 0
   }
 
   get wantsRead(): boolean {
@@ -98,6 +106,7 @@ export class Backlog {
   append(key: BacklogKey, record: ConsumerRecord): void {
     assert(record.offset > key.lastOffset, 'the records of a key arrive in order')
     key.lastOffset = record.offset
+    key.unfinished++
     if (key.unreadFrom !== Infinity) return
     if (this.hasRoom(key, key.records.size)) this.keep(key, record)
     else unreadFrom(key, record)
@@ -108,6 +117,7 @@ export class Backlog {
     const record = key.records.shift()
     assert(record !== undefined, 'a record stays in memory while it is queued')
     this.count(key, -bytesOf(record))
+    key.unfinished--
     key.timestamp = key.records.peek()?.timestamp ?? key.timestamp
   }
 

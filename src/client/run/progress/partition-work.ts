@@ -6,6 +6,7 @@ import { watchAbort } from '../../../base/aborts.ts'
 import { assert } from '../../../base/assert.ts'
 import {
   ALL_RECORDS,
+  countRecords,
   type Progress,
   type RecordRequest,
   type UnfinishedKey,
@@ -117,12 +118,13 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     if (this.host.run.eachBatch !== undefined) return
     owned.position = Math.max(owned.committed, progress.position)
     this.finishedEnd = owned.position
-    for (const { id, offset, lastOffset } of progress.keys) {
+    for (const { id, offset, lastOffset, count } of progress.keys) {
       if (lastOffset < owned.committed) continue
       const timestamp = this.tracked.get(offset)?.timestamp ?? progress.oldestTimestamp
       const key = this.backlog.add(id, timestamp)
       key.unreadFrom = Math.max(offset, owned.committed)
       key.lastOffset = lastOffset
+      key.unfinished = offset === lastOffset ? 1 : count || Number.NaN
     }
   }
 
@@ -201,6 +203,13 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
 
   get firstUnfinished(): number {
     return this.oldest()?.offset ?? Infinity
+  }
+
+  unfinishedBefore(end: number): number | null {
+    const { finished, readEnd } = this.owned
+    if (this.host.run.eachBatch !== undefined) return end - finished
+    const waiting = countRecords(this.backlog.keys.values())
+    return waiting === null ? null : waiting + this.queued.size + Math.max(0, end - readEnd)
   }
 
   get waitingRecords(): number {
@@ -331,21 +340,20 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     const { tracked } = this
     const isBatch = this.host.run.eachBatch !== undefined
     const { finished, readEnd } = this.owned
-    const unfinished = isBatch ? [] : this.unfinishedKeys()
+    let position = Math.max(finished, this.finishedEnd)
+    // The backlog has only a count of the records of a key, so the position must not divide them.
+    for (const key of this.backlog.keys.values()) position = Math.max(position, key.lastOffset + 1)
+    const unfinished = isBatch ? [] : this.unfinishedKeys(position)
     // Compaction or retention may have removed a record that an earlier owner tracked.
     const firsts = new Set(unfinished.map(({ offset }) => offset))
     for (const { offset } of tracked.values())
       if (offset < (isBatch ? finished : readEnd) && !firsts.has(offset)) tracked.delete(offset)
     this.snapshotKeys = this.backlog.keys.size
-    const position = Math.max(finished, this.finishedEnd)
     return {
       epoch: this.owned.epoch,
       sequence: ++this.sequence,
       position,
-      keys: unfinished
-        .filter(({ offset }) => offset < position)
-        .map((key) => ({ ...key, lastOffset: Math.min(key.lastOffset, position - 1) }))
-        .sort(byOffset),
+      keys: unfinished.filter(({ offset }) => offset < position).sort(byOffset),
       records: [...tracked.values()]
         .map((record) => ({ ...record, timestamp: storedTimestamp(record.timestamp) }))
         .sort(byOffset),
@@ -404,16 +412,23 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     return oldest
   }
 
-  private unfinishedKeys(): UnfinishedKey[] {
-    const keys = new Map<number, { id: number; offset: number; lastOffset: number }>()
+  /** Of the records from `position` on, it includes only the first of each further key. */
+  private unfinishedKeys(position: number): UnfinishedKey[] {
+    const keys = new Map<
+      number,
+      { id: number; offset: number; lastOffset: number; count: number }
+    >()
     for (const { keyId: id, offset } of this.queued) {
       const key = keys.get(id)
-      if (key === undefined) keys.set(id, { id, offset, lastOffset: offset })
-      else key.lastOffset = offset
+      if (key === undefined) keys.set(id, { id, offset, lastOffset: offset, count: 1 })
+      else if (offset < position) {
+        key.lastOffset = offset
+        key.count++
+      }
     }
-    for (const { id, offset, lastOffset } of this.backlog.keys.values()) {
+    for (const { id, offset, lastOffset, count } of this.backlog.keys.values()) {
       assert(!keys.has(id), 'the records of a key are either queued or in the backlog')
-      keys.set(id, { id, offset, lastOffset })
+      keys.set(id, { id, offset, lastOffset, count })
     }
     return [...keys.values()]
   }
