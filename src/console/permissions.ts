@@ -27,3 +27,7 @@ export async function requireGrant(
   const reason = (await get<ApiPermissions>(pathFor(resource, name))).denied[operation]
   if (reason !== undefined) throw refusal(reason, 'ask an administrator for the grant')
 }
+
+export async function isGranted(operation: AccessOperation, topic: string): Promise<boolean> {
+  return (await get<ApiPermissions>(pathFor('topic', topic))).denied[operation] === undefined
+}

@@ -14,6 +14,8 @@ import { type Denied, requireGrant } from '../permissions.ts'
 import { Action, type Plan } from '../ui/action.tsx'
 import { Badge, Card, Failure, Stats } from '../ui/layout.tsx'
 import { PAGE_ROWS, Pager, Table } from '../ui/table.tsx'
+import { Preview } from './record.tsx'
+import { type RecordKey, useKeys } from './waiting-keys.ts'
 
 interface Props {
   readonly group: string
@@ -83,12 +85,18 @@ function State({ record: { state, crashes, pendingRequest } }: { record: Waiting
   )
 }
 
+function Key({ of }: { of: RecordKey | undefined }): VNode {
+  if (typeof of !== 'object') return <em class="muted">{of ?? '–'}</em>
+  return <Preview of={of.key} decoded={of.decodedKey} view="" length={40} />
+}
+
 function nextTry({ state, nextTryAtMs }: WaitingRecord): string {
   if (state === 'given-up') return '–'
   return nextTryAtMs !== null && nextTryAtMs > Date.now() ? dateTime(nextTryAtMs) : 'due'
 }
 
 function Records({ group, denied, progress }: Props & { progress: ApiGroupProgress }): VNode {
+  const keyOf = useKeys(progress)
   return (
     <Table
       rows={progress.waitingRecords.items}
@@ -117,6 +125,7 @@ function Records({ group, denied, progress }: Props & { progress: ApiGroupProgre
             {lastOffset > offset ? `${offset}–${lastOffset}` : offset}
           </a>
         ),
+        Key: (record) => <Key of={keyOf(record)} />,
         State: (record) => <State record={record} />,
         Attempts: ({ attempts }) => count(attempts),
         'Next try': nextTry,

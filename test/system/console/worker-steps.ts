@@ -36,6 +36,33 @@ export async function workerSteps(t: TestContext, { ui, client }: Scene): Promis
     },
   )
 
+  await t.test(
+    'waiting records show their keys and their number, and are retried together',
+    async () => {
+      await client.admin().createTopic('invoices', { policy: { partitions: 1 } })
+      await client
+        .producer()
+        .sendBatch(
+          numbers(50).map((i) => ({
+            topic: 'invoices',
+            key: i === 0 ? HTML : `merchant-${i}`,
+            value: 'v',
+          })),
+        )
+      const owner = await claimAll(client, 'invoices', 'billing-run')
+      await owner.commit(0, waitingAt([0, 7], { position: 49, claimEpoch: 1 }))
+      await ui.open('groups/billing-run')
+      await ui.stat('Unfinished records3')
+      await ui.see('merchant-7')
+      assert.equal(await ui.page.locator('main img, main b').count(), 0)
+      await ui.screenshot('waiting-keys')
+      await ui.press('Retry all')
+      await ui.confirm('Confirm', 'The request was stored')
+      await ui.see('retry requested')
+      assert.equal((await owner.requests()).length, 1)
+    },
+  )
+
   await t.test('a dead letter is resent to a chosen topic as the original record', async () => {
     const value = Uint8Array.of(0xff, 0)
     const headers = { own: 'h', 'eastguard.dead-letter.topic': 'mail' }
