@@ -1,4 +1,4 @@
-// The progress of `run` during an upgrade from 0.3.0, and beside that release's SDK.
+// The progress of `run` during upgrades from 0.3.0 and 0.4.0, and beside those releases' SDKs.
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { EastGuard, RetryAfter } from '../../src/index.ts'
 import { numbers } from '../support/groups/records.ts'
 import { LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { within } from '../support/time.ts'
-import { buildCommit, load, ROLLING_RELEASES, type Sdk } from './checkout.ts'
+import { buildCommit, load, PREVIOUS_RELEASE, ROLLING_RELEASES, type Sdk } from './checkout.ts'
 
 const PER_STEP = 50
 
@@ -68,4 +68,70 @@ test('a worker runs through an upgrade and then stores its progress, which the r
   assert.deepEqual(await remaining(client, 'current'), [1])
   assert.deepEqual(await remaining(oldClient, 'released'), numbers(sent).slice(1))
   assert.deepEqual(await remaining(client, 'released'), [])
+})
+
+test("the current and the previous SDK continue from each other's progress at each step of an upgrade", async (t) => {
+  const release = buildCommit(PREVIOUS_RELEASE.commit)
+  const old = await load<Sdk>(release, 'build/src/index.js')
+  const program = join(release, 'build/bin/eastguard.js')
+  const cluster = await LocalCluster.form({
+    brokers: 3,
+    flags: [SMALL_WAL, '--metadata-shards=8'],
+    program,
+  })
+  const client = new EastGuard({ seeds: cluster.seeds })
+  const clients = [new old.EastGuard({ seeds: cluster.seeds }), client]
+  t.after(async () => {
+    await Promise.allSettled(clients.map((each) => each.close()))
+    await cluster.close()
+  })
+  await client.admin().createTopic('t', { policy: { partitions: 1 } })
+  const done: number[] = []
+  const attempts: number[] = []
+  let turns = 0
+  const takeTurns = async (): Promise<void> => {
+    for (const sdk of clients) {
+      await client
+        .producer()
+        .sendBatch(['late', 'k'].map((key) => ({ topic: 't', key, value: 'v' })))
+      turns++
+      const consumer = sdk.consumer({ group: 'g', topic: 't', sessionTimeoutMs: 30_000 })
+      const ended = consumer.run({
+        nonBlockingRetries: true,
+        retry: { attempts: Infinity, backoffMs: 3_600_000 },
+        eachRecord: ({ offset }, { attempt }) => {
+          if (offset > 0) return done.push(offset)
+          attempts.push(attempt)
+          throw new Error('down')
+        },
+      })
+      await within(
+        30_000,
+        'both keys are called',
+        () => Math.min(done.length, attempts.length) >= turns,
+      )
+      await Promise.all([consumer.close(), ended])
+      for (const each of clients)
+        assert.equal((await each.admin().describeProgress('g')).waitingRecords[0]?.attempts, turns)
+      if (sdk === client)
+        await client.admin().retryRecord('g', { topic: 't', partition: 0, offset: 0 })
+      else assert.equal(await client.admin().retryAllRecords('g'), 1)
+    }
+  }
+
+  for (const broker of cluster.brokers) {
+    await takeTurns()
+    assert.equal(await broker.end('SIGTERM'), 0)
+    broker.program = undefined
+    await cluster.start(broker)
+    await broker.ready()
+    await cluster.until('the cluster settles', 120_000)
+  }
+  await client.admin().finalizeUpgrade()
+  await takeTurns()
+  await takeTurns()
+  assert.deepEqual(
+    done,
+    numbers(turns).map((turn) => 2 * turn + 1),
+  )
 })

@@ -37,6 +37,12 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     replace: '',
   },
   {
+    name: 'the progress outlasts an owner that did not use it',
+    file: 'src/broker/groups/progress-coordinator.js',
+    find: '(await find()).length === 0',
+    replace: 'true',
+  },
+  {
     name: 'a crash of a record that runs alone is not counted',
     file: 'src/client/run/progress/tracked-records.js',
     find: '? crashes + Number(hasCrashed)',

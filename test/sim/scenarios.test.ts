@@ -241,6 +241,10 @@ const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
       'clean hand-overs',
       'crashing jobs found',
       'jobs compacted',
+      'calls that an outage fails',
+      'calls that an outage crashes',
+      'blocked workers',
+      'jobs read without progress',
     ],
   },
   webhooks: {

@@ -182,12 +182,16 @@ export function WaitingRecords({
         </p>
       )}
       {waitingRecords.total > 0 && (
-        <Card title="Waiting records">
-          <Action
-            title="Retry all"
-            blocked={denied.consume}
-            review={async () => planRetryAll(group, waitingRecords.total)}
-          />
+        <Card
+          title="Waiting records"
+          tools={
+            <Action
+              title="Retry all"
+              blocked={denied.consume}
+              review={async () => planRetryAll(group, waitingRecords.total)}
+            />
+          }
+        >
           <Records group={group} denied={denied} progress={data} />
           <Pager skip={skip} total={waitingRecords.total} onSkip={setSkip} />
         </Card>

@@ -1,5 +1,6 @@
 // Checks `run` against the history of its handlers' calls. A result is durable once the owner has
 // committed it or has handed the partition over cleanly, and no later owner may then go back on it.
+// The exception is an owner without progress, after which all results beyond the offset may repeat.
 
 import type { Context } from '../context.ts'
 
@@ -25,6 +26,13 @@ export class Tenure {
   readonly results: Map<Job, Result> = new Map()
   /** By `order`: the job that was called last. */
   readonly latest: Map<string, Job> = new Map()
+  readonly epoch: number
+  readonly startMs: number
+
+  constructor(epoch: number, startMs: number) {
+    this.epoch = epoch
+    this.startMs = startMs
+  }
 }
 
 export class JobChecker {
@@ -35,6 +43,10 @@ export class JobChecker {
   private readonly durable = new Map<Job, Result>()
   /** By `order`: the highest id that any owner has called. */
   private readonly highest = new Map<string, number>()
+  /** By `order`: the job that a database would hold if it refused the writes of former owners. */
+  private readonly applied = new Map<string, { readonly id: number; readonly epoch: number }>()
+  /** Until then, the group had a member without progress. */
+  private bypassedUntilMs = 0
 
   constructor(context: Context, isCompacted: boolean) {
     this.context = context
@@ -62,7 +74,20 @@ export class JobChecker {
   onFinished(tenure: Tenure, job: Job): void {
     this.context.count('jobs finished')
     this.finished.add(job)
+    this.onApplied(job, tenure.epoch)
     tenure.results.set(job, { ...UNTRIED, isFinished: true })
+  }
+
+  onApplied({ id, order }: Job, epoch: number): void {
+    if (epoch >= (this.applied.get(order)?.epoch ?? 0)) this.applied.set(order, { id, epoch })
+  }
+
+  /** `visit` ends when its member, which has no progress, is gone. */
+  async whileBypassed(visit: () => Promise<void>): Promise<void> {
+    this.durable.clear()
+    this.bypassedUntilMs = Infinity
+    await visit()
+    this.bypassedUntilMs = this.context.nowMs()
   }
 
   onRetry(tenure: Tenure, job: Job, failedAttempts: number, delayMs: number): void {
@@ -71,7 +96,8 @@ export class JobChecker {
     tenure.results.set(job, { isFinished: false, failedAttempts, dueMs })
   }
 
-  onDurable(results: Iterable<readonly [Job, Result]>): void {
+  onDurable(tenure: Tenure, results: Iterable<readonly [Job, Result]>): void {
+    if (tenure.startMs < this.bypassedUntilMs) return
     for (const [job, result] of results) {
       const known = this.durable.get(job) ?? UNTRIED
       if (!known.isFinished && (result.isFinished || result.dueMs >= known.dueMs))
@@ -79,11 +105,16 @@ export class JobChecker {
     }
   }
 
-  /** Describes an acknowledged job that must still finish. */
+  /** Describes an acknowledged job that must still finish, or be the last of its key. */
   unfinished(): string | undefined {
     const open = this.jobs.filter((job) => job.isAcknowledged && !this.finished.has(job))
     const missing = open.find((job) => !this.mayBeCompacted(job))
     if (missing !== undefined) return `job ${missing.id} has not finished`
+    for (const job of this.finished) {
+      const last = this.applied.get(job.order)?.id ?? -1
+      if (last < job.id)
+        return `'${job.order}' ends on job ${last}, although job ${job.id} is newer`
+    }
     this.context.count('jobs compacted', open.length)
     return undefined
   }

@@ -208,3 +208,17 @@ test('a running worker applies requests, and a stopped one when it starts', () =
       ],
     )
   }))
+
+test('retrying all records needs the grants of a member', () =>
+  simulate(secured(1), async (c) => {
+    await createFilled(c, 't', 1, 1)
+    await (await claimAll(c.client)).commit(0, waitingAt([0], { claimEpoch: 1 }))
+    const viewer = await addUser(
+      c,
+      'viewer',
+      groupGrant('describe', 'g'),
+      topicGrant('describe', 't'),
+    )
+    await assert.rejects(viewer.admin().retryAllRecords('g'), /consume/)
+    assert.equal(await c.admin.retryAllRecords('g'), 1)
+  }))

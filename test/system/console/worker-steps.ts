@@ -40,15 +40,13 @@ export async function workerSteps(t: TestContext, { ui, client }: Scene): Promis
     'waiting records show their keys and their number, and are retried together',
     async () => {
       await client.admin().createTopic('invoices', { policy: { partitions: 1 } })
-      await client
-        .producer()
-        .sendBatch(
-          numbers(50).map((i) => ({
-            topic: 'invoices',
-            key: i === 0 ? HTML : `merchant-${i}`,
-            value: 'v',
-          })),
-        )
+      await client.producer().sendBatch(
+        numbers(50).map((i) => ({
+          topic: 'invoices',
+          key: i === 0 ? HTML : `merchant-${i}`,
+          value: 'v',
+        })),
+      )
       const owner = await claimAll(client, 'invoices', 'billing-run')
       await owner.commit(0, waitingAt([0, 7], { position: 49, claimEpoch: 1 }))
       await ui.open('groups/billing-run')

@@ -1,5 +1,5 @@
 // A process that handles jobs with `run`. A job's id decides whether it is slow, fails, asks for a
-// delay or ends the process.
+// delay, blocks the event loop or ends the process. An outage affects all jobs.
 
 import { fromUtf8 } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
@@ -18,6 +18,8 @@ import { connectClient, ignoreTransient } from '../client.ts'
 export const JOBS = 'jobs'
 const ATTEMPTS = 4
 const DELAY_MS = 6000
+/** Longer than a session. */
+const BLOCK_MS = 5000
 /** Most of the slow jobs outlast it. */
 const GRACE_MS = 200
 /** The warnings with which the SDK says that a hand-over may repeat records. */
@@ -29,9 +31,16 @@ export interface JobRules {
   /** Whether the cluster's feature level can store progress. */
   readonly storesProgress: boolean
   readonly crashingId: number | undefined
+  readonly blockingId: number | undefined
+  /** With unlimited attempts, only an invalid job may fail. */
+  readonly isUnlimited: boolean
+  /** What happens to every call at the moment. */
+  readonly outage: 'fails' | 'crashes' | undefined
   /** Called before a new owner's first record. */
   onAssigned(partition: number, owner: JobWorker): void
 }
+
+class InvalidJob extends Error {}
 
 export class JobWorker {
   readonly process: SimProcess
@@ -58,10 +67,10 @@ export class JobWorker {
       topic: JOBS,
       onAssigned: (partitions) => {
         this.wasAssigned = true
-        for (const { partition, offset } of partitions) {
+        for (const { partition, offset, epoch } of partitions) {
           context.trace(`${host} is assigned partition ${partition} at ${offset}`)
           rules.onAssigned(partition, this)
-          this.owned.set(partition, new Tenure())
+          this.owned.set(partition, new Tenure(epoch, context.nowMs()))
         }
       },
       onRevoked: (partitions, reason) => {
@@ -87,14 +96,19 @@ export class JobWorker {
       owner !== this && this.consumer.assignment().some((each) => each.partition === partition)
     if (tenure === undefined || isCommitting || !this.rules.storesProgress) return
     this.context.count('clean hand-overs')
-    this.rules.checker.onDurable(tenure.results)
+    this.rules.checker.onDurable(tenure, tenure.results)
   }
 
   async commit(): Promise<void> {
     if (this.isClosing || !this.rules.storesProgress) return
-    const results = [...this.owned.values()].flatMap((tenure) => [...tenure.results])
+    const all = Array.from(this.owned.values(), (tenure) => ({
+      tenure,
+      results: [...tenure.results],
+    }))
     await this.consumer.commit().then(
-      () => this.rules.checker.onDurable(results),
+      () => {
+        for (const { tenure, results } of all) this.rules.checker.onDurable(tenure, results)
+      },
       (error: unknown) => this.isClosing || ignoreTransient(error),
     )
   }
@@ -105,7 +119,11 @@ export class JobWorker {
         concurrency: 8,
         handlerGraceMs: this.process.ports.random.float() < 0.5 ? 0 : GRACE_MS,
         nonBlockingRetries: this.rules.nonBlockingRetries,
-        retry: { attempts: ATTEMPTS, backoffMs: 300 },
+        retry: {
+          attempts: this.rules.isUnlimited ? Infinity : ATTEMPTS,
+          backoffMs: 300,
+          isRetriable: (error) => !(error instanceof InvalidJob),
+        },
         eachRecord: (record, context) => this.handle(record, context),
         onFailure: (record, error) => this.onFailure(record, error),
       })
@@ -120,24 +138,35 @@ export class JobWorker {
   }
 
   private async handle(record: ConsumerRecord, { attempt, signal }: HandlerContext): Promise<void> {
-    const { checker, crashingId } = this.rules
+    const { checker, crashingId, blockingId, isUnlimited, outage } = this.rules
     const { clock, random } = this.process.ports
     const job = this.jobOf(record)
     const { id } = job
     const tenure = this.owned.get(job.partition) as Tenure
     if (this.process.alive) checker.onCall(tenure, job, attempt)
-    if (id === crashingId) this.process.kill()
+    if (outage !== undefined) this.context.count(`calls that an outage ${outage}`)
+    if (id === crashingId || outage === 'crashes') this.process.kill()
+    if (id === blockingId && this.process.alive) void this.block()
     await sleep(clock, random.float() * (id % 19 === 0 ? 2000 : 40))
     if (id % 5 === 0 && signal.aborted) return
     if (id % 53 === 0 && attempt === 1) {
       checker.onRetry(tenure, job, attempt, DELAY_MS - 1)
       throw new RetryAfter(DELAY_MS, { usesAttempt: true })
     }
-    if (alwaysFails(job) || (id % 11 === 0 && attempt < 3)) {
-      if (!signal.aborted && attempt < ATTEMPTS) checker.onRetry(tenure, job, attempt, 0)
+    if (isUnlimited && alwaysFails(job)) throw new InvalidJob()
+    if (outage === 'fails' || alwaysFails(job) || (id % 11 === 0 && attempt < 3)) {
+      if (!signal.aborted && (isUnlimited || attempt < ATTEMPTS))
+        checker.onRetry(tenure, job, attempt, 0)
       throw new Error('the provider is down')
     }
     checker.onFinished(tenure, job)
+  }
+
+  private async block(): Promise<void> {
+    this.context.count('blocked workers')
+    this.process.pause()
+    await this.context.sleep(BLOCK_MS)
+    if (this.process.alive) this.process.resume()
   }
 
   private onFailure(record: ConsumerRecord, error: unknown): void {

@@ -2,29 +2,37 @@
 
 import { type Prng, prng } from '../../../base/prng.ts'
 import type { Client } from '../../../client/api.ts'
+import { EVENT_LOOP_BLOCK_MS_MAX } from '../../../client/group/timings.ts'
 import { type Job, JobChecker } from '../../checkers/jobs.ts'
 import { ignoreTransient, retry } from '../client.ts'
 import type { CombinedContext, Workload } from '../workload.ts'
 import { JOBS, type JobRules, JobWorker } from './job-worker.ts'
+import { visitGroup } from './plain-member.ts'
 
 const PARTITIONS = 3
 const WORKERS = 2
 const BUSY_KEYS = 12
 const JOBS_PER_ROUND = 5
 const ROUND_MS = 500
+const OUTAGE_MS = { fails: 10_000, crashes: 35_000 }
+/** Half of the busy keys change this often, because a newer job would hide that a key ended on an old one. */
+const JOBS_PER_BUSY_KEYS = 40
 
 export class Jobs implements Workload, JobRules {
   readonly checker: JobChecker
   readonly nonBlockingRetries: boolean
   readonly storesProgress: boolean
   readonly crashingId: number | undefined
+  readonly blockingId: number | undefined
+  readonly isUnlimited: boolean
+  outage: JobRules['outage']
   private readonly context: CombinedContext
   private readonly client: Client
   private readonly rng: Prng
   private readonly isCompacted: boolean
   private readonly workers = new Map<number, JobWorker>()
   private readonly owners = new Map<number, JobWorker>()
-  private writing: Promise<void> | undefined
+  private activities: Promise<unknown> | undefined
   private phase: 'faults' | 'recovery' | 'done' = 'faults'
 
   constructor(context: CombinedContext, client: Client) {
@@ -36,6 +44,8 @@ export class Jobs implements Workload, JobRules {
     this.nonBlockingRetries = rng.below(3) > 0
     this.storesProgress = context.plan.featureLevel === undefined
     this.crashingId = this.storesProgress && rng.below(2) === 0 ? rng.below(250) : undefined
+    this.isUnlimited = this.crashingId === undefined && rng.below(4) > 0
+    this.blockingId = rng.below(3) === 0 ? rng.below(250) : undefined
     this.checker = new JobChecker(context, this.isCompacted)
   }
 
@@ -47,13 +57,16 @@ export class Jobs implements Workload, JobRules {
   }
 
   start(): void {
-    this.writing = this.write()
+    this.activities = Promise.all([this.write(), this.causeOutage(), this.bypassProgress()])
     void this.supervise()
   }
 
   async recover(): Promise<void> {
     this.phase = 'recovery'
-    await this.writing
+    await this.activities
+    // A worker that has been blocked waits this long for its peers before it fails a crashing job.
+    if (this.blockingId !== undefined && this.crashingId !== undefined)
+      await this.context.sleep(EVENT_LOOP_BLOCK_MS_MAX)
   }
 
   async pending(): Promise<string | undefined> {
@@ -82,11 +95,30 @@ export class Jobs implements Workload, JobRules {
     await producer.close()
   }
 
+  private async causeOutage(): Promise<void> {
+    if (!this.isUnlimited) return
+    const { context, rng } = this
+    await context.sleep(rng.below(5000))
+    this.outage = rng.below(2) === 0 ? 'fails' : 'crashes'
+    await context.sleep(OUTAGE_MS[this.outage])
+    this.outage = undefined
+  }
+
+  private async bypassProgress(): Promise<void> {
+    const { context, rng, checker } = this
+    if (rng.below(3) > 0) return
+    while (this.phase === 'faults') {
+      await context.sleep(rng.below(6000))
+      await checker.whileBypassed(() => visitGroup(context, checker))
+    }
+  }
+
   private newJob(): Job {
     const { rng, checker } = this
     const id = checker.jobs.length
     const number = rng.below(3) === 0 ? BUSY_KEYS + id : rng.below(BUSY_KEYS)
-    const key = !this.isCompacted && rng.below(8) === 0 ? null : `key ${number}`
+    const generation = number % 2 === 0 ? 0 : Math.floor(id / JOBS_PER_BUSY_KEYS)
+    const key = !this.isCompacted && rng.below(8) === 0 ? null : `key ${number}.${generation}`
     const partition = number % PARTITIONS
     const order = key ?? (this.nonBlockingRetries ? `job ${id}` : `partition ${partition}`)
     const job = { id, key, partition, order, isAcknowledged: false }

@@ -8,7 +8,7 @@ import { OFFSETS_SECTION, OffsetStore } from '../../../../src/core/offsets/offse
 import { positionOf } from '../../../../src/core/offsets/rules.ts'
 import { BatchBuilder, type BatchFinish } from '../../../../src/model/batch/encode.ts'
 import { TRANSACTIONAL } from '../../../../src/model/batch/header.ts'
-import type { Progress } from '../../../../src/model/group/progress.ts'
+import { ALL_RECORDS, type Progress } from '../../../../src/model/group/progress.ts'
 import { decodeProgress, encodeProgress } from '../../../../src/model/group/progress-codec.ts'
 import { USER_HEADER } from '../../../../src/model/group/shares.ts'
 import { topicId } from '../../../../src/model/ids.ts'
@@ -262,4 +262,16 @@ test('version 3 of the section is written as its recorded bytes, and read from t
   assert.equal(hex, SECTION_VERSION_3, `the section is encoded as ${hex}`)
   const r = new ByteReader(Buffer.from(SECTION_VERSION_3, 'hex'))
   assert.equal(runStepsSync(OffsetStore.decode(r, 3)).digest(), log.store.digest())
+})
+
+test("a worker's claim keeps progress and requests in format 2, which a backup leaves out", () => {
+  const log = withRequest()
+  const backedUp = () => log.store.progress.page()[0]?.partitions[0]?.progress ?? EMPTY
+  assert.equal(log.request(ALL_RECORDS), 'RECORD_NOT_WAITING')
+  log.run({ type: 'claimProgress', group: 'g', partitions: [{ ...AT, epoch: 4 }] })
+  assert.equal(log.request(ALL_RECORDS), 'ok')
+  log.reload()
+  const { epoch, claimEpoch, requests } = log.store.progress.get('g', AT) ?? {}
+  assert.deepEqual([log.store.level, epoch, claimEpoch, requests?.length], [5, 1, 4, 2])
+  assert.deepEqual(decodeProgress(backedUp())?.progress, waitingAt([5]))
 })

@@ -1,0 +1,36 @@
+// A member without progress, which reads a few jobs again and commits nothing.
+
+import { fromUtf8 } from '../../../base/bytes.ts'
+import type { Job, JobChecker } from '../../checkers/jobs.ts'
+import type { Context } from '../../context.ts'
+import { connectClient, ignoreTransient } from '../client.ts'
+import { JOBS } from './job-worker.ts'
+
+const HOST = 'job-reader'
+const RECORDS = 8
+const LIFE_MS = 4000
+
+export async function visitGroup(context: Context, checker: JobChecker): Promise<void> {
+  const process = context.world.process(HOST)
+  const epochs = new Map<number, number>()
+  const consumer = connectClient(context, HOST, process.ports).consumer({
+    group: JOBS,
+    topic: JOBS,
+    autoCommit: false,
+    onAssigned: (partitions) => {
+      for (const { partition, epoch } of partitions) epochs.set(partition, epoch)
+    },
+  })
+  const read = async (): Promise<void> => {
+    let left = RECORDS
+    for await (const { partition, value } of consumer) {
+      const job = checker.jobs[Number(fromUtf8(value as Uint8Array))] as Job
+      context.count('jobs read without progress')
+      checker.onApplied(job, epochs.get(partition) ?? 0)
+      if (--left === 0) break
+    }
+  }
+  void read().catch(ignoreTransient)
+  await context.sleep(LIFE_MS)
+  process.kill()
+}
