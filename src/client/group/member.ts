@@ -72,6 +72,11 @@ export class Member {
     return this.session !== undefined && nowMs < this.session.liveness.leaseEndMs
   }
 
+  /** Whether that many evicted peers may be blocked. A supervisor would have replaced crashed ones. */
+  mayHaveBlockedPeers(count: number): boolean {
+    return this.hasBlocked || (this.session?.missingPeers ?? 0) >= count
+  }
+
   start(): void {
     this.background(this.firstJoin())
   }

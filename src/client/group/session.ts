@@ -44,6 +44,8 @@ export class GroupSession {
   readonly probation: Probation<number> = new Probation()
   /** Whether each peer has sent a heartbeat or been evicted since this member joined. */
   peersConfirmed = false
+  /** The evicted peers that no later join has made up for. */
+  missingPeers = 0
   private readonly ports: ClientPorts
   private readonly settings: GroupSettings
   private readonly channel: GroupChannel
@@ -200,6 +202,8 @@ export class GroupSession {
     const { offset, message } = change
     if (offset <= state.version) return
     const nowMs = this.ports.clock.monotonic()
+    if (message.kind === 'join') this.missingPeers = Math.max(0, this.missingPeers - 1)
+    if (message.kind === 'evict') this.missingPeers += message.targets.length
     // A member that rejoins has not crashed, and backs off by itself.
     if (message.kind === 'join' && !message.rejoin && offset > this.memberId)
       probation.onJoined(offset, nowMs)

@@ -133,7 +133,7 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
       settings,
       run,
       hasLease: this.hasLease,
-      hasJoinedBefore: (epoch) => (member.session?.memberId ?? Infinity) < epoch,
+      mayHaveBlockedPeers: (count) => member.mayHaveBlockedPeers(count),
       groupPartitions: () => member.session?.state.owners.size ?? 0,
       hasNewRecords: () => this.pollable.size > 0,
       isPaused: this.host.isPaused,

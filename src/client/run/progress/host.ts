@@ -10,8 +10,7 @@ export interface WorkHost {
   readonly settings: GroupSettings
   readonly run: RunSettings
   hasLease(): boolean
-  /** Whether this member was already in the group when a partition was acquired with `epoch`. */
-  hasJoinedBefore(epoch: number): boolean
+  mayHaveBlockedPeers(count: number): boolean
   /** The number of partitions that the group's members own. */
   groupPartitions(): number
   /** False once the loop has taken all fetched records, and waits for more. */

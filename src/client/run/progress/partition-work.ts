@@ -21,7 +21,7 @@ import { CrashWatch, type WatchedStarts } from './crash-watch.ts'
 import type { WorkHost } from './host.ts'
 import { type KeyBudget, type ListLengths, shortened } from './key-budget.ts'
 import type { StartLock } from './start-lock.ts'
-import { delayAfterCrash } from './suspect-rules.ts'
+import { delayAfterCrash, RECORD_CRASHES_MAX } from './suspect-rules.ts'
 import { type DeliveryPartition, TrackedDelivery } from './tracked-delivery.ts'
 import { isRunning, type RecordSpan, TrackedRecords } from './tracked-records.ts'
 
@@ -128,11 +128,11 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     }
   }
 
-  private delaySuspects({ records, epoch }: Progress): void {
+  private delaySuspects({ records }: Progress): void {
     const { host, tracked } = this
     const { clock, random } = host.cluster.ports
     const running = new Set(records.filter(isRunning).map(({ offset }) => offset))
-    const mayReturn = host.hasJoinedBefore(epoch)
+    const mayReturn = host.mayHaveBlockedPeers(RECORD_CRASHES_MAX)
     for (const record of tracked.suspects()) {
       const crash = { wasRunning: running.has(record.offset), mayReturn, jitter: random.float() }
       const delayMs = delayAfterCrash(host.run, record, crash)

@@ -38,7 +38,7 @@ export function waitsWithoutSlot(run: RunSettings): boolean {
 
 interface Crash {
   readonly wasRunning: boolean
-  /** The owner was a peer of this member, and so may be blocked rather than restarted. */
+  /** The owners that were lost may be blocked, and would then withdraw their crashes. */
   readonly mayReturn: boolean
   /** From 0 to 1. */
   readonly jitter: number
