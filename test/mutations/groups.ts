@@ -6,9 +6,9 @@ export const GROUP_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
   {
     name: 'read the committed offset before the partition claim commits',
     file: 'src/broker/groups/offset-coordinator.js',
-    find: "await this.append({ ...request, type: 'claim' });",
+    find: 'await this.append({ ...request, type });',
     replace: `const early = await this.read(request.group, (state) => request.partitions.map((each) => positionOf(state, each)));
-      await this.append({ ...request, type: 'claim' });
+      await this.append({ ...request, type });
       return this.read(request.group, (state) => ({ incarnation: state.header.incarnation, offsets: early }));`,
   },
   {

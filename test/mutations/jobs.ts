@@ -8,8 +8,8 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a new owner ignores the stored position',
     file: WORK,
-    find: 'this.host.run.eachBatch !== undefined)',
-    replace: 'true)',
+    find: 'owned.position = Math.max(owned.committed, progress.position);',
+    replace: 'return;',
   },
   {
     name: "a new owner reads only a key's first unfinished record again",

@@ -20,9 +20,9 @@ export const OFFSETS_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'read the committed offset without waiting for the partition claim',
     file: COORDINATOR,
-    find: "await this.append({ ...request, type: 'claim' });",
+    find: 'await this.append({ ...request, type });',
     replace:
-      "const claimed = this.append({ ...request, type: 'claim' }); if (!(await this.load(request.group))) await claimed;",
+      'const claimed = this.append({ ...request, type }); if (!(await this.load(request.group))) await claimed;',
     judge: { file: 'test/integration/broker/offsets.test.js', test: 'still being replicated' },
   },
   {

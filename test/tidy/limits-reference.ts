@@ -164,7 +164,7 @@ const GROUPS: readonly Row[] = [
   [
     'progress of `run` in a group, enough for about 21,000 keys that each have a waiting record',
     bytesOf('model/group/progress-codec', 'GROUP_LISTS_BYTES_MAX'),
-    'only the offset is committed, and the partition waits for its unfinished keys',
+    'partitions wait for their unfinished keys from 90 % on; keys beyond the limit are not stored',
   ],
   [
     'progress of all groups in a partition of `__eastguard_offsets`; each user has a [share](#shares) of this too',

@@ -11,9 +11,9 @@ const RECORDS = 8
 const LIFE_MS = 4000
 
 export async function visitGroup(context: Context, checker: JobChecker): Promise<void> {
-  const process = context.world.process(HOST)
+  const reader = context.world.process(HOST)
   const epochs = new Map<number, number>()
-  const consumer = connectClient(context, HOST, process.ports).consumer({
+  const consumer = connectClient(context, HOST, reader.ports).consumer({
     group: JOBS,
     topic: JOBS,
     autoCommit: false,
@@ -32,5 +32,5 @@ export async function visitGroup(context: Context, checker: JobChecker): Promise
   }
   void read().catch(ignoreTransient)
   await context.sleep(LIFE_MS)
-  process.kill()
+  reader.kill()
 }
