@@ -237,7 +237,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
       moveTo: (owned, offset) => this.seekOwned(owned, offset, false),
       settled: () => this.member.offsets.settled(),
       release: (partitions) => {
-        for (const owned of partitions) owned.fenced = owned.assigned
+        for (const owned of partitions) owned.fence()
         this.member.rebalancer?.reconcile()
       },
     }

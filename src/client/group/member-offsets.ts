@@ -212,8 +212,7 @@ export class MemberOffsets {
         else await this.sendWithProgress(request, batch, deadline)
       } catch (error) {
         // A claim is retried instead: it may include partitions that were released meanwhile.
-        if (oneTopic && isFenced(error))
-          for (const { owned } of batch) owned.fenced = owned.assigned
+        if (oneTopic && isFenced(error)) for (const { owned } of batch) owned.fence()
         throw error
       }
       for (const { owned, offset, rewinds } of batch) owned.onCommitted(offset, rewinds)

@@ -287,6 +287,12 @@ export class OwnedPartition implements PartitionEpoch {
     if (phase === 'ended' || this.fenced) this.interruptCalls()
   }
 
+  /** Also ends the grace time of a revocation, because another member may have the partition. */
+  fence(): void {
+    this.fenced = this.assigned
+    if (this.phase === 'revoking') this.interruptCalls()
+  }
+
   interruptCalls(): void {
     this.callsInterrupted.abort()
   }

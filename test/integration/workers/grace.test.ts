@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import type { Client } from '../../../src/client/api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from '../../../src/client/group/api.ts'
 import type { HandlerContext, RunOptions } from '../../../src/client/run/api.ts'
+import { claimAll } from '../../support/groups/progress.ts'
 import { timed } from '../../support/simulate.ts'
 import { withTopic } from '../groups/support.ts'
 import { Finished, send, startWorker } from './support.ts'
@@ -108,4 +109,24 @@ test('a call that fails in the grace time uses its attempt, and the next owner m
       await consumer.close()
       assert.deepEqual(attempts, expected)
     }
+  }))
+
+test('the grace time ends when a commit shows that the partition is lost', () =>
+  withTopic({ records: 1 }, async (c) => {
+    let running: AbortSignal | undefined
+    const eachRecord = (_: unknown, { signal }: HandlerContext): Promise<void> => {
+      running ??= signal
+      return c.sleep(20_000)
+    }
+    const { consumer } = startWorker(
+      c,
+      { eachRecord, handlerGraceMs: 10_000 },
+      { autoCommit: false },
+    )
+    await c.until(() => running !== undefined, 5000)
+    consumer.close().catch(() => {})
+    await claimAll(c.connect(), 't', 'g', 1_000_000)
+    assert.equal(running?.aborted, false)
+    await assert.rejects(consumer.commit([END]), { code: 'STALE_EPOCH' })
+    assert.equal(running?.aborted, true)
   }))
