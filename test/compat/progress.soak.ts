@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Client } from '../../src/client/api.ts'
 import { EastGuard, RetryAfter } from '../../src/index.ts'
+import { Deployment, SERVICE } from '../support/deployment.ts'
 import { numbers } from '../support/groups/records.ts'
 import { LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { within } from '../support/time.ts'
@@ -17,9 +18,14 @@ test('a worker runs through an upgrade and then stores its progress, which the r
   const old = await load<Sdk>(release, 'build/src/index.js')
   const program = join(release, 'build/bin/eastguard.js')
   const flags = [SMALL_WAL, '--metadata-shards=8']
-  const cluster = await LocalCluster.form({ brokers: 3, flags, program })
-  const client = new EastGuard({ seeds: cluster.seeds })
-  const oldClient = new old.EastGuard({ seeds: cluster.seeds })
+  const deployment = new Deployment({
+    topics: ['t'],
+    managedTopics: ['t'],
+    groups: ['current', 'released'],
+  })
+  const cluster = await LocalCluster.form({ deployment, brokers: 3, flags, program })
+  const client = new EastGuard({ ...SERVICE, seeds: cluster.seeds })
+  const oldClient = new old.EastGuard({ ...SERVICE, seeds: cluster.seeds })
   t.after(async () => {
     await Promise.allSettled([client.close(), oldClient.close()])
     await cluster.close()
@@ -55,7 +61,8 @@ test('a worker runs through an upgrade and then stores its progress, which the r
     await broker.ready()
     await cluster.until('the cluster settles', 120_000)
   }
-  await client.admin().finalizeUpgrade()
+  await using operator = cluster.connect()
+  await operator.admin().finalizeUpgrade()
   await step()
   await Promise.all(workers.flatMap(({ consumer, ended }) => [consumer.close(), ended]))
 
@@ -79,8 +86,8 @@ test("the current and the previous SDK continue from each other's progress at ea
     flags: [SMALL_WAL, '--metadata-shards=8'],
     program,
   })
-  const client = new EastGuard({ seeds: cluster.seeds })
-  const clients = [new old.EastGuard({ seeds: cluster.seeds }), client]
+  const client = new EastGuard({ ...SERVICE, seeds: cluster.seeds })
+  const clients = [new old.EastGuard({ ...SERVICE, seeds: cluster.seeds }), client]
   t.after(async () => {
     await Promise.allSettled(clients.map((each) => each.close()))
     await cluster.close()
