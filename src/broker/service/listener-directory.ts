@@ -102,7 +102,7 @@ export class ListenerDirectory {
     await this.askAnother(live)
   }
 
-  private readonly isUnheard = ({ nodeId, boot = 0 }: PeerInfo): boolean =>
+  private readonly isUnheard = ({ nodeId, boot }: PeerInfo): boolean =>
     (this.entries.get(nodeId)?.boot ?? -1) < boot
 
   private async askAnother(live: readonly PeerInfo[]): Promise<void> {
@@ -115,7 +115,7 @@ export class ListenerDirectory {
     if (peer !== undefined) await this.exchange(peer, wanted)
   }
 
-  private async exchange({ nodeId, boot = 0 }: PeerInfo, wanted: NodeId[]): Promise<void> {
+  private async exchange({ nodeId, boot }: PeerInfo, wanted: NodeId[]): Promise<void> {
     try {
       const request = { own: this.own, wanted }
       const entries = await this.deps.calls.call(nodeId, EXCHANGE, request, CALL_MS)
