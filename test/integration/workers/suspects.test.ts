@@ -48,6 +48,8 @@ for (const [attempts, concurrency, members, level] of [
         let crashes = 0
         const run: Run = (own) => ({
           concurrency,
+          // Otherwise a single slot keeps each partition's order, and has only one suspect.
+          nonBlockingRetries: concurrency === 1,
           retry: { attempts },
           onFailure: (_, error) => failed.push(String(error)),
           eachRecord: async ({ partition, offset }) => {
@@ -205,3 +207,36 @@ for (const life of ['a clean stop', 'a little work', 'an idle time'])
         [],
       )
     }))
+
+test('with a single slot, no other key passes a suspect', () =>
+  withPartitions(1, async (c) => {
+    await send(c, 3, String)
+    await killAfter(c, (own) => ({ eachRecord: () => own.sleep(HOUR_MS) }), 500, 500)
+    const offsets: number[] = []
+    const run: RunOptions = { onFailure() {}, eachRecord: ({ offset }) => offsets.push(offset) }
+    await startWorker(c, run, { stopAtEnd: true }).ended
+    assert.deepEqual(offsets, [0, 1, 2])
+  }))
+
+for (const level of [4, 5])
+  test(`a record that takes 20 s to end the process fails on a busy partition, at level ${level} [long]`, () =>
+    withPartitions(
+      1,
+      async (c) => {
+        await send(c, 30_000, String)
+        let crashes = 0
+        const failed: number[] = []
+        const run: Run = (own) => ({
+          concurrency: 200,
+          onFailure: ({ offset }) => failed.push(offset),
+          eachRecord: async ({ offset }) => {
+            await own.sleep(offset === 0 ? 20_000 : 100)
+            if (offset === 0 && ++crashes) await own.crash()
+          },
+          rateLimit: { calls: 150, intervalMs: 4000 },
+        })
+        await supervise(c, run, () => failed.length > 0 || crashes > 15)
+        assert.deepEqual(failed, [0])
+      },
+      level,
+    ))

@@ -312,10 +312,23 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   }
 
   tick(nowMs: number): void {
-    if (this.watch.crashes > 0 && this.watch.clearIfPassed(nowMs, this.isIdle)) this.sequence++
+    if (
+      this.watch.crashes > 0 &&
+      !this.needsCrashCount &&
+      this.watch.clearIfPassed(nowMs, this.isIdle)
+    )
+      this.sequence++
     if (this.host.hasLease()) this.survived.length = 0
     this.checkLimit()
     if (this.isFull && !this.hasWarned) this.warnOfStop()
+  }
+
+  /** Without a total for each record, only the partition's count lengthens a suspect's time alone. */
+  private get needsCrashCount(): boolean {
+    return (
+      !this.storesDetails &&
+      [...this.tracked.values()].some((record) => record.state === 'suspect' || isRunning(record))
+    )
   }
 
   private get isIdle(): boolean {

@@ -30,9 +30,10 @@ export function hasFailed(run: RunSettings, { crashes }: TrackedRecord): boolean
 
 /**
  * Before crashes make the group pass a record, the records after it must show that there is no
- * outage. Otherwise a suspect waits like any retry, which keeps the order of a single slot.
+ * outage. But no record passes another in a single slot, on which programs rely for a partition's order.
  */
 export function waitsWithoutSlot(run: RunSettings): boolean {
+  if (run.concurrency === 1 && run.eachBatch === undefined) return false
   return !isUnlimited(run) && (run.deadLetterTopic !== undefined || run.onFailure !== 'error')
 }
 
