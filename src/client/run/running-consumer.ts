@@ -87,7 +87,20 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
       return super.onUnreadable(error)
     if (!work.onRemoved(record))
       return super.onUnreadable(withGiveUpHint(removal, this.settings.group))
-    work.owned.moveTo(record.offset + 1)
+    // Another listed record needs a decision of its own.
+    const listed = [...work.tracked.values()]
+      .map(({ offset }) => offset)
+      .filter((offset) => offset > record.offset)
+    const next = Math.min(removal.earliest, ...listed)
+    if (next > record.offset + 1)
+      this.cluster.ports.log.warn('skipped the removed records behind one that was given up', {
+        group: this.settings.group,
+        topic,
+        partition,
+        from: record.offset + 1,
+        to: next - 1,
+      })
+    work.owned.moveTo(next)
     this.readers.get(work.owned.topicId)?.reset()
   }
 
