@@ -48,9 +48,9 @@ export class ProgressCoordinator {
     return clusterLevel(this.metadata) >= FEATURE_LEVEL_5
   }
 
-  /** The claim of a member that may or may not use progress. */
+  /** The claim of a member that may or may not use progress. Below level 5, every worker claims so. */
   async claim(request: ByUser<ClaimRequest>): Promise<ClaimResult> {
-    await this.discardBypassed(request)
+    if (this.storesDetails) await this.discardBypassed(request)
     return this.offsets.claim(request)
   }
 

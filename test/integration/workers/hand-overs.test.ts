@@ -28,48 +28,48 @@ async function runBriefly(c: Cluster, run: RunOptions): Promise<void> {
   await consumer.close()
 }
 
+test('each key ends on its newest record after a member without progress has replayed a part', () =>
+  withPartitions(1, async (c) => {
+    await send(c, 201, (n) => (n === 0 ? 'late' : `k${n % 50}`))
+    await runBriefly(c, delaying(new Finished(), 3000))
+    const last = new Map<string, number>()
+    for await (const { key, offset } of c.client.consumer({
+      group: 'g',
+      topic: 't',
+      autoCommit: false,
+    })) {
+      last.set(String(key), offset)
+      if (offset === 100) break
+    }
+    const run: RunOptions = { eachRecord: ({ key, offset }) => last.set(String(key), offset) }
+    await startWorker(c, run, { stopAtEnd: true }).ended
+    assert.deepEqual(
+      [...last.values()].filter((offset) => offset <= 150),
+      [0],
+    )
+  }))
+
 for (const level of [4, 5])
-  test(`each key ends on its newest record after a member without progress has replayed a part, at level ${level}`, () =>
+  test(`workers that are killed at any moment of their claim leave the progress to the next, at level ${level}`, () =>
     withPartitions(
       1,
       async (c) => {
-        await send(c, 201, (n) => (n === 0 ? 'late' : `k${n % 50}`))
-        await runBriefly(c, delaying(new Finished(), 3000))
-        const last = new Map<string, number>()
-        for await (const { key, offset } of c.client.consumer({
-          group: 'g',
-          topic: 't',
-          autoCommit: false,
-        })) {
-          last.set(String(key), offset)
-          if (offset === 100) break
+        await send(c, 10, (n) => (n === 0 ? 'late' : 'k'))
+        const done = new Finished()
+        const run = delaying(done, HOUR_MS)
+        await runBriefly(c, run)
+        for (let ms = 1, isAssigned = false; !isAssigned; ms++) {
+          const { process, consumer } = startWorker(c, run, { sessionTimeoutMs: 300 })
+          await c.sleep(ms)
+          isAssigned = consumer.assignment().length > 0
+          process.kill()
+          await c.sleep(1000)
+          await runBriefly(c, run)
         }
-        const run: RunOptions = { eachRecord: ({ key, offset }) => last.set(String(key), offset) }
-        await startWorker(c, run, { stopAtEnd: true }).ended
-        assert.deepEqual(
-          [...last.values()].filter((offset) => offset <= 150),
-          [0],
-        )
+        assert.deepEqual([done.count, done.wrong], [9, []])
       },
       level,
     ))
-
-test('workers that are killed at any moment of their claim leave the progress to the next', () =>
-  withPartitions(1, async (c) => {
-    await send(c, 10, (n) => (n === 0 ? 'late' : 'k'))
-    const done = new Finished()
-    const run = delaying(done, HOUR_MS)
-    await runBriefly(c, run)
-    for (let ms = 1, isAssigned = false; !isAssigned; ms++) {
-      const { process, consumer } = startWorker(c, run, { sessionTimeoutMs: 300 })
-      await c.sleep(ms)
-      isAssigned = consumer.assignment().length > 0
-      process.kill()
-      await c.sleep(1000)
-      await runBriefly(c, run)
-    }
-    assert.deepEqual([done.count, done.wrong], [9, []])
-  }))
 
 for (const [members, level] of [
   [1, 5],
@@ -127,3 +127,19 @@ for (const [where, keys, nonBlockingRetries] of [
       assert.equal(await finish(), undefined)
       assert.deepEqual([done.count, done.wrong, await uncommittedOf(c)], [keys.length, [], []])
     }))
+
+test('giving up a deleted record also skips the deleted ones that waited for its slot', () =>
+  withPartitions(1, async (c) => {
+    await send(c, 10, (n) => (n === 1 ? 'late' : `k${n}`))
+    await runBriefly(c, {
+      ...delaying(new Finished(), HOUR_MS),
+      concurrency: 1,
+      nonBlockingRetries: false,
+    })
+    await c.admin.deleteRecords('t', 8)
+    await c.admin.giveUpRecord('g', { topic: 't', partition: 0, offset: 1 })
+    const offsets: number[] = []
+    const run: RunOptions = { eachRecord: ({ offset }) => offsets.push(offset) }
+    assert.equal(await startWorker(c, run, { stopAtEnd: true }).ended, undefined)
+    assert.deepEqual([offsets, await uncommittedOf(c)], [[8, 9], []])
+  }))
