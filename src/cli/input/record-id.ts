@@ -8,7 +8,7 @@ import type { InputOptions } from './types.ts'
  * neither a point nor a sign, as in 1e234567, it is more likely hexadecimal.
  */
 const ROUNDED = /^-?(\d[.,]\d+e[+-]?\d+|\de\+\d+|\d{16,}[.,]0+)$/i
-/** What databases and programming languages export for a missing value. */
+/** The texts that databases and programming languages export for a missing value. */
 const MISSING = /^(\\N|-+|[(<[]?(null|nil|none|undefined|nan|n\/?a)[)>\]]?)$/i
 /** Such as #N/A, #REF! and their translations, or the #### of a narrow column. */
 const SPREADSHEET_ERROR = /^#(NV|\p{L}\/\p{L}|[¡¿]?[\p{L}/]+0?[!?]|#+)$/iu

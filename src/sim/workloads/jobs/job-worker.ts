@@ -34,7 +34,7 @@ export interface JobRules {
   readonly blockingId: number | undefined
   /** With unlimited attempts, only an invalid job may fail. */
   readonly isUnlimited: boolean
-  /** What happens to every call at the moment. */
+  /** The current fault of every call. */
   readonly outage: 'fails' | 'crashes' | undefined
   /** Called before a new owner's first record. */
   onAssigned(partition: number, owner: JobWorker): void
