@@ -82,6 +82,7 @@ test("the current and the previous SDK continue from each other's progress at ea
   const old = await load<Sdk>(release, 'build/src/index.js')
   const program = join(release, 'build/bin/eastguard.js')
   const cluster = await LocalCluster.form({
+    deployment: new Deployment({ topics: ['t'], managedTopics: ['t'], groups: ['g'] }),
     brokers: 3,
     flags: [SMALL_WAL, '--metadata-shards=8'],
     program,
@@ -134,7 +135,8 @@ test("the current and the previous SDK continue from each other's progress at ea
     await broker.ready()
     await cluster.until('the cluster settles', 120_000)
   }
-  await client.admin().finalizeUpgrade()
+  await using operator = cluster.connect()
+  await operator.admin().finalizeUpgrade()
   await takeTurns()
   await takeTurns()
   assert.deepEqual(
