@@ -16,7 +16,7 @@ const LIMITS = [
 ] as const
 
 /** HOW: ready; slow: says something new each half second, for 5 s; stuck: says the same for ever. */
-const SERVER = `
+const SERVER = `':' //; exec node "$0" "$@"
 const { argv, env } = process
 const began = Date.now()
 require('node:http').createServer((_, answer) => {
