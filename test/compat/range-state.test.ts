@@ -8,6 +8,12 @@ import { hashId } from '../../src/broker/range/deduplication.ts'
 import { RangeState } from '../../src/core/producers/range-state.ts'
 import { setWindow, withId } from '../../src/model/batch/deduplication.ts'
 import { BatchBuilder } from '../../src/model/batch/encode.ts'
+import {
+  ENVELOPE_BYTES,
+  getEntry,
+  putEnvelope,
+  withStrictIds,
+} from '../../src/model/segment/entry.ts'
 
 const VERSION_3 =
   '00030000000700000002ffffffffffffffff000000000000001800000000000000060000000000000001000000000000000000000002001a00000001ba7816bf8f01cfea414140de00000007000000000000000500000000000004000ffb000000010bafe22156d2698c143b860400000008000000000000000000000000a0e68dc8'
@@ -55,11 +61,20 @@ test('a strict id has its recorded mark, state and digest, and that state knows 
     return builder.finish({ producerId: -1, producerEpoch: -1, baseSequence: -1, flags: 0x200 })
   }
   const batch = strictBatch('v')
-  setWindow(batch, 1000, true)
-  assert.equal(toHex(batch.subarray(21, 23)), '0140')
+  setWindow(batch, 1000)
+  assert.equal(toHex(batch.subarray(21, 23)), '0100')
   const state = new RangeState(7, [5], Infinity, [], hashId)
   const envelope = { recordCount: 1, highWatermark: 0, leastKeyHash: 0, greatestKeyHash: 0 }
-  state.fold({ entryNumber: 0, logTimeMs: 24, batch, partition: 7, baseOffset: 5, ...envelope })
+  const entry = { entryNumber: 0, logTimeMs: 24, batch, partition: 7, baseOffset: 5, ...envelope }
+  const stored = new Uint8Array(ENVELOPE_BYTES)
+  putEnvelope(
+    stored,
+    0,
+    { topicIdBytes: new Uint8Array(16), range: 0, segment: 0 },
+    withStrictIds(entry),
+  )
+  assert.equal(toHex(stored.subarray(84)), '00000001')
+  state.fold(getEntry(stored, 0, batch))
   assert.deepEqual([toHex(state.encode()), state.digest()], [VERSION_4, '154a315b'])
 
   const read = runStepsSync(RangeState.decoding(fromHex(VERSION_4), Infinity, [], hashId))

@@ -19,7 +19,7 @@ import {
   recordCount,
 } from '../../model/batch/header.ts'
 import { isPipelineBatch } from '../../model/group/source-span.ts'
-import type { Entry } from '../../model/segment/entry.ts'
+import { type Entry, withStrictIds } from '../../model/segment/entry.ts'
 import { RANGES_MAX, scalingPolicy, type TopicPolicy } from '../../model/topic/policy.ts'
 import { encodeMarker } from '../../model/transaction/marker.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -75,10 +75,11 @@ export function checkIds(
 
 /** Call it only at the append, because it replaces the sender's attribute, which each check reads. */
 export function markIds(
-  batch: Uint8Array,
+  entry: Entry,
   { deduplicationWindowMs = 0, deduplicationMode }: TopicPolicy,
-): void {
-  setWindow(batch, deduplicationWindowMs, deduplicationMode === 'strict')
+): Entry {
+  setWindow(entry.batch, deduplicationWindowMs)
+  return deduplicationMode === 'strict' ? withStrictIds(entry) : entry
 }
 
 export function hasIdsToRelease({ idTable }: RangeState, logTimeMs: number): boolean {

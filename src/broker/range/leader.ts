@@ -237,7 +237,6 @@ export class RangeLeader implements RangeRole {
     const log = replica.openLog()
     const now = context.clock.monotonic()
     const baseOffset = state.nextOffset(partition)
-    if (isDeduplicated(batch)) markIds(batch, replica.topic.policy)
     placeBatch(batch, baseOffset, log.key.segment)
     const entry: Entry = {
       entryNumber: log.end,
@@ -250,7 +249,8 @@ export class RangeLeader implements RangeRole {
       greatestKeyHash: request.greatestKeyHash,
       batch,
     }
-    replica.append(entry, sink, slot, acks)
+    const marked = isDeduplicated(batch) ? markIds(entry, replica.topic.policy) : entry
+    replica.append(marked, sink, slot, acks)
     if (markerSerial !== undefined) this.transactions.onMarkerAppended(request, markerSerial)
     segment.onAppended(now)
     // Start the ticker before the local sync ends, so that it sees a stall of this broker.

@@ -6,7 +6,6 @@ import { getOrAdd } from '../../base/collections/maps.ts'
 import {
   CONFLICT,
   type DuplicateRecord,
-  isStrictBatch,
   NEW_BATCH,
   RANGE_IDS_MAX,
   understandsConflicts,
@@ -93,8 +92,8 @@ export class Deduplicator {
     return 'accept'
   }
 
-  onAppended({ partition, batch, baseOffset, entryNumber }: Entry): void {
-    const hashed = this.hashed(partition, batch, isStrictBatch(batch))
+  onAppended({ partition, batch, baseOffset, entryNumber, hasStrictIds }: Entry): void {
+    const hashed = this.hashed(partition, batch, hasStrictIds === true)
     this.accepted = undefined
     const ids = hashed.keys.reduce((sum, key) => sum + Number(key !== undefined), 0)
     const entry = { entryNumber, partition, baseOffset, windowCode: windowCode(batch), hashed, ids }

@@ -2,8 +2,8 @@
 // uncompressed, and a record's id is its last header, if that has the key ID_HEADER and a value.
 //
 // The sender sets that byte to 1, or to 2 if it understands CONFLICT. The leader replaces it with the
-// code of the topic's window, and sets STRICT for the topic's mode, so that every replica treats the
-// ids alike, whenever it learns of a change of the policy.
+// code of the topic's window, and puts the topic's mode into the entry's envelope, so that every
+// replica treats the ids alike, whenever it learns of a change of the policy.
 
 import { equalBytes, putU16, utf8 } from '../../base/bytes.ts'
 import { EastGuardError, ERRORS } from '../../base/errors.ts'
@@ -19,11 +19,6 @@ const SCOPE_HEADER = 'eastguard.deduplication-scope'
 export const ID_BYTES_MAX = 512
 /** The attribute that a sender sets. */
 export const DEDUPLICATED = 0x200
-/**
- * Kafka's delete horizon attribute, which its consumers ignore and no producer may set. Bit 7 is
- * unused, but some clients take it for a batch without timestamps.
- */
-const STRICT = 0x40
 /** In place of a duplicate's offset: the first record has another value. */
 export const CONFLICT = -0x8000
 /**
@@ -57,10 +52,6 @@ export function isDeduplicated(batch: Uint8Array): boolean {
   return windowCode(batch) !== 0
 }
 
-export function isStrictBatch(batch: Uint8Array): boolean {
-  return (attributes(batch) & STRICT) !== 0
-}
-
 /** For a batch that the leader has not marked yet. The SDK of release 0.4.0 does not. */
 export function understandsConflicts(batch: Uint8Array): boolean {
   return (attributes(batch) & 0xff00) === DEDUPLICATED
@@ -79,10 +70,10 @@ export function windowMsOf(code: number): number {
   return WINDOWS_MS[code] as number
 }
 
-/** Stores the shortest window that is at least `windowMs`, and the mode. Only the header changes. */
-export function setWindow(batch: Uint8Array, windowMs: number, isStrict: boolean = false): void {
+/** Stores the shortest window that is at least `windowMs`. Only the header changes. */
+export function setWindow(batch: Uint8Array, windowMs: number): void {
   const code = WINDOWS_MS.findIndex((ms) => ms >= windowMs)
-  putU16(batch, 21, (code << 8) | (isStrict ? STRICT : 0) | (attributes(batch) & 0xff))
+  putU16(batch, 21, (code << 8) | (attributes(batch) & 0xff))
   setBatchCrc(batch)
 }
 

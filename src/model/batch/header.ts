@@ -7,7 +7,7 @@
 //  16 i8  magic = 2
 //  17 u32 CRC32C               over byte 21 to the end
 //  21 i16 attributes           0-2 codec, 3 timestamp type, 4 transactional, 5 control, 6 delete horizon,
-//                              8-15 unused by Kafka; deduplication.ts uses these and 6
+//                              8-15 unused by Kafka; deduplication.ts uses these
 //  23 i32 last offset delta
 //  27 i64 base timestamp
 //  35 i64 max timestamp

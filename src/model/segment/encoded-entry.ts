@@ -17,6 +17,7 @@ export class EncodedEntry implements Entry {
   readonly highWatermark: number
   readonly leastKeyHash: number
   readonly greatestKeyHash: number
+  declare readonly hasStrictIds?: true
   readonly batch: Uint8Array
   /** A private field, so that a modified copy (`{ ...entry, batch }`) does not inherit it. */
   readonly #bytes: Uint8Array
@@ -32,6 +33,7 @@ export class EncodedEntry implements Entry {
     this.greatestKeyHash = entry.greatestKeyHash
     this.batch = entry.batch
     this.#bytes = bytes
+    if (entry.hasStrictIds) this.hasStrictIds = true
   }
 
   get bytes(): Uint8Array {

@@ -15,7 +15,7 @@
 //  72  u32  least key hash        (xxh32; 0 and 0xffffffff when unknown: full span)
 //  76  u32  greatest key hash
 //  80  u32  batch length
-//  84  u32  reserved, 0
+//  84  u32  flags                 (1: strict deduplication ids, from feature level 5)
 //  88
 
 import { equalBytes, getI64, getU32, putI64, putU32 } from '../../base/bytes.ts'
@@ -24,6 +24,7 @@ import { crc32cOf } from '../../base/checksum.ts'
 export const ENVELOPE_BYTES = 88
 /** The part of a batch that its own CRC leaves out. */
 export const BATCH_UNCOVERED_BYTES = 21
+const STRICT_IDS = 1
 
 /** A numbered entry. `batch` is a whole v2 batch with its base offset and epoch set. */
 export interface Entry {
@@ -36,6 +37,11 @@ export interface Entry {
   readonly highWatermark: number
   readonly leastKeyHash: number
   readonly greatestKeyHash: number
+  /**
+   * The batch's attributes have no room for this: bit 6 is Kafka's delete horizon, and some clients
+   * take bit 7 for a batch without timestamps.
+   */
+  readonly hasStrictIds?: true
   readonly batch: Uint8Array
 }
 
@@ -68,7 +74,7 @@ export function putEnvelope(into: Uint8Array, at: number, ref: SegmentRef, entry
   putU32(into, at + 72, entry.leastKeyHash)
   putU32(into, at + 76, entry.greatestKeyHash)
   putU32(into, at + 80, entry.batch.length)
-  putU32(into, at + 84, 0)
+  putU32(into, at + 84, entry.hasStrictIds ? STRICT_IDS : 0)
   const crc = crc32cOf(into, at + 4, at + ENVELOPE_BYTES)
   putU32(into, at, crc32cOf(entry.batch, 0, BATCH_UNCOVERED_BYTES, crc))
 }
@@ -100,7 +106,7 @@ export function getCheckedEntry(bytes: Uint8Array, at: number): Entry | undefine
 
 /** Reads an envelope that is known to be intact. */
 export function getEntry(bytes: Uint8Array, at: number, batch: Uint8Array): Entry {
-  return {
+  const entry: Entry = {
     entryNumber: getI64(bytes, at + 32),
     partition: getU32(bytes, at + 40),
     baseOffset: getI64(bytes, at + 44),
@@ -111,6 +117,11 @@ export function getEntry(bytes: Uint8Array, at: number, batch: Uint8Array): Entr
     greatestKeyHash: getU32(bytes, at + 76),
     batch,
   }
+  return (getU32(bytes, at + 84) & STRICT_IDS) === 0 ? entry : withStrictIds(entry)
+}
+
+export function withStrictIds(entry: Entry): Entry {
+  return { hasStrictIds: true, ...entry }
 }
 
 export function getSegmentRef(bytes: Uint8Array, at: number): SegmentRef {

@@ -15,15 +15,16 @@ import { simulate } from '../../support/simulate.ts'
 const DAY_MS = 86_400_000
 
 for (const policy of [{}, { deduplicationWindowMs: DAY_MS }, { cleanupPolicy: 'compact' }] as const)
-  test(`a Kafka producer cannot set the high byte of the attributes, with ${JSON.stringify(policy)}`, () =>
+  test(`a Kafka producer cannot set the attributes of deduplication or the delete horizon, with ${JSON.stringify(policy)}`, () =>
     simulate(KAFKA_CLUSTER, async (cluster) => {
       const { leader } = await withTopic(cluster, policy)
-      for (const [byte, acks] of [
-        [1, -1],
-        [0x80, 1],
+      for (const [at, byte, acks] of [
+        [21, 1, -1],
+        [21, 0x80, 1],
+        [22, 0x40, -1],
       ] as const) {
         for (const batch of [batchAt([1]), gzipBatch()]) {
-          batch[21] = byte
+          batch[at] = (batch[at] as number) | byte
           assert.equal((await send(leader, batch, acks)).errorCode, KAFKA_ERROR.CORRUPT_MESSAGE)
           setBatchCrc(batch)
           const { errorCode, errorMessage, recordErrors } = await send(leader, batch, acks)
