@@ -34,6 +34,7 @@ const GROUPED_BYTES_MAX = MIB
 /** The refusals of a batch for its ids, which use up no sequence. Release 0.3.0 gives the last. */
 const ID_REFUSALS: ReadonlySet<ErrorCode> = new Set([
   'DUPLICATE_IDS',
+  'DEDUPLICATION_CONFLICT',
   'DEDUPLICATION_DISABLED',
   'DEDUPLICATION_FULL',
   'UNSUPPORTED_BATCH',

@@ -6,13 +6,14 @@ import { getOrAdd } from '../../base/collections/maps.ts'
 import {
   CONFLICT,
   type DuplicateRecord,
+  isUnscoped,
   NEW_BATCH,
   RANGE_IDS_MAX,
   understandsConflicts,
   windowCode,
 } from '../../model/batch/deduplication.ts'
 import type { Entry } from '../../model/segment/entry.ts'
-import { type HashedBatch, hashBatch, type IdHash, type Keys, unscopedKeys } from './id-keys.ts'
+import { type HashedBatch, hashBatch, type IdHash, type Keys } from './id-keys.ts'
 import type { FirstRecord } from './id-queue.ts'
 import { IdTable } from './id-table.ts'
 import type { Verdict } from './types.ts'
@@ -55,6 +56,8 @@ export class Deduplicator {
 
   /** `isStrict` is the topic's mode, with which an accepted batch must be marked. */
   check(partition: number, batch: Uint8Array, timeMs: number, isStrict: boolean = false): Verdict {
+    if (isUnscoped(batch) && (isStrict || this.strictIds > 0))
+      return { baseOffset: -1, pendingEntry: undefined, isConflict: true }
     const hashed = this.hashed(partition, batch, isStrict)
     const lookups = this.lookups(partition, batch, hashed)
     this.indexUncommitted(partition)
@@ -121,6 +124,10 @@ export class Deduplicator {
     }
   }
 
+  private get strictIds(): number {
+    return this.table.strictSize + this.uncommittedStrictCount
+  }
+
   private get hash(): IdHash {
     assert(this.idHash !== undefined, 'a range state that takes entries can hash their ids')
     return this.idHash
@@ -136,10 +143,8 @@ export class Deduplicator {
   private lookups(partition: number, batch: Uint8Array, own: HashedBatch): Keys[] {
     const keysIn = (isStrict: boolean): Keys =>
       (isStrict === own.isStrict ? own : this.hashed(partition, batch, isStrict)).keys
-    const strictIds = this.table.strictSize + this.uncommittedStrictCount
+    const { strictIds } = this
     const lookups = strictIds > 0 ? [keysIn(true)] : []
-    // A request that began before its topic became strict is stored without a scope.
-    if (strictIds > 0 && own.hasScopes) lookups.push(unscopedKeys(this.hash, partition, batch))
     if (this.table.size + this.uncommittedCount > strictIds) lookups.push(keysIn(false))
     return lookups
   }

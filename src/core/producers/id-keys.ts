@@ -19,7 +19,6 @@ export interface HashedBatch {
   readonly keys: Keys
   /** Empty unless the batch is strict. */
   readonly valueHashes: readonly number[]
-  readonly hasScopes: boolean
 }
 
 const VALUE_HASH_BYTES = 6
@@ -42,15 +41,8 @@ export function hashBatch(
   return {
     isStrict,
     keys: keysOf(hash, partition, records, isStrict),
-    valueHashes: isStrict ? records.map((record) => valueHash(hash, record?.value ?? null)) : [],
-    hasScopes: records.some((record) => record !== undefined && record.scope !== null),
+    valueHashes: isStrict ? records.map((record) => valueHash(hash, record)) : [],
   }
-}
-
-/** The strict keys that the records would have without their scopes. */
-export function unscopedKeys(hash: IdHash, partition: number, batch: Uint8Array): Keys {
-  const records = idsIn(batch, true).map((record) => record && { ...record, scope: null })
-  return keysOf(hash, partition, records, true)
 }
 
 function keysOf(
@@ -86,7 +78,13 @@ function putField(into: Uint8Array, at: number, field: Uint8Array | null): numbe
   return at + 4 + (field?.length ?? 0)
 }
 
-function valueHash(hash: IdHash, value: Uint8Array | null): number {
+function valueHash(hash: IdHash, record: IdentifiedRecord | undefined): number {
+  if (record === undefined) return NULL_VALUE_HASH
+  const { value, request } = record
+  return shortHash(hash, value) + (request === null ? 0 : shortHash(hash, request))
+}
+
+function shortHash(hash: IdHash, value: Uint8Array | null): number {
   if (value === null) return NULL_VALUE_HASH
   const digest = hash(value)
   let number = 0

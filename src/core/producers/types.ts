@@ -13,7 +13,7 @@ export interface Duplicate {
   readonly pendingEntry: number | undefined
   /** If set, only these records are in the log, by their ids, and the batch is refused. */
   readonly duplicates?: readonly DuplicateRecord[]
-  /** A record conflicts, and the sender cannot be told which. The batch is refused. */
+  /** The batch is refused: it lacks scopes, or its sender cannot be told which record conflicts. */
   readonly isConflict?: true
 }
 

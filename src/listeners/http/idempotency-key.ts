@@ -1,18 +1,20 @@
 // The Idempotency-Key header, which gives each record of a request a deduplication id.
 
 import { Buffer } from 'node:buffer'
-import { hash } from 'node:crypto'
+import { createHash, hash } from 'node:crypto'
 import type { EastGuardError } from '../../base/errors.ts'
 import type { HttpRequest } from '../../ports/http.ts'
+import { fromJsonBytes } from './json-bytes.ts'
+import type { NewRecord } from './record-body.ts'
 import { invalid } from './responses.ts'
 
 /** With the prefix and a record's index, it fits into an id. */
 const KEY_BYTES_MAX = 490
-const SCOPE_CHARACTERS = 16
+const HASH_CHARACTERS = 16
 /** A string of RFC 8941, the form that the header's specification uses. Most clients omit the quotes. */
 const QUOTED = /^"((?:[^"\\]|\\["\\])*)"$/
 
-export const IDEMPOTENCY_KEY_HELP: string = `On a topic with a deduplication window, a repeated request with this key stores nothing twice. It has 1 to ${KEY_BYTES_MAX} bytes. Other topics ignore it. A strict topic keeps the keys of each user apart, and refuses another value with status 422.`
+export const IDEMPOTENCY_KEY_HELP: string = `On a topic with a deduplication window, a repeated request with this key stores nothing twice. It has 1 to ${KEY_BYTES_MAX} bytes. Other topics ignore it. A strict topic keeps the keys of each user apart, and refuses a changed request with status 422.`
 
 /** Returns the error for an invalid key, because only a topic with a window refuses it. */
 export function idempotencyKey({ headers }: HttpRequest): string | EastGuardError | undefined {
@@ -31,7 +33,39 @@ export function idOfRecord(key: string, index: number): Uint8Array {
   return Buffer.from(`idempotency-key:${key}:${index}`, 'latin1')
 }
 
-/** Readers see the scope, so it is a short hash of the name. Anonymous callers share one. */
-export function scopeOfUser(name: string = ''): Uint8Array {
-  return Buffer.from(hash('sha256', name, 'base64url').slice(0, SCOPE_CHARACTERS))
+/** What a strict topic compares besides the ids. Readers see these, so they are short hashes. */
+export interface RequestScopes {
+  /** The first record without an id of its own, which stands for the request; -1 if there is none. */
+  readonly first: number
+  /** The scope of that record. Anonymous callers share one. */
+  readonly user: Uint8Array
+  /**
+   * Compared with that record's value. It is also the scope of the later records, so that none is
+   * taken for a record of another request. A request of one record needs none.
+   */
+  readonly digest: Uint8Array | undefined
+}
+
+export function scopesOf(records: readonly NewRecord[], userName: string = ''): RequestScopes {
+  const user = shortened(hash('sha256', userName, 'base64url'))
+  return {
+    first: records.findIndex(({ deduplicationId }) => deduplicationId === null),
+    user,
+    digest: records.length > 1 ? digestOf(records, user) : undefined,
+  }
+}
+
+/** Retries may change timestamps and headers. Stored ids depend on the input, so never change it. */
+function digestOf(records: readonly NewRecord[], user: Uint8Array): Uint8Array {
+  const digest = createHash('sha256').update(user)
+  for (const { partition = -1, deduplicationId, key, value } of records) {
+    const fields = [deduplicationId, key, value].map(fromJsonBytes)
+    digest.update(`${partition},${fields.map((field) => field?.length ?? -1).join()}:`)
+    for (const field of fields) if (field !== null) digest.update(field)
+  }
+  return shortened(digest.digest('base64url'))
+}
+
+function shortened(digest: string): Uint8Array {
+  return Buffer.from(digest.slice(0, HASH_CHARACTERS))
 }

@@ -21,6 +21,7 @@ import {
   DEDUPLICATED_RECORDS_MAX,
   endsWithIdHeader,
   NEW_BATCH,
+  UNSCOPED,
 } from '../../model/batch/deduplication.ts'
 import { BatchBuilder, type RecordHeaderBytes } from '../../model/batch/encode.ts'
 import { NO_PRODUCER } from '../../model/batch/header.ts'
@@ -62,41 +63,64 @@ class Batch {
   }
 }
 
+export interface WriteOptions {
+  /** The records after each of these indexes wait for that record, and fail unsent if it fails. */
+  readonly barriers: readonly number[]
+  /** The ids would have scopes on a strict topic. */
+  readonly isUnscoped: boolean
+  /** An earlier attempt has charged the quota for these records. */
+  readonly isCharged: boolean
+}
+
+/** The records up to a barrier, or after the last one. */
+interface Stage {
+  readonly lastIndex: number
+  /** The unsent batches of each partition. */
+  readonly queues: Map<number, Batch[]>
+}
+
 export class RecordWriter {
   private readonly call: Call
   private readonly topic: TopicView
   private readonly deadline: Deadline
-  private readonly settlesFirst: boolean
-  /** With `settlesFirst`, the batch of the first record alone. */
-  private readonly first: Batch[] = []
-  /** The unsent batches of each partition. */
-  private readonly queues = new Map<number, Batch[]>()
+  private readonly options: WriteOptions
+  private readonly stages: readonly Stage[]
   /** By index. A number is the index of an earlier record with the same id, whose outcome it shares. */
   private readonly outcomes: (Outcome | number)[] = []
 
-  /** With `settlesFirst`, the other records wait for the first one, and fail unsent if it fails. */
-  constructor(call: Call, topic: TopicView, deadline: Deadline, settlesFirst: boolean) {
+  constructor(call: Call, topic: TopicView, deadline: Deadline, options: WriteOptions) {
     this.call = call
     this.topic = topic
     this.deadline = deadline
-    this.settlesFirst = settlesFirst
+    this.options = options
+    this.stages = [...options.barriers, Infinity].map((lastIndex) => ({
+      lastIndex,
+      queues: new Map(),
+    }))
   }
 
   /** Throws BATCH_TOO_LARGE. */
   add(record: PlacedRecord): void {
-    const isAlone = this.settlesFirst && record.index === 0
-    this.addTo(isAlone ? this.first : getOrAdd(this.queues, record.partition, () => []), record)
+    const { queues } = this.stages.find(({ lastIndex }) => record.index <= lastIndex) as Stage
+    this.addTo(
+      getOrAdd(queues, record.partition, () => []),
+      record,
+    )
   }
 
   /** Returns the outcome of each record, by index. Rejects with TOO_MANY_REQUESTS before it sends any. */
   async write(): Promise<Outcome[]> {
-    const batches = [this.first, ...this.queues.values()].flat()
+    const batches = this.unsent()
     if (batches.some(({ hasIds }) => hasIds)) await this.drainWithOneCharge(batches)
     else await this.drainAll(this.call.context)
     const outcomes: Outcome[] = []
     for (const outcome of this.outcomes)
       outcomes.push(typeof outcome === 'number' ? repeated(outcomes[outcome] as Outcome) : outcome)
     return outcomes
+  }
+
+  private unsent(): Batch[] {
+    return this.stages.flatMap(({ queues }) => [...queues.values()].flat())
   }
 
   private addTo(queue: Batch[], record: PlacedRecord): void {
@@ -117,6 +141,7 @@ export class RecordWriter {
   private async drainWithOneCharge(batches: readonly Batch[]): Promise<void> {
     const { api, ports } = this.call
     const context: RequestContext = { appliesQuota: true, ...this.call.context }
+    if (this.options.isCharged) return await this.drainAll(context)
     if (api.records.chargeQuota(context, 0) > QUOTA_DELAY_MS_MAX) {
       const message = `user '${context.principal?.name}' is over its produce quota`
       throw new EastGuardError('TOO_MANY_REQUESTS', message)
@@ -128,22 +153,22 @@ export class RecordWriter {
   }
 
   private async drainAll(context: RequestContext): Promise<void> {
-    const first = this.first[0]?.records[0]
-    if (first !== undefined) await this.drain(context, first.partition, this.first)
-    const [outcome] = this.outcomes
-    if (outcome instanceof EastGuardError) {
-      for (const { records } of [...this.queues.values()].flat())
+    for (const { queues, lastIndex } of this.stages) {
+      await Promise.all(
+        [...queues].map(([partition, queue]) => this.drain(context, partition, queue)),
+      )
+      const outcome = this.outcomes[lastIndex]
+      if (!(outcome instanceof EastGuardError)) continue
+      for (const { records } of this.unsent())
         for (const { index } of records) this.outcomes[index] = outcome
       return
     }
-    await Promise.all(
-      [...this.queues].map(([partition, queue]) => this.drain(context, partition, queue)),
-    )
   }
 
   private async drain(context: RequestContext, partition: number, queue: Batch[]): Promise<void> {
     const { api, ports } = this.call
     const inFlightMax = queue.some(({ hasIds }) => hasIds) ? 1 : queue.length
+    const idFlags = this.options.isUnscoped ? UNSCOPED : DEDUPLICATED
     while (queue.length > 0) {
       const batches = queue.splice(0, inFlightMax)
       const results = await append(api.records, context, {
@@ -156,7 +181,7 @@ export class RecordWriter {
             producerId: NO_PRODUCER,
             producerEpoch: -1,
             baseSequence: -1,
-            flags: hasIds ? DEDUPLICATED : 0,
+            flags: hasIds ? idFlags : 0,
           }),
         })),
       })

@@ -1,7 +1,7 @@
 // A batch asks for deduplication with a high byte of its attributes that is not 0. Such a batch is
 // uncompressed, and a record's id is its last header, if that has the key ID_HEADER and a value.
 //
-// The sender sets that byte to 1, or to 2 if it understands CONFLICT. The leader replaces it with the
+// The sender sets that byte to 1, DEDUPLICATED or UNSCOPED. The leader replaces it with the
 // code of the topic's window, and puts the topic's mode into the entry's envelope, so that every
 // replica treats the ids alike, whenever it learns of a change of the policy.
 
@@ -16,9 +16,16 @@ import { VarintReader } from './varint.ts'
 export const ID_HEADER = 'eastguard.deduplication-id'
 /** Directly before the id, it says whose id that is. Only the strict mode compares it. */
 const SCOPE_HEADER = 'eastguard.deduplication-scope'
+/** Directly before the scope, a digest of the record's request. It is compared with the value. */
+const REQUEST_HEADER = 'eastguard.deduplication-request'
 export const ID_BYTES_MAX = 512
-/** The attribute that a sender sets. */
+/** The attribute of a sender that understands CONFLICT. */
 export const DEDUPLICATED = 0x200
+/**
+ * The attribute of a sender that has left out scopes because it expects the mode `id`. A leader
+ * that needs them refuses the batch with DEDUPLICATION_CONFLICT.
+ */
+export const UNSCOPED = 0x300
 /** In place of a duplicate's offset: the first record has another value. */
 export const CONFLICT = -0x8000
 /**
@@ -33,6 +40,7 @@ export const RANGE_IDS_MAX = 1_100_000
 
 const ID_HEADER_BYTES = utf8(ID_HEADER)
 const SCOPE_HEADER_BYTES = utf8(SCOPE_HEADER)
+const REQUEST_HEADER_BYTES = utf8(REQUEST_HEADER)
 /** By code. Each window is 6 % longer than the one before, from a second to over 30 days. */
 const WINDOWS_MS = [0, 1000]
 for (let ms = 1000; WINDOWS_MS.length < 256; WINDOWS_MS.push(ms)) ms += Math.ceil((ms * 6) / 100)
@@ -55,6 +63,11 @@ export function isDeduplicated(batch: Uint8Array): boolean {
 /** For a batch that the leader has not marked yet. The SDK of release 0.4.0 does not. */
 export function understandsConflicts(batch: Uint8Array): boolean {
   return (attributes(batch) & 0xff00) === DEDUPLICATED
+}
+
+/** For a batch that the leader has not marked yet. */
+export function isUnscoped(batch: Uint8Array): boolean {
+  return (attributes(batch) & 0xff00) === UNSCOPED
 }
 
 export function conflictError(): EastGuardError {
@@ -81,6 +94,7 @@ export function setWindow(batch: Uint8Array, windowMs: number): void {
 export interface IdentifiedRecord {
   readonly id: Uint8Array
   readonly scope: Uint8Array | null
+  readonly request: Uint8Array | null
   readonly key: Uint8Array | null
   readonly value: Uint8Array | null
 }
@@ -104,13 +118,15 @@ export function idsIn(batch: Uint8Array, isStrict: boolean): (IdentifiedRecord |
     input.varint() // Its offset.
     const key = field(isStrict)
     const value = field(isStrict)
+    let request: Uint8Array | null = null
     let scope: Uint8Array | null = null
     let id: Uint8Array | null = null
     for (let headers = input.varint(); headers > 0; headers--) {
-      if (headers > 1) scope = field(readsName(input, SCOPE_HEADER_BYTES))
+      if (headers > 2) request = field(readsName(input, REQUEST_HEADER_BYTES))
+      else if (headers > 1) scope = field(readsName(input, SCOPE_HEADER_BYTES))
       else id = field(readsName(input, ID_HEADER_BYTES))
     }
-    records.push(id === null || id.length === 0 ? undefined : { id, scope, key, value })
+    records.push(id === null || id.length === 0 ? undefined : { id, scope, request, key, value })
   }
   return records
 }
@@ -123,17 +139,19 @@ function readsName(input: VarintReader, name: Uint8Array): boolean {
   return true
 }
 
-/** Replaces any copied id and scope among the headers. Throws INVALID_ARGUMENT. */
+/** Replaces any copied headers of deduplication. Throws INVALID_ARGUMENT. */
 export function withId(
   headers: readonly RecordHeaderBytes[],
   id: Uint8Array,
   scope?: Uint8Array,
+  request?: Uint8Array,
 ): RecordHeaderBytes[] {
   if (id.length === 0 || id.length > ID_BYTES_MAX) {
     const message = `a deduplication id needs 1 to ${ID_BYTES_MAX} bytes, and this one has ${id.length}`
     throw new EastGuardError('INVALID_ARGUMENT', message)
   }
-  const result = headers.filter((header) => !isIdHeader(header) && !isScopeHeader(header))
+  const result = headers.filter((header) => !isIdHeader(header) && !isStrictHeader(header))
+  if (request !== undefined) result.push({ key: REQUEST_HEADER_BYTES, value: request })
   if (scope !== undefined) result.push({ key: SCOPE_HEADER_BYTES, value: scope })
   result.push({ key: ID_HEADER_BYTES, value: id })
   return result
@@ -148,6 +166,7 @@ function isIdHeader({ key }: RecordHeaderBytes): boolean {
   return typeof key === 'string' ? key === ID_HEADER : equalBytes(key, ID_HEADER_BYTES)
 }
 
-function isScopeHeader({ key }: RecordHeaderBytes): boolean {
-  return typeof key === 'string' ? key === SCOPE_HEADER : equalBytes(key, SCOPE_HEADER_BYTES)
+function isStrictHeader({ key }: RecordHeaderBytes): boolean {
+  if (typeof key === 'string') return key === SCOPE_HEADER || key === REQUEST_HEADER
+  return equalBytes(key, SCOPE_HEADER_BYTES) || equalBytes(key, REQUEST_HEADER_BYTES)
 }

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
+import { ProducerPool } from '../../../src/broker/forwarding/producer-pool.ts'
 import { Deduplicator } from '../../../src/core/producers/deduplicator.ts'
 import { PRODUCE_ROUTE } from '../../../src/listeners/http/routes/produce.ts'
 import type { ApiProduced } from '../../../src/model/http-api.ts'
+import type { TopicView } from '../../../src/model/topic/metadata.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { addUser, PASSWORD, topicGrant } from '../../support/access.ts'
 import { numbers } from '../../support/groups/records.ts'
@@ -120,8 +122,52 @@ test('a request that reuses an Idempotency-Key for another first value stores no
     assert.equal(await post(c, 'shop', 'pay 900'), '422 DEDUPLICATION_CONFLICT')
     assert.equal(await post(c, 'shop', 'debit', 'credit'), '422 DEDUPLICATION_CONFLICT')
     assert.deepEqual(await values(c, 't'), ['pay 100'])
-    assert.equal(await post(c, 'shop', 'pay 100', 'fee'), 'duplicate new')
-    assert.equal(await post(c, 'shop', 'pay 100', 'tip'), 'duplicate DEDUPLICATION_CONFLICT')
+  }))
+
+const DEBIT = { key: 'a', value: 'debit', partition: 0 }
+const CREDIT = { key: 'b', value: 'credit', partition: 1 }
+
+test('a request that reuses an Idempotency-Key for other later records stores nothing', () =>
+  withUsers(STRICT, async (c) => {
+    assert.equal(await post(c, 'shop', DEBIT, CREDIT), 'new new')
+    const changes = [
+      { key: 'c' },
+      { value: 'refund' },
+      { key: 'bc', value: 'redit' },
+      { partition: 2 },
+      { deduplicationId: 'own' },
+    ]
+    for (const rest of [[], [CREDIT, 'fee'], ...changes.map((each) => [{ ...CREDIT, ...each }])])
+      assert.equal(await post(c, 'shop', DEBIT, ...rest), '422 DEDUPLICATION_CONFLICT')
+    assert.equal((await values(c, 't')).length, 2)
+  }))
+
+test('a retry with other timestamps and headers completes a request that failed in part', (t) =>
+  withUsers(STRICT, async (c) => {
+    const { mock } = t.mock.method(Deduplicator.prototype, 'check')
+    mock.mockImplementationOnce(() => 'DEDUPLICATION_FULL', 1)
+    assert.equal(await post(c, 'shop', DEBIT, CREDIT), 'new DEDUPLICATION_FULL')
+    await crashBroker(c)
+    const retry = [DEBIT, CREDIT].map((each) => ({ ...each, timestamp: 5, headers: { try: '2' } }))
+    assert.equal(await post(c, 'shop', ...retry), 'duplicate new')
+  }))
+
+test('a request that reuses an Idempotency-Key with another first key is stored whole', () =>
+  withUsers(STRICT, async (c) => {
+    await post(c, 'shop', DEBIT, CREDIT)
+    assert.equal(await post(c, 'shop', { ...DEBIT, key: 'c' }, CREDIT), 'new new')
+  }))
+
+test('a reused Idempotency-Key is noticed behind a record with an id of its own', () =>
+  withUsers(STRICT, async (c) => {
+    const own = { value: 'v', deduplicationId: 'own' }
+    await post(c, 'shop', own, DEBIT, CREDIT)
+    assert.equal(
+      await post(c, 'shop', own, DEBIT, 'fee'),
+      'duplicate DEDUPLICATION_CONFLICT DEDUPLICATION_CONFLICT',
+    )
+    assert.equal(await post(c, 'bank', { ...own, value: 'w' }, DEBIT), '422 DEDUPLICATION_CONFLICT')
+    assert.equal((await values(c, 't')).length, 3)
   }))
 
 test('of two racing requests with one Idempotency-Key, one is stored whole', () =>
@@ -158,19 +204,43 @@ for (const [policy, deduplicationMode] of [
       assert.equal(await post(c, 'shop', 'a', 'b'), 'duplicate duplicate')
     }))
 
+/** From now on, the HTTP listener sees this state of the topic. */
+async function pinView(
+  t: TestContext,
+  c: Cluster,
+  topic: TopicView,
+  isFresh: boolean,
+): Promise<void> {
+  const { mock } = t.mock.method(PRODUCE_ROUTE, 'respond')
+  await post(c, 'shop')
+  const { api } = mock.calls[0]?.arguments[0] ?? assert.fail()
+  t.mock.method(api.topics, 'lookUp', async () => ({ topic, isFresh }))
+}
+
 for (const isFresh of [true, false])
-  test(`a request is repeated safely if ${isFresh ? 'the topic became strict during it' : 'its broker had a stale mode'}`, (t) =>
+  test(`a request is treated strictly if ${isFresh ? 'the topic became strict during it' : 'its broker has a stale mode'}`, (t) =>
     withUsers(WINDOW, async (c) => {
-      const topic = await c.admin.describeTopic('t')
+      await pinView(t, c, await c.admin.describeTopic('t'), isFresh)
       await c.admin.alterTopic('t', { deduplicationMode: 'strict' })
-      const { mock } = t.mock.method(PRODUCE_ROUTE, 'respond')
-      await post(c, 'shop')
-      const { api } = mock.calls[0]?.arguments[0] ?? assert.fail()
-      t.mock.method(api.topics, 'lookUp', async () => ({ topic, isFresh }), { times: 1 })
-      assert.equal(await post(c, 'shop', 'a'), 'new')
+      const { mock } = t.mock.method(ProducerPool.prototype, 'take')
+      for (const user of ['shop', 'bank']) assert.equal(await post(c, user, 'a'), 'new')
+      const borrowed = await Promise.all(mock.calls.map(async ({ result }) => (await result)?.id))
+      assert.equal(new Set(borrowed).size, 1)
+      assert.equal(await post(c, 'shop', 'b', 'c'), '422 DEDUPLICATION_CONFLICT')
+      t.mock.restoreAll()
       assert.equal(await post(c, 'shop', 'a'), 'duplicate')
-      if (!isFresh) assert.equal(await post(c, 'bank', 'a'), 'new')
+      assert.deepEqual(await values(c, 't'), ['a', 'a'])
     }))
+
+test('a record of a topic that is not strict gets only its id, also if the policy is in doubt', (t) =>
+  withUsers({ ...WINDOW, deduplicationMode: 'id' }, async (c) => {
+    await pinView(t, c, await c.admin.describeTopic('t'), false)
+    await post(c, 'shop', 'a', 'b')
+    const counts: number[] = []
+    for await (const { headers } of c.client.consumer({ topic: 't', stopAtEnd: true }))
+      counts.push(headers.length)
+    assert.deepEqual(counts, [1, 1])
+  }))
 
 test('a record does not conflict with one of its own batch that is never stored', (t) =>
   withUsers(STRICT, async (c) => {

@@ -11,7 +11,8 @@ import {
   IDEMPOTENCY_KEY_HELP,
   idempotencyKey,
   idOfRecord,
-  scopeOfUser,
+  type RequestScopes,
+  scopesOf,
 } from '../idempotency-key.ts'
 import { fromJsonBytes } from '../json-bytes.ts'
 import { checkPartition } from '../offsets.ts'
@@ -31,7 +32,8 @@ interface Written {
 /** The Idempotency-Key of a request. */
 interface RequestKey {
   readonly key: string
-  readonly scope: Uint8Array | undefined
+  readonly scopes?: RequestScopes
+  readonly isCharged?: boolean
 }
 
 /** With `requestKey`, every record has an id. An invalid record rejects before anything is sent. */
@@ -42,11 +44,15 @@ async function write(
   deadline: Deadline,
   requestKey?: RequestKey,
 ): Promise<Written[]> {
-  const { partitions, deduplicationMode } = topic.policy
+  const { partitions } = topic.policy
   const keyless = Math.floor(call.ports.random.float() * partitions)
   const now = call.ports.clock.wall()
-  const settlesFirst = requestKey !== undefined && deduplicationMode === 'strict'
-  const writer = new RecordWriter(call, topic, deadline, settlesFirst)
+  const scopes = requestKey?.scopes
+  const writer = new RecordWriter(call, topic, deadline, {
+    barriers: scopes === undefined ? [] : [0, Math.max(0, scopes.first)],
+    isUnscoped: requestKey !== undefined && scopes === undefined,
+    isCharged: requestKey?.isCharged === true,
+  })
   const places = records.map((record, index) => {
     const key = fromJsonBytes(record.key)
     if (key === null && isCompacted(topic.policy)) {
@@ -56,7 +62,10 @@ async function write(
     const id =
       fromJsonBytes(record.deduplicationId) ??
       (requestKey === undefined ? null : idOfRecord(requestKey.key, index))
-    const scope = record.deduplicationId === null ? requestKey?.scope : undefined
+    const [scope, digest] =
+      index === scopes?.first
+        ? [scopes.user, scopes.digest]
+        : [record.deduplicationId === null ? scopes?.digest : undefined]
     const hasId = id !== null
     const placedBy = key ?? id
     const partition =
@@ -67,7 +76,7 @@ async function write(
       partition: checkPartition(topic, partition),
       key,
       value: fromJsonBytes(record.value),
-      headers: hasId ? withId(headers, id, scope) : headers,
+      headers: hasId ? withId(headers, id, scope, digest) : headers,
       timestamp: record.timestamp ?? now,
       hasId,
     })
@@ -75,6 +84,34 @@ async function write(
   })
   const outcomes = await writer.write()
   return places.map((place, index) => ({ outcome: outcomes[index] as Outcome, ...place }))
+}
+
+/**
+ * The leaders decide whether the ids need scopes: this broker's policy may be stale, and a topic
+ * that is no longer strict may still hold strict ids.
+ */
+async function writeWithKey(
+  call: Call,
+  topic: TopicView,
+  records: readonly NewRecord[],
+  deadline: Deadline,
+  key: string,
+): Promise<Written[]> {
+  const writeScoped = (isCharged: boolean): Promise<Written[]> => {
+    const scopes = scopesOf(records, call.context.principal?.name)
+    return write(call, topic, records, deadline, { key, scopes, isCharged })
+  }
+  if (topic.policy.deduplicationMode === 'strict') return await writeScoped(false)
+  const unscoped = await write(call, topic, records, deadline, { key })
+  if (!unscoped.some(needsScope)) return unscoped
+  const scoped = await writeScoped(true)
+  return unscoped.map((each, index) =>
+    each.outcome instanceof EastGuardError ? (scoped[index] as Written) : each,
+  )
+}
+
+function needsScope({ outcome }: Written): boolean {
+  return outcome instanceof EastGuardError && outcome.code === 'DEDUPLICATION_CONFLICT'
 }
 
 /** If this broker's policy may be stale, the leaders decide whether the topic has a window. */
@@ -86,16 +123,10 @@ async function produce(call: Call, records: readonly NewRecord[]): Promise<Writt
   if (hasWindow || !isFresh) {
     const key = idempotencyKey(request)
     if (hasWindow && key instanceof EastGuardError) throw key
-    // A topic that is no longer strict may still hold ids with scopes.
-    const mayHaveScopes = topic.policy.deduplicationMode !== undefined || !isFresh
-    const scope = mayHaveScopes ? scopeOfUser(context.principal?.name) : undefined
-    const written = await write(
-      call,
-      topic,
-      records,
-      deadline,
-      typeof key === 'string' ? { key, scope } : undefined,
-    )
+    const written =
+      typeof key === 'string'
+        ? await writeWithKey(call, topic, records, deadline, key)
+        : await write(call, topic, records, deadline)
     if (isFresh || !written.every(foundNoWindow))
       return written.map((each) =>
         foundNoWindow(each) ? { ...each, outcome: windowInDoubt(name) } : each,
