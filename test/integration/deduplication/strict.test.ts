@@ -104,17 +104,19 @@ test('ids of both modes outlast changes of the mode, a restart, a split and a me
     }
   }))
 
-test('a new leader knows the mode of each id', () =>
-  simulate(async (c) => {
-    const policy = { ...WINDOW, replicationFactor: 3 }
-    const { ranges } = await c.admin.createTopic('t', { policy })
-    await send(c, '1/a/x')
-    await c.admin.alterTopic('t', { deduplicationMode: 'strict' })
-    await c.sleep(5000)
-    await send(c, '2/a/x')
-    c.kill(c.indexOf(ranges[0]?.segments[0]?.replicas[0]))
-    assert.equal(await send(c, '1/a/y 2/a/x 2/a/y 2/b/y'), '0d 1d conflict 2')
-  }))
+for (const bytes of [1, 5000])
+  test(`a new leader knows the mode of each id, with a value of ${bytes} bytes`, () =>
+    simulate(async (c) => {
+      const policy = { ...WINDOW, replicationFactor: 3 }
+      const { ranges } = await c.admin.createTopic('t', { policy })
+      await send(c, '1/a/x')
+      await c.admin.alterTopic('t', { deduplicationMode: 'strict' })
+      await c.sleep(5000)
+      const strict = `2/a/${'x'.repeat(bytes)}`
+      await send(c, strict)
+      c.kill(c.indexOf(ranges[0]?.segments[0]?.replicas[0]))
+      assert.equal(await send(c, `1/a/y ${strict} 2/a/y 2/b/y`), '0d 1d conflict 2')
+    }))
 
 test('a request that reuses an Idempotency-Key for another first value stores nothing', () =>
   withUsers(STRICT, async (c) => {
