@@ -6,9 +6,12 @@
 //
 // Each bucket links its entries from the newest to the oldest. A search stops at the first expired
 // position, so expiry only advances `first`, and never has to edit the index.
+//
+// Entries lie in pages of one size. Copying them into ever larger arrays would leave garbage, and
+// free blocks that are too small for the allocator to use again.
 
 import { assert } from '../../base/assert.ts'
-import { getI32, getI64, getU32, putI64 } from '../../base/bytes.ts'
+import { concatBytes, getI32, getI64, getU32, putI64 } from '../../base/bytes.ts'
 
 export const ID_HASH_BYTES = 12
 /** The hash and the partition, which identify an entry. */
@@ -17,8 +20,17 @@ export const ID_ENTRY_BYTES = 32
 export const STRICT_ENTRY_BYTES = 40
 export const EXPIRY_AT = 24
 const VALUE_HASH_AT = 32
-const CAPACITY_MIN = 4
-const GROWTH = 1.25
+/** A page has 4 to 512 entries, so that a short queue stays small. */
+const PAGE_BITS_MIN = 2
+const PAGE_BITS_MAX = 9
+/** Positions start again before they outgrow V8's small integers. */
+const POSITION_MAX = 2 ** 30 - 1
+
+interface Page {
+  readonly entries: Uint8Array
+  /** For each entry, the position of the next older one in its bucket. */
+  readonly older: Int32Array
+}
 
 /** The first record with an id. */
 export interface FirstRecord {
@@ -31,10 +43,11 @@ export class IdQueue {
   readonly entryBytes: number
   /** A sum over the entries, for the range state's digest. */
   checksum = 0
-  private entries = new Uint8Array(0)
-  /** The position of each bucket's newest entry, and of the next older entry in an entry's bucket. */
+  /** From the page that has `first`. */
+  private pages: Page[] = []
+  private pageBits = PAGE_BITS_MIN
+  /** The position of each bucket's newest entry. */
   private buckets = new Int32Array(1).fill(-1)
-  private older = new Int32Array(0)
   private first = 0
   private end = 0
 
@@ -42,7 +55,8 @@ export class IdQueue {
   constructor(entryBytes: number, encoded?: Uint8Array) {
     this.entryBytes = entryBytes
     if (encoded === undefined) return
-    this.rebuild(encoded)
+    this.fill(encoded)
+    this.reindex()
     for (let at = 0; at < this.end; at++) this.count(at, 1)
   }
 
@@ -54,17 +68,21 @@ export class IdQueue {
     return this.size === 0 ? Infinity : this.expiryAt(this.first)
   }
 
-  /** A view of the encoded entries. */
-  get bytes(): Uint8Array {
-    return this.entries.subarray(this.first * this.entryBytes, this.end * this.entryBytes)
+  /** Views of the encoded entries. */
+  get parts(): Uint8Array[] {
+    const { first, end, entryBytes } = this
+    return this.pages.map(({ entries }, index) => {
+      const start = first - this.slotOf(first) + (index << this.pageBits)
+      return entries.subarray(Math.max(0, first - start) * entryBytes, (end - start) * entryBytes)
+    })
   }
 
   /** `key` has one character for each of its ID_KEY_BYTES bytes. */
   push(key: string, offset: number, expiryMs: number, valueHash?: number): void {
     assert(this.size === 0 || expiryMs >= this.expiryAt(this.end - 1), 'ids expire in order')
-    if (this.end === this.older.length) this.rebuild(this.bytes)
-    const { entries } = this
-    const from = this.end * this.entryBytes
+    if (this.size >= 2 * this.buckets.length || this.end === POSITION_MAX) this.reindex()
+    const from = this.slotOf(this.end) * this.entryBytes
+    const { entries } = from === 0 ? this.addPage() : this.pageOf(this.end)
     for (let i = 0; i < ID_KEY_BYTES; i++) entries[from + i] = key.charCodeAt(i)
     putI64(entries, from + ID_KEY_BYTES, offset)
     putI64(entries, from + EXPIRY_AT, expiryMs)
@@ -75,10 +93,10 @@ export class IdQueue {
 
   /** The record with this key, unless its id has expired at `timeMs`. */
   find(key: string, timeMs: number): FirstRecord | undefined {
-    const { entries, buckets, older } = this
-    let at = buckets[this.bucketOf(wordOf(key, 4), wordOf(key, ID_HASH_BYTES))] as number
-    for (; at >= this.first; at = older[at] as number) {
-      const from = at * this.entryBytes
+    let at = this.buckets[this.bucketOf(wordOf(key, 4), wordOf(key, ID_HASH_BYTES))] as number
+    for (; at >= this.first; at = this.pageOf(at).older[this.slotOf(at)] as number) {
+      const { entries } = this.pageOf(at)
+      const from = this.slotOf(at) * this.entryBytes
       let equal = 0
       while (equal < ID_KEY_BYTES && entries[from + equal] === key.charCodeAt(equal)) equal++
       if (equal < ID_KEY_BYTES) continue
@@ -102,30 +120,63 @@ export class IdQueue {
   }
 
   expire(timeMs: number): void {
-    while (this.nextExpiryMs <= timeMs) this.count(this.first++, -1)
-    if (this.size * 4 + CAPACITY_MIN < this.older.length) this.rebuild(this.bytes)
+    while (this.nextExpiryMs <= timeMs) {
+      this.count(this.first, -1)
+      if (this.slotOf(++this.first) === 0) this.pages.shift()
+    }
+    if (4 * (this.size + 1) < this.buckets.length) this.reindex()
+  }
+
+  private pageOf(position: number): Page {
+    return this.pages[(position >> this.pageBits) - (this.first >> this.pageBits)] as Page
+  }
+
+  private slotOf(position: number): number {
+    return position & ((1 << this.pageBits) - 1)
   }
 
   private expiryAt(position: number): number {
-    return getI64(this.entries, position * this.entryBytes + EXPIRY_AT)
+    return getI64(
+      this.pageOf(position).entries,
+      this.slotOf(position) * this.entryBytes + EXPIRY_AT,
+    )
   }
 
-  private rebuild(encoded: Uint8Array): void {
+  private addPage(): Page {
+    const bytes = this.entryBytes << this.pageBits
+    const buffer = new ArrayBuffer(bytes + (Int32Array.BYTES_PER_ELEMENT << this.pageBits))
+    const page = { entries: new Uint8Array(buffer, 0, bytes), older: new Int32Array(buffer, bytes) }
+    this.pages.push(page)
+    return page
+  }
+
+  /** Replaces the pages. */
+  private fill(encoded: Uint8Array): void {
     this.first = 0
     this.end = encoded.length / this.entryBytes
-    const capacity = Math.ceil(this.end * GROWTH) + CAPACITY_MIN
-    this.entries = new Uint8Array(capacity * this.entryBytes)
-    this.entries.set(encoded)
-    this.older = new Int32Array(capacity)
-    this.buckets = new Int32Array(2 ** (31 - Math.clz32(capacity))).fill(-1)
-    for (let at = 0; at < this.end; at++) this.link(at)
+    this.pageBits = pageBitsFor(this.size)
+    this.pages = []
+    const bytes = this.entryBytes << this.pageBits
+    for (let at = 0; at < encoded.length; at += bytes)
+      this.addPage().entries.set(encoded.subarray(at, at + bytes))
+  }
+
+  /** Fits the buckets and the pages to the size, and counts positions from the first page. */
+  private reindex(): void {
+    const { size } = this
+    if (pageBitsFor(size) !== this.pageBits) this.fill(concatBytes(this.parts))
+    this.first = this.slotOf(this.first)
+    this.end = this.first + size
+    this.buckets = new Int32Array(1 << log2(size)).fill(-1)
+    for (let at = this.first; at < this.end; at++) this.link(at)
   }
 
   private link(position: number): void {
-    const { entries, buckets } = this
-    const from = position * this.entryBytes
+    const { buckets } = this
+    const { entries, older } = this.pageOf(position)
+    const from = this.slotOf(position) * this.entryBytes
     const bucket = this.bucketOf(getI32(entries, from + 4), getU32(entries, from + ID_HASH_BYTES))
-    this.older[position] = buckets[bucket] as number
+    older[this.slotOf(position)] = buckets[bucket] as number
     buckets[bucket] = position
   }
 
@@ -134,12 +185,22 @@ export class IdQueue {
   }
 
   private count(position: number, sign: number): void {
-    const from = position * this.entryBytes
+    const { entries } = this.pageOf(position)
+    const from = this.slotOf(position) * this.entryBytes
     let hash = 0
     for (let at = from + 8; at < from + this.entryBytes; at += 4)
-      hash = Math.imul(hash ^ getI32(this.entries, at), 0x9e3779b1)
+      hash = Math.imul(hash ^ getI32(entries, at), 0x9e3779b1)
     this.checksum = (this.checksum + sign * hash) | 0
   }
+}
+
+/** Rounded down, and 0 for 0. */
+function log2(size: number): number {
+  return 31 - Math.clz32(size | 1)
+}
+
+function pageBitsFor(size: number): number {
+  return Math.min(PAGE_BITS_MAX, Math.max(PAGE_BITS_MIN, log2(size) - 1))
 }
 
 function wordOf(key: string, at: number): number {

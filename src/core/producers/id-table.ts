@@ -6,7 +6,7 @@
 //
 // Strict ids have longer entries, and queues of their own, whose numbers are 4096 higher.
 
-import { getI64, getU32, putI64 } from '../../base/bytes.ts'
+import { concatBytes, getI64, getU32, putI64 } from '../../base/bytes.ts'
 import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
 import type { Steps } from '../../base/steps.ts'
 import { RANGE_IDS_MAX, windowMsOf } from '../../model/batch/deduplication.ts'
@@ -25,7 +25,7 @@ const SHARDS = 16
 const QUEUES_PER_MODE = 256 * SHARDS
 const QUEUES_MAX = 2 * QUEUES_PER_MODE
 const QUEUE_HEAD_BYTES = 6
-/** An estimate, which includes the index and the room to grow. */
+/** An estimate, which includes the index. */
 const MEMORY_PER_ENTRY_BYTE = 1.25
 export const ID_TABLE_BYTES_MAX: number =
   4 + QUEUES_MAX * QUEUE_HEAD_BYTES + RANGE_IDS_MAX * STRICT_ENTRY_BYTES
@@ -94,7 +94,8 @@ export class IdTable {
   *encode(w: ByteWriter): Steps<void> {
     w.u32(this.queues.size)
     for (const [number, queue] of this.sorted()) {
-      w.u16(number).u32(queue.size).raw(queue.bytes)
+      w.u16(number).u32(queue.size)
+      for (const part of queue.parts) w.raw(part)
       yield
     }
   }
@@ -120,8 +121,9 @@ export class IdTable {
 
   /** Adds the source's ids of the partitions in [from, to), which expire `shiftMs` later here. */
   *copyFrom(source: IdTable, from: number, to: number, shiftMs: number): Steps<void> {
-    for (const [number, { bytes, entryBytes }] of source.queues) {
-      const own = this.queues.get(number)?.bytes ?? new Uint8Array(0)
+    for (const [number, { parts, entryBytes }] of source.queues) {
+      const bytes = concatBytes(parts)
+      const own = concatBytes(this.queues.get(number)?.parts ?? [])
       const merged = new Uint8Array(own.length + bytes.length)
       let [ownAt, end] = [0, 0]
       for (let at = 0; at < bytes.length; at += entryBytes) {
