@@ -3,12 +3,12 @@ import { test } from 'node:test'
 import type { Client } from '../../../src/client/api.ts'
 import type { ApiProduced } from '../../../src/model/http-api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { addUser, topicGrant } from '../../support/access.ts'
+import { addUser, PASSWORD, topicGrant } from '../../support/access.ts'
 import { numbers } from '../../support/groups/records.ts'
 import { secured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate, timed } from '../../support/simulate.ts'
 import { values } from '../groups/support.ts'
-import { httpAs } from '../listeners/http/client.ts'
+import { HttpClient, httpAs } from '../listeners/http/client.ts'
 
 /** The quota allows about one record a second. */
 const RECORD_BYTES = 10_000
@@ -76,4 +76,15 @@ test('an HTTP request with ids is charged once, and one that the quota refuses l
     await c.sleep(3500)
     assert.equal(await post(c, [0, 7]), 'd n')
     assert.deepEqual((await values(c, 't')).map(Number), numbers(8))
+  }))
+
+test('a request that is sent again because its leader needs scopes is charged once', () =>
+  withQuota({ deduplicationMode: 'strict' }, async (c) => {
+    await c.client.producer().send({ topic: 't', ...recordOf(0) })
+    await c.admin.alterTopic('t', { deduplicationMode: 'id' })
+    const headers = { authorization: `Basic ${btoa(`app:${PASSWORD}`)}`, 'idempotency-key': 'k' }
+    await new HttpClient(c, { tls: {}, headers }).ok('POST /v1/topics/t/records', {
+      records: [{ value: '1'.padEnd(20 * RECORD_BYTES) }],
+    })
+    assert.deepEqual((await values(c, 't')).map(Number), [0, 1])
   }))
