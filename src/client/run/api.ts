@@ -16,8 +16,9 @@ export interface RunContext extends HandlerContext {
   /**
    * How often a process has ended while it ran this record or batch. The first crash in a row is
    * not included, because nothing has recorded what was running. Always 0 without `autoCommit`.
+   * `run` always sets it; a test that calls a handler may leave it out.
    */
-  readonly crashes: number
+  readonly crashes?: number
 }
 
 /** At most `calls` handler calls start in any `intervalMs`. */
