@@ -20,6 +20,8 @@ export interface PartitionProgress {
   readonly waitingRecords: number
   /** Too many keys are unfinished, so the partition must not be read. */
   readonly isFull: boolean
+  /** Nor is it read while its next records would pass a suspect that has freed the only slot. */
+  readonly isHeld: boolean
   readonly needsCommit: boolean
   /** The offsets that have not been read count as records. Null if unknown. */
   unfinishedBefore(end: number): number | null
@@ -95,9 +97,10 @@ export class OwnedPartition implements PartitionEpoch {
     return this.phase !== 'claiming' && this.phase !== 'ended'
   }
 
-  /** Whether `run` has too much unfinished work to read on. */
+  /** Whether the unfinished work of `run` keeps it from reading on. */
   get isFull(): boolean {
-    return this.queueShare.stoppedAbove > 0 || this.progress?.isFull === true
+    const { queueShare, progress } = this
+    return queueShare.stoppedAbove > 0 || progress?.isFull === true || progress?.isHeld === true
   }
 
   /** All records before this offset are finished. */

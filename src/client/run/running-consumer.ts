@@ -148,6 +148,7 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
       hasLease: this.hasLease,
       mayHaveBlockedPeers: (count) => member.mayHaveBlockedPeers(count),
       groupPartitions: () => member.session?.state.owners.size ?? 0,
+      hasOwner: (key) => member.session?.state.owners.has(key) ?? true,
       hasNewRecords: () => this.pollable.size > 0,
       isPaused: this.host.isPaused,
       commitSoon: (owned) => member.commitSoon(owned),

@@ -60,7 +60,7 @@ for (const handler of ['eachRecord', 'eachBatch'])
           [done.size, failed, [...attempts]],
           [999, [`${poison} HANDLER_CRASHED`], [1]],
         )
-        const halvings = Math.floor(Math.log2(handler === 'eachRecord' ? 16 / 2 : 50))
+        const halvings = Math.floor(Math.log2((handler === 'eachRecord' ? 16 : 50) / 2))
         assert.ok(crashes >= 5 && crashes <= 6 + halvings, `${crashes}`)
         const line = logs.find(({ level }) => level === 'error')
         assert.deepEqual(Object.keys(line?.fields ?? {}), ['group', 'topic', 'partition', 'offset'])

@@ -2,10 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { ConsumerRecord } from '../../../src/client/api.ts'
 import type { RunOptions } from '../../../src/client/run/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { claimAll, waitingAt } from '../../support/groups/progress.ts'
 import { numbers } from '../../support/groups/records.ts'
-import { uncommittedOf, writeEach } from '../groups/support.ts'
+import { createFilled, uncommittedOf, writeEach } from '../groups/support.ts'
 import { HOUR_MS, type Own, send, startWorker, type Worker, withPartitions } from './support.ts'
 
 const OPTIONS = { sessionTimeoutMs: 1000 }
@@ -36,6 +38,7 @@ for (const [attempts, concurrency, members, level] of [
   [3, 1, 1, 5],
   [3, 16, 3, 5],
   [3, 16, 1, 4],
+  [3, 1, 1, 4],
 ] as const)
   test(`an outage that ends the process 15 times fails no record: ${attempts} attempts, concurrency ${concurrency}, ${members} members, level ${level}`, () =>
     withPartitions(
@@ -48,8 +51,6 @@ for (const [attempts, concurrency, members, level] of [
         let crashes = 0
         const run: Run = (own) => ({
           concurrency,
-          // Otherwise a single slot keeps each partition's order, and has only one suspect.
-          nonBlockingRetries: concurrency === 1,
           retry: { attempts },
           onFailure: (_, error) => failed.push(String(error)),
           eachRecord: async ({ partition, offset }) => {
@@ -64,11 +65,95 @@ for (const [attempts, concurrency, members, level] of [
       level,
     ))
 
+for (const [name, partitions, options] of [
+  ['the defaults', 3, {}],
+  ['a dead-letter topic', 3, { deadLetterTopic: 'dead' }],
+  ['non-blocking retries', 1, { deadLetterTopic: 'dead', nonBlockingRetries: true }],
+] as const)
+  test(`a single slot handles every record after an outage, with ${name}`, () =>
+    withPartitions(partitions, async (c) => {
+      await createFilled(c, 'dead', 1)
+      await send(c, 60, (n) => `k${n % 20}`)
+      const done: number[][] = numbers(partitions).map(() => [])
+      let calls = 0
+      const run: Run = (own) => ({
+        ...options,
+        eachRecord: async ({ partition, offset }) => {
+          await (calls++ < 15 ? own.crash() : own.sleep(200))
+          done[partition]?.push(offset)
+        },
+      })
+      const endMs = c.now + 300_000
+      await supervise(c, run, () => done.flat().length === 60 || c.now > endMs)
+      assert.equal(done.flat().length, 60)
+      if (partitions > 1)
+        for (const offsets of done) assert.deepEqual(offsets, numbers(offsets.length))
+    }))
+
+test('partitions take turns in a single slot, although each start is slow', () =>
+  withPartitions(2, async (c) => {
+    await writeEach(c, 't', 2, 1)
+    const failed: unknown[] = []
+    for (const _ of numbers(7)) {
+      const { process } = startWorker(
+        c,
+        (own) => ({ eachRecord: () => own.crash(), onFailure: (record) => failed.push(record) }),
+        { ...OPTIONS, onAssigned: () => c.sleep(5000) },
+      )
+      await c.until(() => !process.alive, 60_000)
+    }
+    assert.deepEqual(failed, [])
+  }))
+
+for (const [where, dueAgoMs, fails] of [
+  ['behind it', 0, true],
+  ['in a paused partition', 0, true],
+  ['before the committed offset', 0, true],
+  ['without an owner or a due time', Infinity, true],
+  ['that has been due for an hour', HOUR_MS, true],
+  ['whose owner has just crashed', 0, false],
+] as const)
+  test(`a crashing record ${fails ? 'fails' : 'does not fail'} beside a suspect ${where}`, () =>
+    withPartitions(2, async (c) => {
+      const isPaused = where === 'in a paused partition'
+      const isOwn = isPaused || where === 'behind it'
+      const partition = Number(isPaused)
+      await c.client.producer().sendBatch([
+        { topic: 't', partition, key: 'crashing', value: 'v' },
+        { topic: 't', partition: 0, key: 'other', value: 'v' },
+      ])
+      await createFilled(c, 'other', 1, 2)
+      const dueAtMs = Math.max(0, Math.floor(c.world.clock.wall()) - dueAgoMs)
+      const progress = waitingAt([1 - partition], { epoch: 0, position: 0, keys: [] }, () => ({
+        state: 'suspect',
+        dueAtMs,
+      }))
+      const owner = await claimAll(c.client, isOwn ? 't' : 'other', 'g', 0)
+      await owner.commit(where === 'before the committed offset' ? 2 : 0, progress)
+      const failed: string[] = []
+      const run: Run = (own) => ({
+        onFailure: ({ key }) => failed.push(String(key)),
+        eachRecord: ({ key }) => String(key) === 'crashing' && own.crash(),
+      })
+      for (let lives = 0; lives < 7 && failed.length === 0; lives++) {
+        const { consumer, process } = startWorker(c, run, OPTIONS)
+        if (isPaused) consumer.pause([{ topic: 't', partition: 0 }])
+        await c.until(() => !process.alive || failed.length > 0, 120_000)
+      }
+      assert.deepEqual(failed, fails ? ['crashing'] : [])
+    }))
+
+test("a program's own test may call its handler with the context of release 0.4.0", () => {
+  const run: RunOptions = { eachRecord: (_, { crashes = 0 }) => crashes }
+  const context = { attempt: 1, signal: AbortSignal.abort() }
+  assert.equal(run.eachRecord?.({} as ConsumerRecord, context), 0)
+})
+
 test('with unlimited attempts, a lone crashing record is listed, told its crashes and retried with growing delays', () =>
   withPartitions(1, async (c) => {
     await send(c, 1, String)
     const times: number[] = []
-    const told: number[] = []
+    const told: unknown[] = []
     const failed: string[] = []
     const run: Run = (own) => ({
       retry: { attempts: Infinity },

@@ -13,13 +13,15 @@ export interface WorkHost {
   mayHaveBlockedPeers(count: number): boolean
   /** The number of partitions that the group's members own. */
   groupPartitions(): number
+  /** Whether any member owns the partition with this `partitionKey`. */
+  hasOwner(key: string): boolean
   /** False once the loop has taken all fetched records, and waits for more. */
   hasNewRecords(): boolean
   isPaused(owned: OwnedPartition): boolean
   commitSoon(owned: OwnedPartition): void
   /** A record has finished. */
   onFinished(): void
-  /** The partition has reached its limit of unfinished keys, or has room again. */
+  /** The partition must no longer be read, or may be read again. */
   onFullChanged(owned: OwnedPartition): void
   /** An operator has asked to try a waiting record now. */
   onRetryRequested(): void

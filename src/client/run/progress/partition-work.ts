@@ -9,6 +9,7 @@ import {
   countRecords,
   type Progress,
   type RecordRequest,
+  type TrackedRecord,
   type UnfinishedKey,
   WAITING_KEYS_MAX,
 } from '../../../model/group/progress.ts'
@@ -40,7 +41,7 @@ export interface SharedWork {
   readonly queued: { fromLog: number; fromBacklog: number }
   /** The handler calls that have succeeded. */
   successes: number
-  /** In the whole group. */
+  /** In the whole group, without those that cannot run. */
   hasSeveralSuspects(signal: AbortSignal): Promise<boolean>
   /** The key's first record is due and in memory. */
   onReady(work: PartitionWork, key: BacklogKey): void
@@ -57,6 +58,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   readonly tracked: TrackedRecords
   readonly watch: CrashWatch
   isFull = false
+  isHeld = false
   /** The calls during which this member lost its lease or the partition, and stayed alive. */
   readonly survived: RecordSpan[] = []
   private readonly earlierSuccesses: number
@@ -129,15 +131,43 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   }
 
   private delaySuspects({ records }: Progress): void {
+    const running = new Set(records.filter(isRunning).map(({ offset }) => offset))
+    for (const record of this.tracked.suspects())
+      this.delaySuspect(record, running.has(record.offset))
+  }
+
+  private delaySuspect(record: TrackedRecord, wasRunning: boolean): void {
     const { host, tracked } = this
     const { clock, random } = host.cluster.ports
-    const running = new Set(records.filter(isRunning).map(({ offset }) => offset))
     const mayReturn = host.mayHaveBlockedPeers(RECORD_CRASHES_MAX)
-    for (const record of tracked.suspects()) {
-      const crash = { wasRunning: running.has(record.offset), mayReturn, jitter: random.float() }
-      const delayMs = delayAfterCrash(host.run, record, crash)
-      if (delayMs > Math.max(0, record.dueAtMs - clock.wall())) tracked.delay(record, delayMs)
-    }
+    const crash = { wasRunning, mayReturn, jitter: random.float() }
+    const delayMs = delayAfterCrash(host.run, record, crash)
+    if (delayMs > Math.max(0, record.dueAtMs - clock.wall())) tracked.delay(record, delayMs)
+  }
+
+  /**
+   * Programs rely on a single slot for a partition's order, so only other partitions may use it.
+   * Their turn starts now, however long it has taken to read the suspect.
+   */
+  holdFor(suspect: TrackedRecord): void {
+    this.delaySuspect(suspect, false)
+    this.setHeld(true)
+  }
+
+  private setHeld(isHeld: boolean): void {
+    this.isHeld = isHeld
+    if (!this.signal.aborted) this.host.onFullChanged(this.owned)
+  }
+
+  /** The suspects that neither a pause nor the partition's order keeps from running. */
+  get runnableSuspects(): number {
+    if (this.pausedKeys !== undefined) return 0
+    const { eachBatch, concurrency, nonBlockingRetries } = this.host.run
+    const suspects = this.tracked.suspects()
+    if (eachBatch === undefined && (concurrency > 1 || nonBlockingRetries)) return suspects.length
+    const firsts = new Set(Array.from(this.backlog.keys.values(), ({ offset }) => offset))
+    const inBacklog = suspects.filter(({ offset }) => firsts.has(offset)).length
+    return Math.min(suspects.length, inBacklog + 1)
   }
 
   /** The partition is active, so its records may be delivered. */
@@ -261,6 +291,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
       }
       if (!this.signal.aborted) this.host.onFinished()
     }
+    if (this.isHeld && this.queued.size === 0) this.setHeld(false)
     this.owned.onTaskEnded()
   }
 

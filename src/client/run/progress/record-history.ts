@@ -1,7 +1,7 @@
 // Decides from the committed history of a record or batch when, and whether, its handler is called.
 
 import { EastGuardError } from '../../../base/errors.ts'
-import { RECORD_ERROR_CHARS_MAX } from '../../../model/group/progress.ts'
+import { RECORD_ERROR_CHARS_MAX, type TrackedRecord } from '../../../model/group/progress.ts'
 import { errorText } from '../../error-summary.ts'
 import type { RunningTask } from '../keyed-queue.ts'
 import type { AttemptHistory } from '../retry.ts'
@@ -18,6 +18,8 @@ export const BATCH_DIVIDED: Error = new Error('a record of the batch was given u
 export interface HistoryPartition extends SuspectPartition {
   onCallEnded(span: RecordSpan): void
   onCallSucceeded(): void
+  /** The suspect is about to free the only slot. */
+  holdFor(suspect: TrackedRecord): void
 }
 
 interface HistoryDelivery {
@@ -75,8 +77,9 @@ export class RecordHistory implements AttemptHistory {
       return undefined
     }
     if (this.delivery.moveToBacklog(this.task)) throw MOVED_TO_BACKLOG
-    const due = new Promise<void>((resolve) => tracked.whenDue(offset, resolve))
     const freesSlot = record.state === 'suspect' && waitsWithoutSlot(host.run)
+    if (freesSlot && host.run.concurrency === 1) this.partition.holdFor(record)
+    const due = new Promise<void>((resolve) => tracked.whenDue(offset, resolve))
     return freesSlot ? this.task.waitWithoutSlot(due) : this.task.waitForRetry(due)
   }
 

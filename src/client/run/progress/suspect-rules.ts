@@ -15,6 +15,8 @@ const BACKOFF_MS_MAX = 300_000
 /** It doubles with each crash, so that a record that takes long to end the process is found too. */
 const ROUND_MS = 10_000
 const ROUND_MS_MAX = 600_000
+/** Each crash of its owner renews a suspect's due time, so one that is this late is not taking turns. */
+const OVERDUE_MS = 1.5 * ROUND_MS_MAX
 
 export function totalCrashesOf(record: TrackedRecord | undefined): number {
   return record === undefined ? 0 : Math.max(record.crashes, record.totalCrashes ?? 0)
@@ -30,11 +32,16 @@ export function hasFailed(run: RunSettings, { crashes }: TrackedRecord): boolean
 
 /**
  * Before crashes make the group pass a record, the records after it must show that there is no
- * outage. But no record passes another in a single slot, on which programs rely for a partition's order.
+ * outage. A single slot is always freed, or no other suspect would get its turn.
  */
 export function waitsWithoutSlot(run: RunSettings): boolean {
-  if (run.concurrency === 1 && run.eachBatch === undefined) return false
+  if (run.concurrency === 1) return true
   return !isUnlimited(run) && (run.deadLetterTopic !== undefined || run.onFailure !== 'error')
+}
+
+/** For a suspect outside this consumer. Release 0.4.0 gives suspects no due time. */
+export function takesTurns({ dueAtMs }: TrackedRecord, hasOwner: boolean, wallMs: number): boolean {
+  return dueAtMs === 0 ? hasOwner : wallMs < dueAtMs + OVERDUE_MS
 }
 
 interface Crash {

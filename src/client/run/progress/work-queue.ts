@@ -6,6 +6,7 @@ import { Deque } from '../../../base/collections/deque.ts'
 import { deadlineIn, sleep } from '../../../base/timing.ts'
 import { partitionKey } from '../../../model/group/membership.ts'
 import { decodeProgress } from '../../../model/group/progress-codec.ts'
+import type { DescribedProgress } from '../../../model/group/progress-messages.ts'
 import type { ConsumerRecord } from '../../api.ts'
 import { isTransient } from '../../group/member-offsets.ts'
 import type { OwnedPartition } from '../../group/owned-partition.ts'
@@ -22,6 +23,7 @@ import type { WorkHost } from './host.ts'
 import { KeyBudget } from './key-budget.ts'
 import { PartitionWork, type SharedWork } from './partition-work.ts'
 import { StartLock } from './start-lock.ts'
+import { takesTurns } from './suspect-rules.ts'
 import type { RecordSpan } from './tracked-records.ts'
 
 const TICK_MS = 1000
@@ -90,13 +92,25 @@ export class WorkQueue implements SharedWork {
   }
 
   async hasSeveralSuspects(signal: AbortSignal): Promise<boolean> {
-    if (this.suspects > 1) return true
+    if ([...this.partitions].reduce((sum, work) => sum + work.runnableSuspects, 0) > 1) return true
     const { cluster, settings } = this.host
     const own = new Set([...this.partitions].map(({ owned }) => partitionKey(owned)))
     const deadline = deadlineIn(cluster.ports.clock, BACKGROUND_CALL_TIMEOUT_MS, signal)
     // A failed lookup is no fault of the record, so it must neither fail it nor count against it.
     const all = await fetchGroupProgress(cluster, settings.group, deadline).catch(() => undefined)
-    return all?.some((each) => !own.has(partitionKey(each)) && hasSuspect(each.progress)) ?? true
+    return all?.some((each) => !own.has(partitionKey(each)) && this.hasSuspect(each)) ?? true
+  }
+
+  private hasSuspect(stored: DescribedProgress[number]): boolean {
+    const { records = [], crashes = 0 } = decodeProgress(stored.progress)?.progress ?? {}
+    const hasOwner = this.host.hasOwner(partitionKey(stored))
+    const wallMs = this.host.cluster.ports.clock.wall()
+    return records
+      .filter((each) => each.lastOffset >= stored.committed && takesTurns(each, hasOwner, wallMs))
+      .some(
+        ({ state, totalCrashes = crashes - 1 }) =>
+          state === 'suspect' || state === 'alone' || (state === 'started' && totalCrashes > 0),
+      )
   }
 
   get isOverBudget(): boolean {
@@ -162,12 +176,4 @@ export class WorkQueue implements SharedWork {
       if (work?.signal.aborted === false) work.apply(request)
     }
   }
-}
-
-function hasSuspect(progress: Uint8Array): boolean {
-  const { records = [], crashes = 0 } = decodeProgress(progress)?.progress ?? {}
-  return records.some(
-    ({ state, totalCrashes = crashes - 1 }) =>
-      state === 'suspect' || state === 'alone' || (state === 'started' && totalCrashes > 0),
-  )
 }
