@@ -1,8 +1,9 @@
 // Implements OffsetsApi by calling the group's coordinator, which may be this broker.
 
+import { EastGuardError } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
 import { type GroupState, unknownGroup } from '../../core/offsets/rules.ts'
-import { FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_4, FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import type { GroupMember, GroupSummary } from '../../model/group/summary.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
@@ -14,7 +15,7 @@ import {
 import type { Clock } from '../../ports/clock.ts'
 import type { OffsetsApi, ProgressApi } from '../api/offsets.ts'
 import type { RequestContext } from '../api/request-context.ts'
-import { requireFeatureLevel } from '../metadata/feature-level.ts'
+import { clusterLevel, requireFeatureLevel } from '../metadata/feature-level.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { PeerMethod } from '../rpc/method.ts'
 import {
@@ -46,6 +47,7 @@ import {
 import { forKafka } from './negative-offsets.ts'
 import type { OffsetCoordinator } from './offset-coordinator.ts'
 import { ProgressCoordinator } from './progress-coordinator.ts'
+import { RecentClaims } from './recent-claims.ts'
 import type { RecordAges } from './record-ages.ts'
 
 export function offsetsApi(
@@ -54,7 +56,7 @@ export function offsetsApi(
   ages: RecordAges,
 ): OffsetsApi {
   const { systemTopics } = deps
-  const progress = new ProgressCoordinator(local, deps.metadata, ages, deps.clock)
+  const progress = new ProgressCoordinator(local, deps.metadata, ages)
   const change: typeof forwarded = (...args) => {
     const call = forwarded(...args)
     return async (context, request) => {
@@ -85,7 +87,6 @@ export function offsetsApi(
       checkGroupName(group)
       return await findLeader(systemTopics, OFFSETS_TOPIC, groupPartition(group))
     },
-    claim: forwarded(deps, CLAIM, (request) => progress.claim(request)),
     commit,
     reset: change(deps, RESET, (request) => local.reset(request)),
     advance: forwarded(deps, ADVANCE, (request) => local.advance(request)),
@@ -116,7 +117,9 @@ function progressApi(
   deps: LeaderCallDeps & { readonly metadata: MetadataLog },
   local: ProgressCoordinator,
   commitOffsets: OffsetsApi['commit'],
-): ProgressApi {
+): ProgressApi & Pick<OffsetsApi, 'claim'> {
+  const recent = new RecentClaims()
+  const claimOffsets = forwarded(deps, CLAIM, (request) => local.claim(request))
   const claim = forwarded(deps, CLAIM_PROGRESS, (request) => local.claimProgress(request))
   const commit = forwarded(deps, COMMIT_PROGRESS, (request) => local.commit(request))
   const fetch = forwarded(deps, FETCH_PROGRESS, (query) => local.fetch(query))
@@ -124,6 +127,11 @@ function progressApi(
   const requests = forwarded(deps, FETCH_RECORD_REQUESTS, ({ group }) => local.requests(group))
   const addRequest = forwarded(deps, ADD_RECORD_REQUEST, (request) => local.addRequest(request))
   return {
+    async claim(context, request) {
+      const result = await claimOffsets(context, request)
+      recent.add(context, request)
+      return result
+    },
     claimProgress: (context, request) => claim(context, request).catch(ignoreUnknownOperation),
     async commitProgress(context, request) {
       const result = await commit(context, request).catch(ignoreUnknownOperation)
@@ -133,6 +141,12 @@ function progressApi(
       return { isSupported: false, refused: [] }
     },
     async fetchProgress(context, query) {
+      const claimed = recent.take(context, query)
+      // If this fails, the owner's first commit still shows that it uses the progress.
+      if (claimed !== undefined && clusterLevel(deps.metadata) >= FEATURE_LEVEL_5)
+        await claim(context, claimed).catch((error: unknown) => {
+          if (!(error instanceof EastGuardError)) throw error
+        })
       const found = await fetch(context, query).catch(ignoreUnknownOperation)
       return found ?? { isSupported: false, partitions: [] }
     },

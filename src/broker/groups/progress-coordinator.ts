@@ -1,10 +1,9 @@
 // Serves the progress of `run` for the groups whose offsets partition this broker leads.
 
 import { EMPTY } from '../../base/bytes.ts'
-import { sleep } from '../../base/timing.ts'
 import { positionOf, unknownGroup } from '../../core/offsets/rules.ts'
 import { FEATURE_LEVEL_4, FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
-import type { ClaimRequest, ClaimResult, TopicPartition } from '../../model/group/offsets.ts'
+import type { ClaimRequest, ClaimResult } from '../../model/group/offsets.ts'
 import { decodeProgress, isDetailed, withoutDetails } from '../../model/group/progress-codec.ts'
 import type {
   ClaimedProgress,
@@ -17,12 +16,10 @@ import type {
   ProgressQuery,
 } from '../../model/group/progress-messages.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import type { Clock } from '../../ports/clock.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { ByUser, OffsetCoordinator } from './offset-coordinator.ts'
 import type { RecordAges } from './record-ages.ts'
-import { FIRST_COMMIT_WAIT_MS } from './timings.ts'
 
 /** With the largest commit, this fits in a record of the offsets log. */
 const COMMIT_PROGRESS_BYTES_MAX = 4 * MIB
@@ -31,10 +28,8 @@ export class ProgressCoordinator {
   private readonly offsets: OffsetCoordinator
   private readonly metadata: MetadataLog
   private readonly ages: RecordAges
-  private readonly clock: Clock
 
-  constructor(offsets: OffsetCoordinator, metadata: MetadataLog, ages: RecordAges, clock: Clock) {
-    this.clock = clock
+  constructor(offsets: OffsetCoordinator, metadata: MetadataLog, ages: RecordAges) {
     this.ages = ages
     this.offsets = offsets
     this.metadata = metadata
@@ -66,19 +61,14 @@ export class ProgressCoordinator {
    * later ones, their keys would end on old records.
    */
   private async discardBypassed({ group, partitions: claimed }: ClaimRequest): Promise<void> {
-    const find = (): Promise<TopicPartition[]> =>
-      this.offsets.read(group, (state, { progress }) =>
-        claimed.filter((next) => {
-          const previous = positionOf(state, next).epoch
-          return (
-            previous < next.epoch && previous > (progress.get(group, next)?.claimEpoch ?? Infinity)
-          )
-        }),
-      )
-    if ((await find()).length === 0) return
-    // After a plain claim, only the commit that follows it shows that an owner uses progress.
-    await sleep(this.clock, FIRST_COMMIT_WAIT_MS)
-    const partitions = await find()
+    const partitions = await this.offsets.read(group, (state, { progress }) =>
+      claimed.filter((next) => {
+        const previous = positionOf(state, next).epoch
+        return (
+          previous < next.epoch && previous > (progress.get(group, next)?.claimEpoch ?? Infinity)
+        )
+      }),
+    )
     if (partitions.length > 0)
       await this.offsets.append({ type: 'discardProgress', group, partitions })
   }

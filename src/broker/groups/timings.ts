@@ -36,11 +36,6 @@ export const PROGRESS_DISCARD_MS = 2000
  * client tries another broker.
  */
 export const RECORD_AGE_READS_MS = 1500
-/**
- * How long a claim waits for the first commit of the previous owner, before it concludes that this
- * owner did not use the stored progress.
- */
-export const FIRST_COMMIT_WAIT_MS = 500
 
 // Kafka groups
 

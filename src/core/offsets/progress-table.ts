@@ -170,9 +170,24 @@ export class ProgressTable {
     )
     const limit = Math.min(errorBytesPerPartition(partitions), freeErrorBytes + errorBytesOf(old))
     const kept = { progress, errorsAt, bytes: withErrorsUpTo(decoded, limit) }
-    const requests = old?.requests.filter(({ id }) => id > progress.appliedRequest) ?? []
-    this.replace(group, at, entryOf(at, kept, requests))
+    this.replace(group, at, entryOf(at, kept, this.requestsAfter(old?.requests ?? [], progress)))
     return true
+  }
+
+  /**
+   * An owner that writes format 1 passes over a retry of all records, so it gets a request for each.
+   * While there is no room for them, the retry stays, under a new id.
+   */
+  private requestsAfter(old: readonly RecordRequest[], progress: Progress): RecordRequest[] {
+    const { appliedRequest, claimEpoch, records } = progress
+    const pending = old.filter(({ id }) => id > appliedRequest)
+    if (claimEpoch !== undefined || old.every(({ offset }) => offset !== ALL_RECORDS))
+      return pending
+    const others = pending.filter(({ offset }) => offset !== ALL_RECORDS)
+    const room = TABLE_REQUESTS_MAX - this.total.requests + old.length - others.length
+    const offsets = records.length <= room ? records.map(({ offset }) => offset) : [ALL_RECORDS]
+    const firstId = (pending.at(-1)?.id ?? appliedRequest) + 1
+    return others.concat(offsets.map((offset, i) => ({ id: firstId + i, action: 'retry', offset })))
   }
 
   /** Notes that the new owners continue from the stored progress, even if they never commit. */

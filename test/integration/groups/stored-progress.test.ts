@@ -113,3 +113,40 @@ test('progress follows its offsets partition through a split and a restart', () 
     await c.start(0)
     assert.deepEqual(await owner.fetch(), [{ progress: waitingAt([3]), requests: [] }])
   }))
+
+test('a worker of release 0.4.0 that has fetched the progress leaves it to the next, without a commit', () =>
+  withTopic({ records: 6 }, async (c) => {
+    await (await claimAll(c.client)).commit(3, waitingAt([3]))
+    for (const epoch of [2, 3, 4]) {
+      const stored = await (await claimAll(c.connect(), 't', 'g', epoch)).fetch()
+      assert.deepEqual(stored?.[0]?.progress, waitingAt([3]))
+    }
+  }))
+
+test("a former owner's late fetch does not keep the progress that its successor bypasses", () =>
+  withTopic({ records: 6 }, async (c) => {
+    const former = await claimAll(c.client)
+    await former.commit(3, waitingAt([3]))
+    await claimAll(c.connect(), 't', 'g', 2)
+    await former.fetch()
+    const stored = await (await claimAll(c.connect(), 't', 'g', 3)).fetch()
+    assert.deepEqual(stored, [{ progress: undefined, requests: [] }])
+  }))
+
+test('a pending retry of all records reaches a worker of release 0.4.0 as a request for each', () =>
+  withTopic({ records: 6 }, async (c) => {
+    const offsets = numbers(2000)
+    await (await claimAll(c.client)).commit(0, waitingAt(offsets, { claimEpoch: 1 }))
+    await c.admin.retryAllRecords('g')
+    const next = await claimAll(c.client, 't', 'g', 2)
+    let appliedRequest = (await next.fetch())?.[0]?.requests[0]?.id ?? assert.fail()
+    await next.commit(0, waitingAt(offsets, { epoch: 2, appliedRequest }))
+    const retried: number[] = []
+    for (const { id, offset } of await next.requests()) {
+      if (id > appliedRequest) retried.push(offset)
+      appliedRequest = id
+    }
+    assert.equal(retried.join(), offsets.join())
+    await next.commit(0, waitingAt(offsets, { epoch: 2, sequence: 2, appliedRequest }))
+    assert.deepEqual(await next.requests(), [])
+  }))

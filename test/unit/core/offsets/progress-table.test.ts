@@ -275,3 +275,15 @@ test("a worker's claim keeps progress and requests in format 2, which a backup l
   assert.deepEqual([log.store.level, epoch, claimEpoch, requests?.length], [5, 1, 4, 2])
   assert.deepEqual(decodeProgress(backedUp())?.progress, waitingAt([5]))
 })
+
+test('a retry of all records stays pending until its requests for a format 1 owner fit', () => {
+  const log = new Log()
+  log.commit(waitingAt([5], { claimEpoch: 1 }))
+  log.request(ALL_RECORDS)
+  const [id = 0] = log.requestIds
+  log.commit(waitingAt(numbers(30_001), { keys: [], appliedRequest: id }))
+  assert.deepEqual(log.requestIds, [id + 1])
+  log.commit(waitingAt([5, 6], { appliedRequest: id + 1 }))
+  log.reload()
+  assert.deepEqual(log.requestIds, [id + 2, id + 3])
+})
