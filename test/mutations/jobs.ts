@@ -39,8 +39,14 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the progress outlasts an owner that did not use it',
     file: 'src/broker/groups/progress-coordinator.js',
-    find: '(await find()).length === 0',
-    replace: 'true',
+    find: 'partitions.length > 0',
+    replace: 'false',
+  },
+  {
+    name: 'crashes fail a record that has unlimited attempts',
+    file: 'src/client/run/progress/record-history.js',
+    find: 'hasFailed(host.run, record)',
+    replace: 'host.run.retry.attempts > 1000 ? this.crashes >= 3 : hasFailed(host.run, record)',
   },
   {
     name: 'a crash of a record that runs alone is not counted',

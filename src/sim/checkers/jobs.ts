@@ -1,6 +1,6 @@
 // Checks `run` against the history of its handlers' calls. A result is durable once the owner has
 // committed it or has handed the partition over cleanly, and no later owner may then go back on it.
-// The exception is an owner without progress, after which all results beyond the offset may repeat.
+// The exception is an owner without progress, after which its partitions' results may repeat.
 
 import type { Context } from '../context.ts'
 
@@ -19,6 +19,8 @@ interface Result {
   readonly dueMs: number
 }
 
+/** A record fails after this many crashes of its own. */
+const LONE_CRASHES = 3
 const UNTRIED: Result = { isFinished: false, failedAttempts: 0, dueMs: 0 }
 
 /** The calls that one owner has made in one partition. */
@@ -27,11 +29,9 @@ export class Tenure {
   /** By `order`: the job that was called last. */
   readonly latest: Map<string, Job> = new Map()
   readonly epoch: number
-  readonly startMs: number
 
-  constructor(epoch: number, startMs: number) {
+  constructor(epoch: number) {
     this.epoch = epoch
-    this.startMs = startMs
   }
 }
 
@@ -45,8 +45,10 @@ export class JobChecker {
   private readonly highest = new Map<string, number>()
   /** By `order`: the job that a database would hold if it refused the writes of former owners. */
   private readonly applied = new Map<string, { readonly id: number; readonly epoch: number }>()
-  /** Until then, the group had a member without progress. */
-  private bypassedUntilMs = 0
+  /** By partition: the epoch of its latest owner without progress. */
+  private readonly bypassedEpochs = new Map<number, number>()
+  /** The jobs at whose calls an outage has ended a process, in order. */
+  private readonly outageCrashes: Job[] = []
 
   constructor(context: Context, isCompacted: boolean) {
     this.context = context
@@ -82,12 +84,24 @@ export class JobChecker {
     if (epoch >= (this.applied.get(order)?.epoch ?? 0)) this.applied.set(order, { id, epoch })
   }
 
-  /** `visit` ends when its member, which has no progress, is gone. */
-  async whileBypassed(visit: () => Promise<void>): Promise<void> {
-    this.durable.clear()
-    this.bypassedUntilMs = Infinity
-    await visit()
-    this.bypassedUntilMs = this.context.nowMs()
+  /** A member without progress claims the partition. */
+  onBypassed(partition: number, epoch: number): void {
+    if (epoch <= (this.bypassedEpochs.get(partition) ?? 0)) return
+    this.bypassedEpochs.set(partition, epoch)
+    for (const job of this.durable.keys()) if (job.partition === partition) this.durable.delete(job)
+  }
+
+  onOutageCrash(job: Job): void {
+    this.outageCrashes.push(job)
+  }
+
+  /** An outage that meets only one job, as when no other can be read, looks like that job's fault. */
+  hasCrashedAlone(job: Job): boolean {
+    let inRow = 0
+    return this.outageCrashes.some((each) => {
+      inRow = each === job ? inRow + 1 : 0
+      return inRow === LONE_CRASHES
+    })
   }
 
   onRetry(tenure: Tenure, job: Job, failedAttempts: number, delayMs: number): void {
@@ -97,8 +111,8 @@ export class JobChecker {
   }
 
   onDurable(tenure: Tenure, results: Iterable<readonly [Job, Result]>): void {
-    if (tenure.startMs < this.bypassedUntilMs) return
     for (const [job, result] of results) {
+      if (tenure.epoch < (this.bypassedEpochs.get(job.partition) ?? 0)) continue
       const known = this.durable.get(job) ?? UNTRIED
       if (!known.isFinished && (result.isFinished || result.dueMs >= known.dueMs))
         this.durable.set(job, result)

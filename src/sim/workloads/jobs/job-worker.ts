@@ -70,7 +70,7 @@ export class JobWorker {
         for (const { partition, offset, epoch } of partitions) {
           context.trace(`${host} is assigned partition ${partition} at ${offset}`)
           rules.onAssigned(partition, this)
-          this.owned.set(partition, new Tenure(epoch, context.nowMs()))
+          this.owned.set(partition, new Tenure(epoch))
         }
       },
       onRevoked: (partitions, reason) => {
@@ -145,6 +145,7 @@ export class JobWorker {
     const tenure = this.owned.get(job.partition) as Tenure
     if (this.process.alive) checker.onCall(tenure, job, attempt)
     if (outage !== undefined) this.context.count(`calls that an outage ${outage}`)
+    if (outage === 'crashes' && this.process.alive) checker.onOutageCrash(job)
     if (id === crashingId || outage === 'crashes') this.process.kill()
     if (id === blockingId && this.process.alive) void this.block()
     await sleep(clock, random.float() * (id % 19 === 0 ? 2000 : 40))
@@ -173,9 +174,11 @@ export class JobWorker {
     const job = this.jobOf(record)
     const hasCrashed = hasCode(error, 'HANDLER_CRASHED')
     if (hasCrashed) this.context.count('crashing jobs found')
-    if (hasCrashed ? job.id !== this.rules.crashingId : !alwaysFails(job))
+    const { checker, crashingId, isUnlimited } = this.rules
+    const isLone = job.id === crashingId || (!isUnlimited && checker.hasCrashedAlone(job))
+    if (hasCrashed ? !isLone : !alwaysFails(job))
       this.context.violation(`job ${job.id} was treated as failed: ${String(error)}`)
-    this.rules.checker.onFinished(this.owned.get(job.partition) as Tenure, job)
+    checker.onFinished(this.owned.get(job.partition) as Tenure, job)
   }
 
   private jobOf({ value }: ConsumerRecord): Job {

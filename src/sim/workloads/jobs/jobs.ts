@@ -96,10 +96,11 @@ export class Jobs implements Workload, JobRules {
   }
 
   private async causeOutage(): Promise<void> {
-    if (!this.isUnlimited) return
+    if (this.crashingId !== undefined) return
     const { context, rng } = this
     await context.sleep(rng.below(5000))
-    this.outage = rng.below(2) === 0 ? 'fails' : 'crashes'
+    // Errors rightly use up limited attempts.
+    this.outage = this.isUnlimited && rng.below(2) === 0 ? 'fails' : 'crashes'
     await context.sleep(OUTAGE_MS[this.outage])
     this.outage = undefined
   }
@@ -109,7 +110,7 @@ export class Jobs implements Workload, JobRules {
     if (rng.below(3) > 0) return
     while (this.phase === 'faults') {
       await context.sleep(rng.below(6000))
-      await checker.whileBypassed(() => visitGroup(context, checker))
+      await visitGroup(context, checker)
     }
   }
 

@@ -1,6 +1,7 @@
 // A member without progress, which reads a few jobs again and commits nothing.
 
 import { fromUtf8 } from '../../../base/bytes.ts'
+import type { Member } from '../../../client/group/member.ts'
 import type { Job, JobChecker } from '../../checkers/jobs.ts'
 import type { Context } from '../../context.ts'
 import { connectClient, ignoreTransient } from '../client.ts'
@@ -21,6 +22,13 @@ export async function visitGroup(context: Context, checker: JobChecker): Promise
       for (const { partition, epoch } of partitions) epochs.set(partition, epoch)
     },
   })
+  // `onAssigned` misses a claim whose answer does not arrive.
+  const { offsets } = Reflect.get(consumer, 'member') as Member
+  const claim = offsets.claim.bind(offsets)
+  offsets.claim = (partitions, ...rest) => {
+    for (const { partition, epoch } of partitions) checker.onBypassed(partition, epoch)
+    return claim(partitions, ...rest)
+  }
   const read = async (): Promise<void> => {
     let left = RECORDS
     for await (const { partition, value } of consumer) {
