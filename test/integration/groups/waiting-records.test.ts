@@ -60,6 +60,19 @@ for (const timestamp of [undefined, 1, 2 ** 45])
       assert.ok(age === 10 || (timestamp !== undefined && age === 20), `${age}`)
     }))
 
+test("after a restart, a record is new although its producer's clock is a little ahead", () =>
+  simulate(unsecured(1), async (c) => {
+    await createFilled(c, 't', 1, 1)
+    await c.sleep(100_000)
+    c.kill(0)
+    await c.start(0)
+    await c.sleep(40_000)
+    const timestamp = Math.floor(c.world.clock.wall()) + 4000
+    await c.client.producer().send({ topic: 't', value: 'v', timestamp })
+    await (await claimAll(c.client)).commit(1, waitingAt([], { position: 1 }))
+    assert.deepEqual(await agesOf(c), [0])
+  }))
+
 test('aborted records, markers and open transactions have no age', () =>
   withTopic({}, async (c) => {
     await (await claimAll(c.client)).commit(0, waitingAt([], { position: 0 }))

@@ -8,6 +8,7 @@ import { EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
 import { groupGrant, topicGrant } from '../../support/access.ts'
 import { issue, writeCertificate } from '../../support/certificates.ts'
+import { claimAll, waitingAt } from '../../support/groups/progress.ts'
 import { inTempDir } from '../../support/virtual-time.ts'
 import type { Operator } from './browser.ts'
 import { HTML, produce } from './scene.ts'
@@ -207,6 +208,27 @@ async function grantSteps(t: TestContext, ui: Operator, root: EastGuard): Promis
       await ui.screenshot('no-grant')
     },
   )
+
+  await t.test("a waiting record's key is read and shown only with the consume grant", async () => {
+    await admin.createTopic('payouts', { policy: { partitions: 1 } })
+    await root.producer().send({ topic: 'payouts', key: 'merchant-7', value: 'v' })
+    await (await claimAll(root, 'payouts', 'payer')).commit(0, waitingAt([0]))
+    await access.grant('dana', [groupGrant('describe', 'payer')])
+    let reads = 0
+    ui.page.on('request', (request) => {
+      if (request.url().includes('/payouts/records')) reads++
+    })
+    await ui.open('groups/payer')
+    await ui.page.getByRole('cell', { name: 'hidden', exact: true }).waitFor()
+    assert.deepEqual([reads, (await ui.page.content()).includes('merchant-7')], [0, false])
+    await access.grant('dana', [topicGrant('consume', 'payouts')])
+    await ui.open('topics')
+    await ui.row(topic)
+    await ui.open('groups/payer')
+    await ui.see('merchant-7')
+    assert.equal(reads, 1)
+    await admin.deleteTopic('payouts')
+  })
 
   await t.test(
     'a critical topic needs a grant that names it, with which every action works',
