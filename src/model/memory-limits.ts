@@ -11,6 +11,8 @@ const UNITS = 7
 const UNIT_BYTES_MIN = 32 * MIB
 /** About all that the cache and garbage leave, so that ids which fit are not refused. */
 const ID_SHARE = 0.75
+/** For the ids that arrive between two checks of their budget, and the garbage of hashing them. */
+const ID_RESERVE_BYTES = 12 * MIB
 
 export const DEFAULT_MEMORY_BYTES: number = 2048 * MIB
 
@@ -79,7 +81,9 @@ export function memoryLimits(memoryBytes: number): MemoryLimits {
     // Less than the received pool, so that an unavailable range cannot block the others.
     queuedProduceBytes: units(1 / 4),
     indexCacheBytes: units(1 / 4),
-    idBytes: Math.floor(ID_SHARE * Math.max(memoryBytes - RUNTIME_BYTES, memoryBytes / 2)),
+    idBytes:
+      Math.floor(ID_SHARE * Math.max(memoryBytes - RUNTIME_BYTES, memoryBytes / 2)) -
+      ID_RESERVE_BYTES,
     cacheBytes: units(1),
     compactionBytes: units(1 / 4),
   }
