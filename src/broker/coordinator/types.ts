@@ -66,6 +66,8 @@ export interface ControlOptions {
   send(to: NodeId, messages: readonly SegmentMessage[]): void
   /** Whether the last attempt to connect to the peer has failed, so that `send` cannot deliver to it. */
   isUnreachable(node: NodeId): boolean
+  /** Whether the peer is unreachable or late with an answer, which shows before a link counts as broken. */
+  isSilent(node: NodeId): boolean
   /** This broker's local replicas. */
   readonly replicas: Replicas
 }

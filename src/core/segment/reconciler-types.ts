@@ -71,6 +71,8 @@ export interface Candidates {
   unreachableFrom?(node: NodeId): ReadonlySet<NodeId>
   /** The draining and degraded brokers that could store a segment. They are used only to reach the minimum. */
   substitutes?(): readonly NodeId[]
+  /** The live brokers that have stopped answering this one. */
+  silent?(): readonly NodeId[]
   /** The live brokers that have restarted and cannot store a segment yet. */
   recovering?(): readonly NodeId[]
   /** The broker's current boot count, if known. */

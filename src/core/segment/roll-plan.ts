@@ -33,6 +33,7 @@ export function planEnd(known: PlanningInput, nowMs: number): SuccessorPlan | un
     open.stuck = true
     return undefined
   }
+  if (found.why === 'leader-failed' || found.why === 'follower-failed') avoidSilent(known, nowMs)
   return planSuccessor({
     view,
     candidates,
@@ -43,6 +44,16 @@ export function planEnd(known: PlanningInput, nowMs: number): SuccessorPlan | un
     canUseFullDisks: open.canUseFullDisks(nowMs),
     failedHolder: (node) => open.isUnreliableHolder(node),
   })
+}
+
+/**
+ * The fault that cut off a replica may have cut off its replacement too. That broker could be staged
+ * by the holder, but would not learn of the commit, so the successor would take no writes.
+ */
+function avoidSilent({ avoided, open, candidates }: PlanningInput, nowMs: number): void {
+  const known = new Set([...open.replicas, ...avoided.excludedAt(nowMs)])
+  for (const node of candidates.silent?.() ?? [])
+    if (!known.has(node)) avoided.recordFailure(node, nowMs)
 }
 
 /**

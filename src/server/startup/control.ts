@@ -46,6 +46,7 @@ export function openControl(
     diskFull: () => store.isFull,
     diskUsage: diskUsageOf(store, ports.clock),
     send: (to, messages) => part.send(to, messages),
+    isSilent: (node) => part.isSilent(node),
     isUnreachable: (node) => part.isUnreachable(node),
     replicas,
     degraded: part.degraded,

@@ -76,6 +76,8 @@ export interface OpenedMetadata {
   attach(control: Control): void
   /** Whether the last attempt to connect to the peer's cluster port has failed. */
   isUnreachable(node: NodeId): boolean
+  /** Whether the peer is unreachable or late with an answer, which shows before a link counts as broken. */
+  isSilent(node: NodeId): boolean
   /** When the peer's last message arrived on the cluster port. */
   receivedAtMs(node: NodeId): number | undefined
   /** Subscribes to the failures of connections on the cluster port. */
@@ -138,6 +140,7 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
         control = attached
       },
       isUnreachable: (node) => peers.isUnreachable(node),
+      isSilent: (node) => peers.isSilent(node),
       receivedAtMs: (node) => peers.receivedAtMs.get(node),
       onConnectionFailed: (listener) => {
         onConnectionFailed = listener

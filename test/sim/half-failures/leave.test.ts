@@ -103,6 +103,16 @@ test('five brokers with a cut between two zones of two can lose none [long]', ()
     assert.equal(await margin(), 0)
   }))
 
+test('a fail-over across a cut takes no replacement from beyond the cut [long]', () =>
+  slowRun(1, async (run) => {
+    run.zones = ['a', 'a', 'b', 'c', 'c']
+    run.sendEveryMs = 20
+    await run.beginLoaded(5, 16)
+    inject(run, { kind: 'partial-cut', from: [0, 1], to: [3, 4], isOneWay: false })
+    await run.cluster.sleep(10_000)
+    assert.deepEqual(run.pausedRepeatedly(1000), [])
+  }))
+
 test('ten times as many topics leave a hung broker within 5 s [long]', () =>
   slowRun(1, async (run) => {
     run.sendEveryMs = 4

@@ -227,6 +227,16 @@ export class SlowRun extends TappedCluster {
     return Math.max(...sends.map(({ atMs, tookMs = this.now - atMs }) => tookMs))
   }
 
+  /** The topics that went without an acknowledgement for `pauseMs` more than once. */
+  pausedRepeatedly(pauseMs: number): readonly string[] {
+    return this.topics.filter((name) => {
+      const timesMs = this.sends
+        .filter(({ topic }) => topic === name)
+        .map(({ atMs, tookMs = this.now - atMs }) => atMs + tookMs)
+      return timesMs.filter((ms, i) => ms - (timesMs[i - 1] ?? ms) >= pauseMs).length > 1
+    })
+  }
+
   /** When the last send that took more than `limitMs` was made. */
   lastSlowSendMs(limitMs: number): number {
     const isSlow = ({ atMs, tookMs = this.now - atMs }: Send): boolean => tookMs > limitMs

@@ -163,6 +163,10 @@ export class Placer {
         )
         return sites.length < replicas.length ? replicas : dispensable(sites)
       },
+      silent: () =>
+        brokers
+          .all()
+          .flatMap(({ node, alive }) => (alive && this.options.isSilent(node) ? node : [])),
       recovering: () => brokers.recoveringBrokers(),
     }
   }

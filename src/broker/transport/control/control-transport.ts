@@ -126,6 +126,10 @@ export class ControlTransport {
     return this.links.isUnreachable(to)
   }
 
+  isSilent(to: NodeId): boolean {
+    return this.links.isSilent(to)
+  }
+
   /** Subscribes to link up and down events. `stop` emits none. */
   onLink(listener: LinkListener): void {
     this.listeners.push(listener)

@@ -45,6 +45,8 @@ export class Link<M> {
   private peerBoot = 0
   private upSince = 0
   private failures = 0
+  /** How long the peer had been silent when the last connection ended. */
+  private lastSilentMs = 0
   /** Defined while the link is up. */
   private keepAlive: KeepAlive | undefined
   private isSuspended = false
@@ -71,6 +73,12 @@ export class Link<M> {
   /** Whether the last attempt to connect has failed. */
   get isUnreachable(): boolean {
     return this.failures > 0
+  }
+
+  /** Whether the peer is unreachable, or an expected answer has been missing for a whole tick. */
+  get isSilent(): boolean {
+    const silentMs = this.keepAlive?.silentMs ?? this.lastSilentMs
+    return silentMs > this.options.settings.pingMs || this.isUnreachable
   }
 
   /** Dials if idle and returns the state. Never invokes a callback synchronously. */
@@ -202,6 +210,7 @@ export class Link<M> {
     this.peerBoot = start.bootCount
     this.upSince = ports.clock.monotonic()
     this.failures = 0
+    this.lastSilentMs = 0
     const resumes = this.isSuspended
     this.isSuspended = false
     this.keepAlive = new KeepAlive(this.pingRuleFor(welcome), settings, ports.clock, this.writer)
@@ -237,6 +246,7 @@ export class Link<M> {
 
   private onLost(why: string): void {
     const silentMs = this.keepAlive?.silentMs ?? 0
+    this.lastSilentMs = silentMs
     const { counters, port, ports, settings } = this.options
     counters.lostLinks.add(1)
     ports.log.warn('lost the connection to a broker', { node: this.to, port, why })

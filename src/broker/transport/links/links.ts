@@ -116,6 +116,10 @@ export class Links<M> {
     return this.links.get(to)?.isUnreachable ?? false
   }
 
+  isSilent(to: NodeId): boolean {
+    return this.links.get(to)?.isSilent ?? false
+  }
+
   /** Links of the main lane that are up. */
   get upCount(): number {
     let up = 0

@@ -16,7 +16,7 @@ import { ScenarioRun } from '../run.ts'
 import { Clients } from './clients.ts'
 import type { HalfFailuresPlan, Step } from './plan.ts'
 
-/** The promises of slow-brokers.md and partitions.md in docs/operate. */
+/** The promises of docs/reference/failures.md. */
 const PAUSE_MS: Readonly<Record<HalfFailure['kind'], number>> = {
   'hung-disk': 5000,
   'closed-port': 10_000,

@@ -284,6 +284,7 @@ export class World {
       drainTimeoutMs: 10_000,
       degraded: new DegradedBrokers(),
       onFaults: () => {},
+      isSilent: (to) => this.unreachable.has(to),
       isUnreachable: (to) => this.unreachable.has(to),
       onDelays: () => {},
       send: (to, messages) => this.send(machine, to, messages),
