@@ -38,9 +38,13 @@ export class KeyRefusals {
     )
   }
 
-  /** Reports failed authentication: the peer lacks the key or the data was altered. */
+  /** Reports failed authentication: the peer lacks the key or gave up, or the data was altered. */
   reportAuthFailure(from: Address, reason: string): void {
-    this.count(from, 'not-proved', `cluster key authentication failed: ${reason}`)
+    this.count(
+      from,
+      'not-proved',
+      `the handshake that proves the cluster key did not finish: ${reason}`,
+    )
   }
 
   report(from: Address, { reason, text }: HelloRefusal): void {
