@@ -37,15 +37,13 @@ export function testMatrix(selection: Selection): void {
   const events = matching(EVENTS, selection.events)
   assert.ok(rows.length * clusters.length * events.length > 0, 'the selection matches nothing')
   const planned = matching(PLANNED, selection.events)
-  if (planned.length > 0) {
-    test(`matrix: no client is harmed by ${planned.join(', ')}`, async () => {
-      // Such an abort fails at times on a Kafka cluster where nothing happens.
-      const sound = rows.filter(({ mode }) => mode !== 'unflushed-abort')
-      const runs = Math.ceil(sound.length / (ROWS_PER_PROCESSOR * availableParallelism()))
-      for (let at = 0; at < runs; at++) {
-        const some = sound.filter((_, i) => i % runs === at)
-        assertUnharmed(await run(clusters[0] ?? assert.fail(), some, planned), isNoticeOfDeletion)
-      }
+  // Such an abort fails at times on a Kafka cluster where nothing happens.
+  const sound = planned.length > 0 ? rows.filter(({ mode }) => mode !== 'unflushed-abort') : []
+  const runs = Math.ceil(sound.length / (ROWS_PER_PROCESSOR * availableParallelism()))
+  for (let at = 0; at < runs; at++) {
+    test(`matrix, ${at + 1} of ${runs}: no client is harmed by ${planned.join(', ')}`, async () => {
+      const some = sound.filter((_, i) => i % runs === at)
+      assertUnharmed(await run(clusters[0] ?? assert.fail(), some, planned), isNoticeOfDeletion)
     })
   }
   for (const fault of matching(FAULTS, selection.events))
