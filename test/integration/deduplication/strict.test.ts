@@ -3,6 +3,7 @@ import { type TestContext, test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
 import { ProducerPool } from '../../../src/broker/forwarding/producer-pool.ts'
 import { Deduplicator } from '../../../src/core/producers/deduplicator.ts'
+import { RecordWriter } from '../../../src/listeners/http/record-writer.ts'
 import { PRODUCE_ROUTE } from '../../../src/listeners/http/routes/produce.ts'
 import type { ApiProduced } from '../../../src/model/http-api.ts'
 import type { TopicView } from '../../../src/model/topic/metadata.ts'
@@ -270,4 +271,32 @@ test('a thousand values for one id take three requests', (t) =>
     const records = numbers(1000).map((n) => `1/a/${n}`)
     assert.equal(await send(c, records.join(' ')), `0${' conflict'.repeat(999)}`)
     assert.equal(mock.callCount(), 3)
+  }))
+
+/** The range of partition 7 still holds a strict id, so it alone asks for scopes. */
+function withOneStrictRange(body: (c: Cluster) => Promise<void>): Promise<void> {
+  return withUsers(
+    { ...STRICT, rangeMode: 'fixed', ranges: 2, maxMessageBytes: 2048 },
+    async (c) => {
+      await c.client.producer().send({ topic: 't', partition: 7, value: 'v', deduplicationId: 'v' })
+      await c.admin.alterTopic('t', { deduplicationMode: 'id' })
+      await body(c)
+    },
+  )
+}
+
+test('only the records that need scopes are sent again', (t) =>
+  withOneStrictRange(async (c) => {
+    const { mock } = t.mock.method(RecordWriter.prototype, 'add')
+    assert.equal(await post(c, 'shop', DEBIT, { ...CREDIT, partition: 7 }), 'new new')
+    assert.deepEqual(
+      mock.calls.map((call) => call.arguments[0].index),
+      [0, 1, 1],
+    )
+  }))
+
+test('a record that is too large with its scope does not hide that the others are stored', () =>
+  withOneStrictRange(async (c) => {
+    const large = { ...CREDIT, partition: 7, value: 'c'.repeat(1910) }
+    assert.equal(await post(c, 'shop', DEBIT, large), 'new BATCH_TOO_LARGE')
   }))

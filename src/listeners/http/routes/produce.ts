@@ -33,7 +33,8 @@ interface Written {
 interface RequestKey {
   readonly key: string
   readonly scopes?: RequestScopes
-  readonly isCharged?: boolean
+  /** The results of an attempt without scopes. Only the records that failed then are sent. */
+  readonly earlier?: readonly Written[] | undefined
 }
 
 /** With `requestKey`, every record has an id. An invalid record rejects before anything is sent. */
@@ -51,9 +52,11 @@ async function write(
   const writer = new RecordWriter(call, topic, deadline, {
     barriers: scopes === undefined ? [] : [0, Math.max(0, scopes.first)],
     isUnscoped: requestKey !== undefined && scopes === undefined,
-    isCharged: requestKey?.isCharged === true,
+    isCharged: requestKey?.earlier !== undefined,
   })
   const places = records.map((record, index) => {
+    const earlier = requestKey?.earlier?.[index]
+    if (earlier !== undefined && !hasFailed(earlier)) return earlier
     const key = fromJsonBytes(record.key)
     if (key === null && isCompacted(topic.policy)) {
       const message = `the topic is compacted, and record ${index} has no key`
@@ -97,17 +100,24 @@ async function writeWithKey(
   deadline: Deadline,
   key: string,
 ): Promise<Written[]> {
-  const writeScoped = (isCharged: boolean): Promise<Written[]> => {
+  const writeScoped = (earlier?: readonly Written[]): Promise<Written[]> => {
     const scopes = scopesOf(records, call.context.principal?.name)
-    return write(call, topic, records, deadline, { key, scopes, isCharged })
+    return write(call, topic, records, deadline, { key, scopes, earlier })
   }
-  if (topic.policy.deduplicationMode === 'strict') return await writeScoped(false)
+  if (topic.policy.deduplicationMode === 'strict') return await writeScoped()
   const unscoped = await write(call, topic, records, deadline, { key })
   if (!unscoped.some(needsScope)) return unscoped
-  const scoped = await writeScoped(true)
-  return unscoped.map((each, index) =>
-    each.outcome instanceof EastGuardError ? (scoped[index] as Written) : each,
-  )
+  try {
+    return await writeScoped(unscoped)
+  } catch (error) {
+    // A record may be too large only with its scope, and others are stored by now.
+    if (!(error instanceof EastGuardError)) throw error
+    return unscoped.map((each) => (needsScope(each) ? { ...each, outcome: error } : each))
+  }
+}
+
+function hasFailed({ outcome }: Written): boolean {
+  return outcome instanceof EastGuardError
 }
 
 function needsScope({ outcome }: Written): boolean {
