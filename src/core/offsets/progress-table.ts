@@ -176,7 +176,7 @@ export class ProgressTable {
 
   /**
    * An owner that writes format 1 passes over a retry of all records, so it gets a request for each.
-   * While there is no room for them, the retry stays, under a new id.
+   * They leave half of the table to operators. While they do not fit, the retry stays, under a new id.
    */
   private requestsAfter(old: readonly RecordRequest[], progress: Progress): RecordRequest[] {
     const { appliedRequest, claimEpoch, records } = progress
@@ -184,7 +184,7 @@ export class ProgressTable {
     if (claimEpoch !== undefined || old.every(({ offset }) => offset !== ALL_RECORDS))
       return pending
     const others = pending.filter(({ offset }) => offset !== ALL_RECORDS)
-    const room = TABLE_REQUESTS_MAX - this.total.requests + old.length - others.length
+    const room = TABLE_REQUESTS_MAX / 2 - this.total.requests + old.length - others.length
     const offsets = records.length <= room ? records.map(({ offset }) => offset) : [ALL_RECORDS]
     const firstId = (pending.at(-1)?.id ?? appliedRequest) + 1
     return others.concat(offsets.map((offset, i) => ({ id: firstId + i, action: 'retry', offset })))

@@ -39,9 +39,14 @@ export function waitsWithoutSlot(run: RunSettings): boolean {
   return !isUnlimited(run) && (run.deadLetterTopic !== undefined || run.onFailure !== 'error')
 }
 
-/** For a suspect outside this consumer. Release 0.4.0 gives suspects no due time. */
-export function takesTurns({ dueAtMs }: TrackedRecord, hasOwner: boolean, wallMs: number): boolean {
-  return dueAtMs === 0 ? hasOwner : wallMs < dueAtMs + OVERDUE_MS
+/** For a suspect outside this consumer. Release 0.4.0 stores no total, and does not renew the due time. */
+export function takesTurns(
+  { dueAtMs, totalCrashes = 0 }: TrackedRecord,
+  hasOwner: boolean,
+  wallMs: number,
+): boolean {
+  const isRenewed = dueAtMs > 0 && totalCrashes > 0
+  return (hasOwner && !isRenewed) || (dueAtMs > 0 && wallMs < dueAtMs + OVERDUE_MS)
 }
 
 interface Crash {

@@ -281,7 +281,7 @@ test('a retry of all records stays pending until its requests for a format 1 own
   log.commit(waitingAt([5], { claimEpoch: 1 }))
   log.request(ALL_RECORDS)
   const [id = 0] = log.requestIds
-  log.commit(waitingAt(numbers(30_001), { keys: [], appliedRequest: id }))
+  log.commit(waitingAt(numbers(15_001), { keys: [], appliedRequest: id }))
   assert.deepEqual(log.requestIds, [id + 1])
   log.commit(waitingAt([5, 6], { appliedRequest: id + 1 }))
   log.reload()
