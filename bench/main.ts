@@ -1,6 +1,6 @@
 // npm run bench -- append|tiny|replicated|platform|overload|failover|elastic|range-load|groups|compaction|deduplication|sharing|tail|catchup|metadata|creates|bystander|sdk|import|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
 // npm run bench -- failover --topics N [--client C] [--events E...] [--profile D]
-// npm run bench -- figures|peers|control|tiering|events|jobs [--help]
+// npm run bench -- figures|peers|control|tiering|events|history|jobs [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
 
@@ -18,6 +18,7 @@ import { failover } from './cases/failover.ts'
 import { EVENTS, type FailoverOptions, failoverTopics } from './cases/failover-topics.ts'
 import { figures } from './cases/figures.ts'
 import { groups } from './cases/groups.ts'
+import { history } from './cases/history.ts'
 import { importTime } from './cases/import-time.ts'
 import { jobs } from './cases/jobs.ts'
 import { metadata } from './cases/metadata.ts'
@@ -104,12 +105,14 @@ const program = new Command('bench')
   .addHelpText('after', 'To count control traffic, see: bench control --help')
   .addHelpText('after', 'To measure object storage, see: bench tiering --help')
   .addHelpText('after', 'To measure latency through faults and restarts, see: bench events --help')
+  .addHelpText('after', 'To measure with a long history, see: bench history --help')
 
 if (process.argv[2] === 'figures') figures(process.argv.slice(3))
 else if (process.argv[2] === 'peers') await peers(process.argv.slice(3))
 else if (process.argv[2] === 'control') await control(process.argv.slice(3))
 else if (process.argv[2] === 'tiering') await tiering(process.argv.slice(3))
 else if (process.argv[2] === 'events') await events(process.argv.slice(3))
+else if (process.argv[2] === 'history') await history(process.argv.slice(3))
 else if (process.argv[2] === 'jobs') await jobs(process.argv.slice(3))
 else await runCases()
 
