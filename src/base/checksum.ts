@@ -91,15 +91,25 @@ function byTable(b: Uint8Array, from: number, to: number, seed: number): number 
 
 /**
  * The CRC32C of two spans joined, from the checksum of each. Appending n bytes multiplies the first
- * checksum by x^(8n), modulo the CRC's polynomial. This takes one multiplication per bit set in n.
+ * checksum by x^(8n), modulo the CRC's polynomial.
  */
 export function crc32cJoined(first: number, second: number, secondBytes: number): number {
-  let crc = first | 0
-  for (let n = secondBytes, bit = 0; n !== 0; n >>>= 1, bit++) {
-    if ((n & 1) !== 0) crc = multiply(crc, BYTE_SHIFTS[bit] as number)
-  }
-  return (crc ^ second) >>> 0
+  const low = secondBytes & (SHORT_SHIFTS.length - 1)
+  const factor = (SHORT_SHIFTS[low] ||= shifted(1 << 31, low))
+  return (shifted(multiply(factor, first | 0), secondBytes - low) ^ second) >>> 0
 }
+
+/** Multiplies by x^(8 * bytes), with one multiplication per bit set in `bytes`. */
+function shifted(value: number, bytes: number): number {
+  let product = value
+  for (let n = bytes, bit = 0; n !== 0; n >>>= 1, bit++) {
+    if ((n & 1) !== 0) product = multiply(product, BYTE_SHIFTS[bit] as number)
+  }
+  return product
+}
+
+/** Item n is x^(8n), or 0 until its first use. */
+const SHORT_SHIFTS = new Int32Array(4096)
 
 /** Item k is x^(8 * 2^k). The highest bit of a number is the coefficient of x^0. */
 const BYTE_SHIFTS = new Int32Array(32)

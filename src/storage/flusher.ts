@@ -30,7 +30,7 @@ import type { FlushRequests, SegmentContext } from './segment/context.ts'
 import { DigestThreads } from './segment/digest-thread.ts'
 import { OpenFiles } from './segment/file.ts'
 import { LaggingReads } from './segment/lagging-reads.ts'
-import { type OpenedFile, openSegmentFile } from './segment/open.ts'
+import { matchingFileBytes, type OpenedFile, openSegmentFile } from './segment/open.ts'
 import { segmentBase } from './segment/paths.ts'
 import { ReadAhead } from './segment/reader.ts'
 import { SlabPool } from './segment/slab-pool.ts'
@@ -508,6 +508,12 @@ async function openSegment(
   const base = segmentBase(options.topicName, key)
   const { log, index } = segment.useFiles(base)
   const { isPacked } = segment
+  const verified = isPacked ? undefined : options.verified
+  const fileBytes = verified && (await matchingFileBytes(disk, base, verified.bytes))
+  if (verified !== undefined && fileBytes !== undefined) {
+    segment.onFoundVerified(fileBytes, verified)
+    return segment
+  }
   const cutDamage = isPacked ? undefined : await damageOf(resumeTruncation(disk, base, log))
   const found = await openSegmentFile(segment.ref, log, index, { ...options, isPacked }).catch(
     (error: unknown): OpenedFile => {

@@ -26,7 +26,7 @@ import { LogFile } from './segment/file.ts'
 import { FlushDigest } from './segment/flush-digest.ts'
 import { checksumSeed } from './segment/format.ts'
 import { SegmentReads } from './segment/reads.ts'
-import type { StoredSegment } from './segment/types.ts'
+import type { StoredSegment, VerifiedSize } from './segment/types.ts'
 import { FileVerifier } from './segment/verifier.ts'
 import { type PendingTruncation, SegmentWriter, truncateSegment } from './segment/writer.ts'
 import { STALLED_SEGMENT_MS } from './timings.ts'
@@ -308,8 +308,13 @@ export class Segment implements StoredSegment {
     return this.tail.read(partition, offset, maxBytes, this.highWatermark)
   }
 
-  read(partition: number, offset: number, maxBytes: number): Promise<readonly Entry[]> {
-    return this.reads.read(partition, offset, maxBytes)
+  read(
+    partition: number,
+    offset: number,
+    maxBytes: number,
+    joinsBatches?: boolean,
+  ): Promise<readonly Entry[]> {
+    return this.reads.read(partition, offset, maxBytes, joinsBatches)
   }
 
   readByTime(partition: number, timestamp: number): Promise<Entry | undefined> {
@@ -343,6 +348,18 @@ export class Segment implements StoredSegment {
         `segment ${this.key.segment} of range ${this.key.range} was dropped`,
       )
     }
+  }
+
+  /** Takes the file as complete and sealed. Its first read opens it and loads its index. */
+  onFoundVerified(fileBytes: number, { endEntry, bytes }: VerifiedSize): void {
+    this.writer.onOpened(fileBytes, endEntry)
+    this.tail = new TailCache(this.context.budget, this.ref, endEntry)
+    this.bytes = bytes
+    this.end = endEntry
+    this.durableEnd = endEntry
+    this.highWatermark = endEntry
+    this.endEntry = endEntry
+    this.sealed = true
   }
 
   recover(entry: Entry): boolean {

@@ -125,8 +125,16 @@ export interface SegmentLog {
    * entry may exceed the limit. Empty if there are no more; undefined on a cache miss.
    */
   readCached(partition: number, offset: number, maxBytes: number): readonly Entry[] | undefined
-  /** Like `readCached`, but falls back to the file. Rejects with DAMAGED on a corrupt entry. */
-  read(partition: number, offset: number, maxBytes: number): Promise<readonly Entry[]>
+  /**
+   * Like `readCached`, but falls back to the file. Rejects with DAMAGED on a corrupt entry. With
+   * `joinsBatches`, an entry may hold a run of batches (model/batch/run.ts).
+   */
+  read(
+    partition: number,
+    offset: number,
+    maxBytes: number,
+    joinsBatches?: boolean,
+  ): Promise<readonly Entry[]>
   /** The partition's first committed entry with a record timestamp >= `timestamp`. */
   readByTime(partition: number, timestamp: number): Promise<Entry | undefined>
   /** Yields the durable entries from `fromEntry` in order, in chunks. */
@@ -300,4 +308,6 @@ export interface CatalogSegment {
   readonly endEntry?: number
   /** The segment has other replicas, which can supply missing entries once it is sealed. */
   readonly hasOtherReplicas?: boolean
+  /** The size of its entries with their envelopes, once the segment is verified. */
+  readonly verifiedBytes?: number | undefined
 }

@@ -46,6 +46,12 @@ export const STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
     replace: 'if (false) {',
   },
   {
+    name: "skip the check of a piece's CRC",
+    file: 'src/storage/segment/check.js',
+    find: 'at === end && crc === crc32cOf(bytes, from, end)',
+    replace: 'at === end',
+  },
+  {
     name: "skip the check of a log record's CRC",
     file: 'src/storage/wal/record.js',
     find: 'return crc32cOf(bytes, at + 4, at + size, salt) === getU32(bytes, at) ? size : 0;',

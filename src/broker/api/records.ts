@@ -21,6 +21,8 @@ export interface ReadPosition {
   readonly offset: number
   /** Default: `committed`. */
   readonly isolation?: Isolation | undefined
+  /** Whether an entry may hold a run of batches (model/batch/run.ts). */
+  readonly acceptsRuns?: boolean
 }
 
 /** The records that a fetch has returned of one partition. */

@@ -5,6 +5,7 @@
 
 import type { EastGuardError } from '../../base/errors.ts'
 import type { User } from '../../model/access/types.ts'
+import { bytesFromOffset } from '../../model/batch/run.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Watcher } from '../common/sinks.ts'
@@ -59,8 +60,8 @@ export class GuardedReader implements PartitionReader {
     if (bytes === 0) fromOffset = this.offset
     for (const { baseOffset, recordCount, batch } of entries) {
       if (baseOffset + recordCount <= endOffset) continue
+      bytes += baseOffset < endOffset ? bytesFromOffset(batch, endOffset) : batch.length
       endOffset = baseOffset + recordCount
-      bytes += batch.length
     }
     if (bytes > this.charged.bytes) {
       this.session.usage.consumed.charge(bytes - this.charged.bytes, rate, this.clock.monotonic())

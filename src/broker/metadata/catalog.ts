@@ -15,13 +15,13 @@ function* segmentsOf(topics: Iterable<Topic>, node: NodeId): Generator<CatalogSe
   for (const { topicId, ranges } of topics) {
     for (const { range, segments } of ranges) {
       for (const segment of segments) {
-        const { endEntry, replicas } = segment
+        const { endEntry, replicas, digest, bytes } = segment
         if (!replicas.includes(node)) continue
         const key = { topicId, range, segment: storageNumber(segment) }
         const hasOtherReplicas = replicas.length > 1
         yield endEntry === undefined
           ? { key, hasOtherReplicas }
-          : { key, endEntry, hasOtherReplicas }
+          : { key, endEntry, hasOtherReplicas, verifiedBytes: digest === '' ? undefined : bytes }
       }
     }
   }

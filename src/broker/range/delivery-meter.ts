@@ -92,6 +92,12 @@ export class DeliveryMeter {
     if (isAtEnd(reader, reader.offset)) reader.followedOffset = reader.offset
   }
 
+  /** Whether the reader follows its partition. */
+  timesEachBatch(connection: object, reader: Reader): boolean {
+    const { offset, followedOffset } = reader
+    return followedOffset === offset || this.byConnection.get(connection)?.get(reader) === offset
+  }
+
   /** Call before the reader advances. Returns its offset after the entries. */
   onDelivered(connection: object, reader: Reader, entries: readonly Entry[]): number {
     const { runtime, offset } = reader
@@ -103,7 +109,7 @@ export class DeliveryMeter {
       bytes += batch.length
     }
     let offsets = this.byConnection.get(connection)
-    const follows = reader.followedOffset === offset || offsets?.get(reader) === offset
+    const follows = this.timesEachBatch(connection, reader)
     this.work.onRead(connection, reader, entries.length, bytes, !follows)
     if (follows && entries.length > 0) this.time(reader, entries)
     if (!follows && !isAtEnd(reader, next)) {

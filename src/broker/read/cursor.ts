@@ -71,6 +71,8 @@ export class Cursor implements PartitionReader {
   /** Only DeliveryMeter reads and writes this offset. */
   followedOffset = -1
   usesObjectStore = false
+  /** See ReadPosition. */
+  acceptsRuns = false
   private readonly context: CursorDeps
   private readonly reads: FileReads
   private readonly account: ReadAccount
@@ -272,10 +274,11 @@ export class Cursor implements PartitionReader {
   }
 
   private async readFile(log: SegmentLog, maxBytes: number): Promise<readonly Entry[]> {
+    const joins = this.acceptsRuns && !this.context.deliveries.timesEachBatch(this.account, this)
     let entries: readonly Entry[]
     try {
       entries = await this.paced(() =>
-        this.withReadBudget(maxBytes, () => log.read(this.partition, this.offset, maxBytes)),
+        this.withReadBudget(maxBytes, () => log.read(this.partition, this.offset, maxBytes, joins)),
       )
     } catch (error) {
       return this.onReadFailed(log, error, maxBytes)

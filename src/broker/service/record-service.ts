@@ -132,9 +132,11 @@ function readCalls(
   const accountOf = separateAccounts()
   const seekAccountOf = separateAccounts()
   return {
-    openReader(context, { topicId, partition, offset, isolation = 'committed' }) {
+    openReader(context, { topicId, partition, offset, isolation = 'committed', acceptsRuns }) {
       const cursor = partitions.cursor(topicId, partition, offset, context.reads, isolation)
-      if (context.routing === undefined || cursor instanceof EastGuardError) return cursor
+      if (cursor instanceof EastGuardError) return cursor
+      cursor.acceptsRuns = acceptsRuns === true
+      if (context.routing === undefined) return cursor
       return new RoutedReader(remote, cursor, accountOf(context))
     },
     setReadState(context, state) {

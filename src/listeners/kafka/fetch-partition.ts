@@ -52,6 +52,7 @@ export function mayDiverge({
 export class PartitionRead implements ReadPosition, Watcher {
   readonly topic: FetchedTopic
   readonly partition: number
+  readonly acceptsRuns = true
   isIdle = false
   /** The serial of the latest full request that named it. */
   listedIn = 0

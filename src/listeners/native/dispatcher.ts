@@ -164,7 +164,9 @@ export class Dispatcher {
   }
 
   private async fetch({ api, context, responseCharge }: Call, frame: Uint8Array): Promise<void> {
-    const query = { ...readRequest(fetch, frame), memory: responseCharge }
+    const request = readRequest(fetch, frame)
+    const partitions = request.partitions.map((position) => ({ acceptsRuns: true, ...position }))
+    const query = { memory: responseCharge, ...request, partitions }
     const pending = startFetch(api.records, context, this.host.ports.clock, query)
     this.inFlightBytes += pending.resultBytesMax
     await this.fetches.respond(requestIdOf(frame), pending)

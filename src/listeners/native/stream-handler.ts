@@ -13,6 +13,7 @@ import {
   toEastGuardError,
 } from '../../broker/api.ts'
 import { recordCount } from '../../model/batch/header.ts'
+import { isRun } from '../../model/batch/run.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import type { Isolation } from '../../model/transaction/types.ts'
 import {
@@ -93,8 +94,10 @@ export class StreamHandler {
     }
     this.opened.set(requestId, opened)
     this.streamed += length
+    // A key span selects single batches.
+    const acceptsRuns = request.keySpan === undefined
     const cursors = request.partitions.map((position) =>
-      this.broker.records.openReader(this.context, { isolation, ...position }),
+      this.broker.records.openReader(this.context, { isolation, acceptsRuns, ...position }),
     )
     const partitions = await Promise.all(
       cursors.map((cursor) => partitionStatus(this.context, cursor)),
@@ -207,7 +210,7 @@ class FrameSink implements StreamSink {
     let first = 0
     for (let end = 1; end < entries.length; end++) {
       const entry = entries[end - 1] as Entry
-      if (recordCount(entry.batch) === entry.recordCount) continue
+      if (recordCount(entry.batch) === entry.recordCount || isRun(entry.batch)) continue
       const endOffset = entry.baseOffset + entry.recordCount
       this.writeFrame(index, highWatermark, logStart, endOffset, entries.slice(first, end))
       first = end

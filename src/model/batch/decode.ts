@@ -7,7 +7,7 @@
 //     for (let record = reader.next(); record !== undefined; record = reader.next()) use(record)
 //   }
 
-import { fromUtf8, getI32 } from '../../base/bytes.ts'
+import { fromUtf8, getI32, getI64 } from '../../base/bytes.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import {
   attributes,
@@ -53,7 +53,11 @@ const NO_HEADERS: readonly RecordHeader[] = []
 
 /** The offset after the batch's last, including records that compaction has removed. */
 export function batchEndOffset(batch: Uint8Array): number {
-  return baseOffset(batch) + getI32(batch, LAST_OFFSET_DELTA_AT) + 1
+  return batchEndOffsetAt(batch, 0)
+}
+
+export function batchEndOffsetAt(batches: Uint8Array, at: number): number {
+  return getI64(batches, at) + getI32(batches, at + LAST_OFFSET_DELTA_AT) + 1
 }
 
 /** The records as they are stored, compressed when the batch's codec is not none. */

@@ -58,7 +58,13 @@ export function baseOffset(b: Uint8Array): number {
   return getI64(b, 0)
 }
 export function leaderEpoch(b: Uint8Array): number {
-  return getI32(b, 12)
+  return leaderEpochAt(b, 0)
+}
+export function leaderEpochAt(b: Uint8Array, at: number): number {
+  return getI32(b, at + 12)
+}
+export function setLeaderEpoch(b: Uint8Array, at: number, epoch: number): void {
+  putU32(b, at + 12, epoch)
 }
 export function attributes(b: Uint8Array): number {
   return getU16(b, 21)

@@ -19,7 +19,7 @@
 //  88
 
 import { equalBytes, getI64, getU32, putI64, putU32 } from '../../base/bytes.ts'
-import { crc32cOf } from '../../base/checksum.ts'
+import { crc32cJoined, crc32cOf } from '../../base/checksum.ts'
 
 export const ENVELOPE_BYTES = 88
 /** The part of a batch that its own CRC leaves out. */
@@ -118,6 +118,32 @@ export function getEntry(bytes: Uint8Array, at: number, batch: Uint8Array): Entr
     batch,
   }
   return (getU32(bytes, at + 84) & STRICT_IDS) === 0 ? entry : withStrictIds(entry)
+}
+
+// Single fields of the envelope at `at`.
+
+export function entryNumberAt(bytes: Uint8Array, at: number): number {
+  return getI64(bytes, at + 32)
+}
+export function partitionAt(bytes: Uint8Array, at: number): number {
+  return getU32(bytes, at + 40)
+}
+export function baseOffsetAt(bytes: Uint8Array, at: number): number {
+  return getI64(bytes, at + 44)
+}
+export function recordCountAt(bytes: Uint8Array, at: number): number {
+  return getU32(bytes, at + 52)
+}
+export function batchBytesAt(bytes: Uint8Array, at: number): number {
+  return getU32(bytes, at + 80)
+}
+
+/** What `crc32c` of the entry at `at` gives if its two stored checksums are right. */
+export function declaredCrc(bytes: Uint8Array, at: number, seed: number): number {
+  const headBytes = ENVELOPE_BYTES + BATCH_UNCOVERED_BYTES
+  const ofHead = crc32cJoined(crc32cOf(bytes, at, at + 4, seed), getU32(bytes, at), headBytes - 4)
+  const restBytes = batchBytesAt(bytes, at) - BATCH_UNCOVERED_BYTES
+  return crc32cJoined(ofHead, getU32(bytes, at + headBytes - 4), restBytes)
 }
 
 export function withStrictIds(entry: Entry): Entry {

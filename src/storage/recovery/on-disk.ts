@@ -13,6 +13,8 @@ export interface SegmentOnDisk {
   readonly topicName: string
   /** Whether the segment has a .salvage file (segment/salvage.ts). */
   readonly salvaged: boolean
+  /** Whether it has a .cut file (segment/truncation.ts). */
+  readonly isTruncating: boolean
 }
 
 /** Files of a segment that hold its entries; range states and tails do not count. */
@@ -34,7 +36,8 @@ export async function listSegments(disk: Disk): Promise<ReadonlyMap<string, Segm
     if (!DATA_EXTENSIONS.includes(extension)) continue
     const text = keyText(key)
     const salvaged = extension === 'salvage' || found.get(text)?.salvaged === true
-    found.set(text, { key, topicName, salvaged })
+    const isTruncating = extension === 'cut' || found.get(text)?.isTruncating === true
+    found.set(text, { key, topicName, salvaged, isTruncating })
   }
   return found
 }

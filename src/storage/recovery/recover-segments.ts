@@ -1,7 +1,7 @@
 // Crash recovery: replays the WAL into segment files and syncs them (docs/internals/storage.md).
 //
 //   WAL pass 1       find each segment's first entry number and its seal
-//   open             every segment that has a file or entries in the WAL
+//   open             every segment that has a file or entries in the WAL; verified ones are not read
 //   WAL pass 2       replay the entries that are not in a file yet
 //   sync, truncate   flush the entries and drop those at or above a seal
 //
@@ -23,7 +23,7 @@ import type { Disk } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
 import { segmentBase } from '../segment/paths.ts'
 import { addSalvage } from '../segment/salvage.ts'
-import type { SegmentEngine, StoredSegment } from '../segment/types.ts'
+import type { SegmentEngine, StoredSegment, VerifiedSize } from '../segment/types.ts'
 import { TopicDeleted } from '../segment/writer.ts'
 import type { Catalog, CatalogSegment, LogStoreListener } from '../types.ts'
 import { KIND_ENTRY, type LogRecovery, type LostSpan } from '../wal/types.ts'
@@ -163,7 +163,10 @@ async function openAll(
     const first = inWal.get(text)?.first
     const walFirst = first === undefined || !Number.isFinite(first) ? undefined : first
     const repairable = isRepairable(catalog.get(text))
-    const segment = await engine.open(key, { topicName, walFirst, repairable })
+    const verified = found.isTruncating
+      ? undefined
+      : verifiedSize(catalog.get(text), inWal.get(text))
+    const segment = await engine.open(key, { topicName, walFirst, repairable, verified })
     // If a sealed segment is complete, its salvaged entries are beyond its end and not needed.
     const whole = segment.end >= (catalog.get(text)?.endEntry ?? Infinity)
     if (salvaged && !whole) segment.markDamaged('entries before those in its .salvage are lost')
@@ -180,6 +183,17 @@ async function openAll(
     segments.set(text, await engine.open(key, options))
   }
   return segments
+}
+
+/** Undefined if the segment is not verified, or the WAL would change it. */
+function verifiedSize(
+  known: CatalogSegment | undefined,
+  inWal: WalSegment | undefined,
+): VerifiedSize | undefined {
+  const { endEntry, verifiedBytes: bytes } = known ?? {}
+  if (endEntry === undefined || bytes === undefined) return undefined
+  const isChanged = Number.isFinite(inWal?.first) || (inWal?.sealedAt ?? endEntry) !== endEntry
+  return isChanged ? undefined : { endEntry, bytes }
 }
 
 async function secondPass(

@@ -1,13 +1,26 @@
 // Decodes and validates entries read from a file: envelope checksum, segment identity, contiguous
 // offsets and entry numbers, and the batch's length and checksum.
+//
+// A checksum call costs more than summing a small batch. A piece is therefore summed in one call, and
+// compared with the sum that follows from its entries' stored checksums. One wrong checksum always
+// changes that sum, and several cancel out as rarely as a CRC misses damage.
 
+import { crc32cOf } from '../../base/checksum.ts'
 import { BATCH_HEADER_BYTES, batchCrcMatches, batchSize } from '../../model/batch/header.ts'
 import {
+  baseOffsetAt,
+  batchBytesAt,
+  declaredCrc,
   ENVELOPE_BYTES,
   type Entry,
+  getEntry,
   getEnvelope,
+  getSegmentRef,
+  partitionAt,
+  recordCountAt,
   type SegmentRef,
   sameSegmentRef,
+  sameSegmentRefAt,
 } from '../../model/segment/entry.ts'
 import type { BlockHeader } from './format.ts'
 
@@ -26,8 +39,8 @@ export interface BadEntry {
 }
 
 /**
- * Appends the entries of the piece at [from, end) to `into`, as views of `bytes`. Returns the first
- * fault, if any.
+ * Appends the entries of the piece at [from, end) to `into`, as views of `bytes`. If it has a fault,
+ * appends none and returns the first.
  */
 export function readPiece(
   ref: SegmentRef,
@@ -36,6 +49,61 @@ export function readPiece(
   from: number,
   end: number,
   into: Entry[],
+): BadEntry | undefined {
+  const bad = pieceFault(ref, expected, bytes, from, end)
+  if (bad !== undefined) return bad
+  const { buffer, byteOffset } = bytes
+  for (let at = from; at < end; ) {
+    const batch = new Uint8Array(buffer, byteOffset + at + ENVELOPE_BYTES, batchBytesAt(bytes, at))
+    into.push(getEntry(bytes, at, batch))
+    at += ENVELOPE_BYTES + batch.length
+  }
+  return undefined
+}
+
+/** The first fault of the piece at [from, end), if any. */
+export function pieceFault(
+  ref: SegmentRef,
+  expected: Expected,
+  bytes: Uint8Array,
+  from: number,
+  end: number,
+): BadEntry | undefined {
+  const isValid =
+    isIntact(expected, bytes, from, end) && sameSegmentRef(getSegmentRef(bytes, from), ref)
+  return isValid ? undefined : findFault(ref, expected, bytes, from, end)
+}
+
+/** Whether the entries are valid and of one segment. */
+function isIntact(
+  { partition, firstOffset }: Expected,
+  bytes: Uint8Array,
+  from: number,
+  end: number,
+): boolean {
+  if (end > bytes.length) return false
+  let offset = firstOffset
+  let crc = 0
+  let at = from
+  while (at + ENVELOPE_BYTES + BATCH_HEADER_BYTES <= end) {
+    const length = batchBytesAt(bytes, at)
+    if (length < BATCH_HEADER_BYTES || batchSize(bytes, at + ENVELOPE_BYTES) !== length)
+      return false
+    if (partitionAt(bytes, at) !== partition || baseOffsetAt(bytes, at) !== offset) return false
+    if (!sameSegmentRefAt(bytes, from, at)) return false
+    crc = declaredCrc(bytes, at, crc)
+    offset += recordCountAt(bytes, at)
+    at += ENVELOPE_BYTES + length
+  }
+  return at === end && crc === crc32cOf(bytes, from, end)
+}
+
+function findFault(
+  ref: SegmentRef,
+  expected: Expected,
+  bytes: Uint8Array,
+  from: number,
+  end: number,
 ): BadEntry | undefined {
   let offset = expected.firstOffset
   let at = from
@@ -58,7 +126,6 @@ export function readPiece(
     if (!batchCrcMatches(entry.batch)) {
       return { at, reason: 'the batch does not match its checksum' }
     }
-    into.push(entry)
     offset = entry.baseOffset + entry.recordCount
     at = next
   }
@@ -131,12 +198,17 @@ export async function readBlockYielding(
 }
 
 function inEntryOrder(block: BlockHeader, entries: Entry[]): readonly Entry[] | BadEntry {
-  entries.sort((a, b) => a.entryNumber - b.entryNumber)
-  const dense = entries.every((entry, i) => entry.entryNumber === block.firstEntry + i)
-  if (!dense || entries.length !== block.entryCount) {
-    return { at: 0, reason: 'the entries do not match the block header' }
+  const mismatch = { at: 0, reason: 'the entries do not match the block header' }
+  if (entries.length !== block.entryCount) return mismatch
+  const ordered = entries.slice()
+  const isTaken = new Uint8Array(entries.length)
+  for (const entry of entries) {
+    const i = entry.entryNumber - block.firstEntry
+    if (isTaken[i] !== 0) return mismatch
+    isTaken[i] = 1
+    ordered[i] = entry
   }
-  return entries
+  return ordered
 }
 
 export function isBad(read: readonly Entry[] | BadEntry): read is BadEntry {

@@ -12,7 +12,7 @@
 // The caller first completes any interrupted truncation (truncation.ts).
 
 import { type SegmentRef, sameSegmentRef } from '../../model/segment/entry.ts'
-import { DiskError } from '../../ports/disk.ts'
+import { type Disk, DiskError } from '../../ports/disk.ts'
 import type { IndexSlot } from '../index/index-file.ts'
 import { type SegmentIndex } from '../index/segment-index.ts'
 import { isBad, readBlock } from './check.ts'
@@ -77,6 +77,35 @@ export async function openSegmentFile(
     else damage ??= `${file.path} is damaged at byte ${fileEnd}: ${found.reason}`
   }
   return { fileBytes: fileEnd, entryEnd, entryBytes: found.entryBytes, damage, absent: false }
+}
+
+/**
+ * The size of a segment's file, if it is right for entries of `entryBytes`. The rest of the file is the
+ * header page and the block headers, and the index file is a copy of those. Neither file is read.
+ */
+export async function matchingFileBytes(
+  disk: Disk,
+  base: string,
+  entryBytes: number,
+): Promise<number | undefined> {
+  try {
+    const fileBytes = await sizeAt(disk, `${base}.log`)
+    const headerBytes = HEADER_PAGE_BYTES + (await sizeAt(disk, `${base}.index`))
+    return fileBytes === headerBytes + entryBytes ? fileBytes : undefined
+  } catch (error) {
+    // `openSegmentFile` decides what the error means.
+    if (error instanceof DiskError) return undefined
+    throw error
+  }
+}
+
+async function sizeAt(disk: Disk, path: string): Promise<number> {
+  const file = await disk.open(path, { mode: 'read' })
+  try {
+    return await file.size()
+  } finally {
+    await file.close()
+  }
 }
 
 async function pageFault(ref: SegmentRef, file: LogFile): Promise<string | undefined> {

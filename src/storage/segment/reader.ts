@@ -1,4 +1,4 @@
-// Reads and validates one partition's entries from a segment file. Nearby pieces are merged into
+// Reads and validates one partition's pieces from a segment file. Nearby pieces are merged into
 // one read if at least half of its bytes are wanted.
 //
 // Sequential readers get read-ahead, and entries fetched beyond `maxBytes` are kept for the next
@@ -6,10 +6,16 @@
 
 import { LruMap } from '../../base/collections/lru-map.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import type { Entry, SegmentRef } from '../../model/segment/entry.ts'
+import {
+  baseOffsetAt,
+  batchBytesAt,
+  ENVELOPE_BYTES,
+  recordCountAt,
+  type SegmentRef,
+} from '../../model/segment/entry.ts'
 import { DiskError } from '../../ports/disk.ts'
 import type { PieceExtent, SegmentIndex } from '../index/segment-index.ts'
-import { readPiece } from './check.ts'
+import { pieceFault } from './check.ts'
 import type { LogFile } from './file.ts'
 
 /** Read-ahead size for a sequential reader. */
@@ -24,6 +30,9 @@ export class BadFile extends Error {
   override readonly name: string = 'BadFile'
 }
 
+/** Verified entries of a partition, as they are stored. Whoever receives them may overwrite them. */
+export type Pieces = readonly Uint8Array[]
+
 interface Span {
   readonly position: number
   bytes: number
@@ -32,20 +41,24 @@ interface Span {
 }
 
 /** Reads about `bytes` of the partition, starting with the entry that contains `offset`. */
-export async function readEntries(
+export async function readFromOffset(
   ref: SegmentRef,
   file: LogFile,
   index: SegmentIndex,
   partition: number,
   offset: number,
   bytes: number,
-): Promise<readonly Entry[]> {
+): Promise<Pieces> {
   const pieces = index.find(partition, offset, Math.min(bytes, READ_BYTES_MAX), PIECES_PER_READ_MAX)
   if (pieces.length === 0) return []
-  const entries = await readPieces(ref, file, partition, pieces)
-  const from = entries.findIndex((entry) => entry.baseOffset + entry.recordCount > offset)
-  if (from < 0) throw new BadFile(`${file.path} does not have offset ${offset} where it should be`)
-  return from === 0 ? entries : entries.slice(from)
+  const read = await readPieces(ref, file, partition, pieces)
+  for (const [i, piece] of read.entries()) {
+    for (let at = 0; at < piece.length; at += ENVELOPE_BYTES + batchBytesAt(piece, at)) {
+      if (baseOffsetAt(piece, at) + recordCountAt(piece, at) > offset)
+        return [piece.subarray(at), ...read.slice(i + 1)]
+    }
+  }
+  throw new BadFile(`${file.path} does not have offset ${offset} where it should be`)
 }
 
 export async function readPieces(
@@ -53,17 +66,17 @@ export async function readPieces(
   file: LogFile,
   partition: number,
   pieces: readonly PieceExtent[],
-): Promise<readonly Entry[]> {
+): Promise<Pieces> {
   const spans = planSpans(pieces)
-  const entries: Entry[] = []
+  const verified: Uint8Array[] = []
   for (let i = 0; i < spans.length; i += SPANS_AT_ONCE) {
     const batch = spans.slice(i, i + SPANS_AT_ONCE)
     const read = await Promise.all(batch.map((span) => file.read(span.position, span.bytes)))
     for (const [k, bytes] of read.entries()) {
-      checkSpan(ref, file, partition, batch[k] as Span, bytes, entries)
+      checkSpan(ref, file, partition, batch[k] as Span, bytes, verified)
     }
   }
-  return entries
+  return verified
 }
 
 function planSpans(pieces: readonly PieceExtent[]): readonly Span[] {
@@ -94,7 +107,7 @@ function checkSpan(
   partition: number,
   span: Span,
   bytes: Uint8Array,
-  into: Entry[],
+  into: Uint8Array[],
 ): void {
   if (bytes.length < span.bytes) {
     throw new BadFile(`${file.path} ends at byte ${span.position + bytes.length}`)
@@ -102,10 +115,11 @@ function checkSpan(
   for (const piece of span.pieces) {
     const from = piece.position - span.position
     const expected = { partition, firstOffset: piece.firstOffset }
-    const bad = readPiece(ref, expected, bytes, from, from + piece.bytes, into)
+    const bad = pieceFault(ref, expected, bytes, from, from + piece.bytes)
     if (bad !== undefined) {
       throw new BadFile(`${file.path} is damaged at byte ${span.position + bad.at}: ${bad.reason}`)
     }
+    into.push(new Uint8Array(bytes.buffer, bytes.byteOffset + from, piece.bytes))
   }
 }
 
@@ -114,7 +128,7 @@ export interface ReadAheadSlot {
   /** The expected offset of the next read. */
   offset: number
   /** Entries from `offset` on that were fetched already. */
-  entries: readonly Entry[]
+  pieces: Pieces
   pending: Promise<void> | undefined
   readonly forget: () => void
 }
@@ -131,38 +145,49 @@ export class SegmentReadAhead {
   private readonly readAhead: ReadAhead
   private readonly slots: Map<number, ReadAheadSlot> = new Map()
   /** Reads about `bytes` from the file. Empty at the end of the partition's data. */
-  private readonly fetch: (
-    partition: number,
-    offset: number,
-    bytes: number,
-  ) => Promise<readonly Entry[]>
+  private readonly fetch: (partition: number, offset: number, bytes: number) => Promise<Pieces>
 
   constructor(
     readAhead: ReadAhead,
-    fetch: (partition: number, offset: number, bytes: number) => Promise<readonly Entry[]>,
+    fetch: (partition: number, offset: number, bytes: number) => Promise<Pieces>,
   ) {
     this.readAhead = readAhead
     this.fetch = fetch
   }
 
+  /**
+   * Whether a read from `offset` continues the last one. With more readers than slots it does not,
+   * so nothing is read ahead only to be evicted.
+   */
+  isSequential(partition: number, offset: number): boolean {
+    return this.slots.get(partition)?.offset === offset
+  }
+
   /** Entries from `offset` on, at least one unless the file has none; perhaps more than `bytes`. */
-  async read(partition: number, offset: number, bytes: number): Promise<readonly Entry[]> {
+  async take(
+    partition: number,
+    offset: number,
+    bytes: number,
+    isSequential: boolean,
+  ): Promise<Pieces> {
     const slot = this.slots.get(partition)
     if (slot?.offset !== offset) return this.fetch(partition, offset, bytes)
     this.readAhead.set(slot, true)
     if (slot.pending !== undefined) await slot.pending
-    if (slot.offset === offset && slot.entries.length > 0) return slot.entries
-    return this.fetch(partition, offset, Math.max(bytes, AHEAD_BYTES))
+    const { pieces } = slot
+    if (slot.offset !== offset || pieces.length === 0)
+      return this.fetch(partition, offset, isSequential ? Math.max(bytes, AHEAD_BYTES) : bytes)
+    slot.pieces = []
+    return pieces
   }
 
-  /** Records that a reader consumed offsets [from, offset), and keeps the unused `rest`. */
-  onConsumed(partition: number, from: number, offset: number, rest: readonly Entry[]): void {
+  /** Records that a reader has reached `offset`, and keeps the unused `rest`. */
+  onConsumed(partition: number, offset: number, rest: Pieces, isSequential: boolean): void {
     let slot = this.slots.get(partition)
-    const sequential = slot?.offset === from && rest.length === 0
     if (slot === undefined) {
       const created: ReadAheadSlot = {
         offset,
-        entries: rest,
+        pieces: rest,
         pending: undefined,
         forget: () => {
           if (this.slots.get(partition) === created) this.slots.delete(partition)
@@ -173,16 +198,16 @@ export class SegmentReadAhead {
       this.readAhead.set(slot, true)
     }
     slot.offset = offset
-    slot.entries = rest
-    if (sequential && slot.pending === undefined) this.fill(partition, slot)
+    slot.pieces = rest
+    if (isSequential && rest.length === 0 && slot.pending === undefined) this.fill(partition, slot)
   }
 
   private fill(partition: number, slot: ReadAheadSlot): void {
     const { offset } = slot
     slot.pending = this.fetch(partition, offset, AHEAD_BYTES).then(
-      (entries) => {
+      (pieces) => {
         slot.pending = undefined
-        if (slot.offset === offset) slot.entries = entries
+        if (slot.offset === offset) slot.pieces = pieces
       },
       () => {
         // Ignore read-ahead errors. The real read will hit the same error and report it.

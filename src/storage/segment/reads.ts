@@ -13,11 +13,13 @@ import { isBad, readBlockYielding } from './check.ts'
 import type { SegmentState } from './context.ts'
 import type { LogFile } from './file.ts'
 import { checksumSeed, getBlockHeader } from './format.ts'
+import { ReadResult } from './read-result.ts'
 import {
   BadFile,
+  type Pieces,
   type ReadAhead,
-  readEntries,
   readFailed,
+  readFromOffset,
   readPieces,
   SegmentReadAhead,
 } from './reader.ts'
@@ -39,37 +41,34 @@ export class SegmentReads {
     )
   }
 
-  async read(partition: number, offset: number, maxBytes: number): Promise<readonly Entry[]> {
-    const entries: Entry[] = []
-    let bytes = 0
-    let next = offset
+  async read(
+    partition: number,
+    offset: number,
+    maxBytes: number,
+    joinsBatches: boolean = false,
+  ): Promise<readonly Entry[]> {
+    const { segment, ahead } = this
+    const result = new ReadResult(offset, maxBytes, joinsBatches)
+    const isSequential = ahead.isSequential(partition, offset)
     for (;;) {
-      this.segment.checkServed()
-      const left = entries.length === 0 ? maxBytes : maxBytes - bytes
-      let part = this.segment.readCached(partition, next, left)
-      let inFile = false
-      if (part === undefined) {
-        part = await this.ahead.read(partition, next, left)
-        this.segment.checkServed()
-        inFile = part.length > 0
+      segment.checkServed()
+      const { nextOffset, bytesLeft } = result
+      let cached = segment.readCached(partition, nextOffset, bytesLeft)
+      if (cached === undefined) {
+        const pieces = await ahead.take(partition, nextOffset, bytesLeft, isSequential)
+        segment.checkServed()
+        if (pieces.length > 0) {
+          const rest = result.addPieces(pieces, segment.highWatermark)
+          ahead.onConsumed(partition, result.nextOffset, rest, isSequential)
+          if (rest.length > 0 || result.bytesLeft <= 0) return result.entries
+          continue
+        }
         // The file had nothing. Unless a flush has just added more, the cache has the rest.
-        if (!inFile && (await this.mayBeInFile(partition, next))) continue
-        if (!inFile)
-          part = this.segment.tail.readAbove(partition, next, left, this.segment.highWatermark)
+        if (await this.mayBeInFile(partition, nextOffset)) continue
+        cached = segment.tail.readAbove(partition, nextOffset, bytesLeft, segment.highWatermark)
       }
-      const from = next
-      let taken = 0
-      for (const entry of part) {
-        if (entry.entryNumber >= this.segment.highWatermark) break
-        if (entries.length > 0 && bytes + entry.batch.length > maxBytes) break
-        entries.push(entry)
-        bytes += entry.batch.length
-        next = entry.baseOffset + entry.recordCount
-        taken++
-      }
-      if (inFile) this.ahead.onConsumed(partition, from, next, part.slice(taken))
-      // Stop at the byte limit, the high watermark or the end of the cache.
-      if (taken < part.length || !inFile || bytes >= maxBytes) return entries
+      result.addCached(cached)
+      return result.entries
     }
   }
 
@@ -89,10 +88,9 @@ export class SegmentReads {
         const piece = index.findTime(partition, timestamp)
         const searchedTo = index.nextOffset(partition)
         if (piece === undefined) return { entries: [], searchedTo }
-        return {
-          entries: await readPieces(this.segment.ref, log, partition, [piece]),
-          searchedTo,
-        }
+        const result = new ReadResult(piece.firstOffset, Infinity, false)
+        result.addPieces(await readPieces(this.segment.ref, log, partition, [piece]), Infinity)
+        return { entries: result.entries, searchedTo }
       })
       const entry = found.entries.find((each) => maxTimestamp(each.batch) >= timestamp)
       if (entry !== undefined) {
@@ -136,6 +134,7 @@ export class SegmentReads {
     access?: Access,
   ): Promise<readonly Entry[]> {
     return this.guarded(async (index, log) => {
+      if (entryNumber >= index.entryEnd) throw new BadFile(`${log.path} lacks entry ${entryNumber}`)
       const at = index.blockOf(entryNumber)
       const bytes = await log.read(at.position, at.bytes, access)
       const header = getBlockHeader(bytes, 0, checksumSeed(this.segment.ref))
@@ -151,14 +150,14 @@ export class SegmentReads {
     })
   }
 
-  private async fetch(partition: number, offset: number, bytes: number): Promise<readonly Entry[]> {
+  private async fetch(partition: number, offset: number, bytes: number): Promise<Pieces> {
     const { files, ref, key, context } = this.segment
     if (files === undefined) return []
-    const entries = await this.guarded((index, log) =>
-      readEntries(ref, log, index, partition, offset, bytes),
+    const pieces = await this.guarded((index, log) =>
+      readFromOffset(ref, log, index, partition, offset, bytes),
     )
-    if (entries.length > 0) context.laggingReads.onFileRead(key)
-    return entries
+    if (pieces.length > 0) context.laggingReads.onFileRead(key)
+    return pieces
   }
 
   async index(): Promise<SegmentIndex> {

@@ -70,6 +70,15 @@ export interface OpenSegment {
   readonly repairable?: boolean
   /** The data directory was listed, and only the WAL has this segment. */
   readonly hasNoFiles?: boolean
+  /** Set if recovery has nothing to add or to truncate. Files of the right size are then not read. */
+  readonly verified?: VerifiedSize | undefined
+}
+
+/** What the metadata records of a verified segment. */
+export interface VerifiedSize {
+  readonly endEntry: number
+  /** Of the entries with their envelopes. */
+  readonly bytes: number
 }
 
 /** A segment with the methods that only the log store uses. */
