@@ -9,6 +9,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
+import { openOf, rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
 import type { Candidates } from '../../core/segment/reconciler-types.ts'
@@ -361,7 +362,7 @@ export class Coordinator {
       const topic = ifPresent(this.options.metadata.topic(topicId))
       const old = led.onTopicChanged(topicId, topic, this.now)
       const before = old?.policy === topic?.policy ? old : undefined
-      this.ranges.onTopicChanged(topicId)
+      this.ranges.onTopicChanged(topicId, before)
       this.sealed.onTopicChanged(topicId)
       this.resizer.onTopicChanged(topicId)
       if (topic !== undefined) this.scanTopic(led, topic, this.statusOf(led), before)
@@ -472,8 +473,8 @@ export class Coordinator {
   /** The number of the range's open segment. */
   private openSegment({ topicId, range }: SegmentKey): number | undefined {
     const topic = ifPresent(this.options.metadata.topic(topicId))
-    const found = topic?.active.find((other) => other.range === range)
-    return found?.segments.at(-1)?.segment
+    const found = topic && rangeByNumber(topic, range)
+    return found && openOf(found)?.segment
   }
 
   // Leases.

@@ -8,6 +8,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
+import { rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import { RangeReconciler } from '../../core/segment/range-reconciler.ts'
 import type {
@@ -23,6 +24,7 @@ import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Random } from '../../ports/random.ts'
+import { changedRangeNumbers } from '../metadata/changed-segments.ts'
 import type { LedShard } from './led-shard.ts'
 import { LOAD_SAMPLE_MS, RECONCILER_LINGER_MS } from './timings.ts'
 import type { RangeAlert } from './types.ts'
@@ -202,9 +204,15 @@ export class RangeReconcileQueue {
     }
   }
 
-  /** Updates the reconcilers of a changed or deleted topic. */
-  onTopicChanged(topicId: TopicId): void {
-    for (const task of Array.from(this.tasks.get(topicId)?.values() ?? [])) {
+  /** Updates the reconcilers of the ranges that differ from `before`, or else all of the topic. */
+  onTopicChanged(topicId: TopicId, before: Topic | undefined): void {
+    const ranges =
+      before === undefined
+        ? Array.from(this.tasks.get(topicId)?.keys() ?? [])
+        : changedRangeNumbers(this.options.topic(topicId), before)
+    for (const range of ranges) {
+      const task = this.of({ topicId, range })
+      if (task === undefined) continue
       const view = this.viewOf(task.key)
       if (view === undefined) {
         this.forget(task)
@@ -278,7 +286,7 @@ export class RangeReconcileQueue {
     range,
   }: RangeKey): (ReconcilerView & { segment: Segment }) | undefined {
     const topic = this.options.topic(topicId)
-    const found = topic?.active.find((other) => other.range === range)
+    const found = topic && rangeByNumber(topic, range)
     const segment = found?.segments.at(-1)
     if (topic === undefined || segment?.state !== 'open') return undefined
     const { replicationFactor, minInsyncReplicas } = topic.policy

@@ -5,7 +5,7 @@
 // An unknown segment is kept, because its roll may be about to commit. A reassigned copy is
 // deleted only after a linearizable metadata read.
 
-import { appendTo } from '../../base/collections/maps.ts'
+import { appendTo, getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { isObsolete, openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import { awaitsReplicas } from '../../core/metadata/restored-segments.ts'
@@ -17,7 +17,7 @@ import { keyText, type SegmentKey, storageNumber } from '../../model/segment/key
 import { isLost } from '../../model/segment/lost.ts'
 import { DiskError } from '../../ports/disk.ts'
 import type { StagedFile } from '../../storage/types.ts'
-import { changedSegments, rangeChanges } from '../metadata/changed-segments.ts'
+import { changedRangeNumbers, changedSegments, rangeChanges } from '../metadata/changed-segments.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 
@@ -32,7 +32,8 @@ export class StorageGarbageCollector {
   private readonly context: CollectorDeps
   /** StagedFile files by topic. A state has the successor's key and a tail the predecessor's. */
   private readonly states = new Map<TopicId, StagedFile[]>()
-  private readonly tails = new Map<TopicId, StagedFile[]>()
+  /** Also by range, because every range may have one until its sealed segment is verified. */
+  private readonly tails = new Map<TopicId, Map<number, StagedFile[]>>()
   private readonly removing = new Set<string>()
   /** Topics to check in full on their next change, because an earlier check failed. */
   private readonly retryTopics = new Set<TopicId>()
@@ -45,7 +46,7 @@ export class StorageGarbageCollector {
   async collectAtStartup(): Promise<void> {
     const { states, tails, ranges } = await this.context.store.staged()
     for (const { key, token } of states) addStaged(this.states, key, token)
-    for (const { key, token } of tails) addStaged(this.tails, key, token)
+    for (const { key, token } of tails) this.addTail(key, token)
     for (const topic of this.context.metadata.localTopics().values())
       this.onTopicChanged(topic, undefined)
     for (const { topicId, range } of ranges) {
@@ -59,7 +60,7 @@ export class StorageGarbageCollector {
     addStaged(this.states, key, token)
     // The child of a split or merge has no tail.
     if (parentOfToken(token) === undefined)
-      addStaged(this.tails, { ...key, segment: key.segment - 1 }, token)
+      this.addTail({ ...key, segment: key.segment - 1 }, token)
     const topic = this.context.metadata.topic(key.topicId)
     if (topic === 'unknown') return
     if (topic === 'absent') return this.onTopicDeleted(key.topicId)
@@ -68,7 +69,12 @@ export class StorageGarbageCollector {
     if (!committed && !isResizeOver(topic, token)) return
     // The outcome was decided before this write finished, so collect now.
     this.dropStates(topic)
-    this.dropTails(topic)
+    this.dropTails(topic, key.range)
+  }
+
+  private addTail(key: SegmentKey, token: string): void {
+    const byRange = getOrAdd(this.tails, key.topicId, () => new Map<number, StagedFile[]>())
+    appendTo(byRange, key.range, { key, token })
   }
 
   onTopicDeleted(topicId: TopicId): void {
@@ -86,7 +92,11 @@ export class StorageGarbageCollector {
       addStaged(this.states, { topicId: topic.topicId, range: range.range, segment }, token)
     }
     this.dropStates(topic)
-    this.dropTails(topic)
+    const changed =
+      before?.nextRange === topic.nextRange
+        ? changedRangeNumbers(topic, before)
+        : this.tails.get(topic.topicId)?.keys()
+    for (const range of changed ?? []) this.dropTails(topic, range)
     if (this.context.metadata.isCollectionSuspended) return
     if (before !== undefined) this.removeExpired(topic, before)
     // A new policy may end the wait for replicas, and with it the need for downloaded copies.
@@ -121,13 +131,15 @@ export class StorageGarbageCollector {
     }
   }
 
-  private dropTails(topic: Topic): void {
-    const all = this.tails.get(topic.topicId)
-    if (all === undefined) return
+  private dropTails(topic: Topic, range: number): void {
+    const byRange = this.tails.get(topic.topicId)
+    const all = byRange?.get(range)
+    if (byRange === undefined || all === undefined) return
     const left = all.filter(({ key, token }) => this.mayBeNeeded(topic, key, token))
     if (left.length === all.length) return
-    if (left.length > 0) this.tails.set(topic.topicId, left)
-    else this.tails.delete(topic.topicId)
+    if (left.length > 0) byRange.set(range, left)
+    else byRange.delete(range)
+    if (byRange.size === 0) this.tails.delete(topic.topicId)
     for (const staged of all) {
       if (left.includes(staged)) continue
       this.logFailure(this.context.store.dropTail(staged.key, staged.token), 'a segment tail')

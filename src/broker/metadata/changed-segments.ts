@@ -15,12 +15,30 @@ interface Change<T> {
   readonly after: T | undefined
 }
 
+/** A dozen listeners ask for the same difference after each command. */
+let latest: Change<Topic> & { readonly changes: readonly Change<Range>[] } = {
+  before: undefined,
+  after: undefined,
+  changes: [],
+}
+
 /** An undefined topic has no ranges. */
 export function rangeChanges(
   topic: Topic | undefined,
   before: Topic | undefined,
 ): readonly Change<Range>[] {
-  return diff(before?.ranges ?? [], topic?.ranges ?? [], ({ range }) => range)
+  if (latest.before !== before || latest.after !== topic) {
+    const changes = diff(before?.ranges ?? [], topic?.ranges ?? [], ({ range }) => range)
+    latest = { before, after: topic, changes }
+  }
+  return latest.changes
+}
+
+/** Of the ranges that were added, modified or removed. */
+export function changedRangeNumbers(topic: Topic | undefined, before: Topic): readonly number[] {
+  return rangeChanges(topic, before).map(
+    (change) => ((change.after ?? change.before) as Range).range,
+  )
 }
 
 /** An undefined range has no segments. */

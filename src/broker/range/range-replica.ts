@@ -75,7 +75,6 @@ export class RangeReplica implements SegmentListener {
   readonly pending: PendingRing = new PendingRing()
   readonly appendClock: AppendClock = new AppendClock()
   role: RangeRole = NO_ROLE
-  topic: Topic
   range: Range
   /** The open segment, to which `state` and `log` belong. */
   open: Segment
@@ -93,17 +92,28 @@ export class RangeReplica implements SegmentListener {
   fault: Fault | undefined
   /** Number of range state loads that failed with a read error. */
   private loadFailures = 0
+  private readonly owner: { readonly topic: Topic }
   private loading: Promise<void> | undefined
 
   /** Pass `fenced` if the open segment may predate this boot. */
-  constructor(context: ReplicaDeps, topic: Topic, range: Range, fenced: boolean) {
+  constructor(
+    context: ReplicaDeps,
+    owner: { readonly topic: Topic },
+    range: Range,
+    fenced: boolean,
+  ) {
+    const { topic } = owner
     this.context = context
     this.isSystem = isSystemTopic(topic.name)
-    this.topic = topic
+    this.owner = owner
     this.range = range
     this.open = openSegmentOf(range)
     this.key = { topicId: topic.topicId, range: range.range, segment: this.open.segment }
     this.fenced = fenced || context.store.find(this.key) !== undefined
+  }
+
+  get topic(): Topic {
+    return this.owner.topic
   }
 
   get name(): string {
@@ -241,8 +251,7 @@ export class RangeReplica implements SegmentListener {
   }
 
   /** Applies new metadata for this range. Returns true if the segment rolled. */
-  update(topic: Topic, range: Range): boolean {
-    this.topic = topic
+  update(range: Range): boolean {
     this.range = range
     const open = openSegmentOf(range)
     const moved = open.segment !== this.open.segment

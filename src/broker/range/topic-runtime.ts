@@ -79,7 +79,6 @@ export class TopicRuntime {
 
   private reconcileChanged(before: Topic): void {
     const { topic } = this
-    for (const replica of this.replicas.values()) replica.topic = topic
     for (const { after } of rangeChanges(topic, before)) {
       if (after !== undefined && this.reconcile(after, false)) this.index(after, before)
     }
@@ -112,12 +111,7 @@ export class TopicRuntime {
 
   private addReplica(range: Range, open: Segment, restarted: boolean): boolean {
     if (!open.replicas.includes(this.context.nodeId)) return false
-    const replica = new RangeReplica(
-      this.context,
-      this.topic,
-      range,
-      restarted || open.token !== '',
-    )
+    const replica = new RangeReplica(this.context, this, range, restarted || open.token !== '')
     if (!restarted && replica.fenced) replica.fenced = this.isFromEarlierBoot(replica, open)
     this.replicas.set(range.range, replica)
     this.assignRole(replica)
@@ -132,7 +126,7 @@ export class TopicRuntime {
   /** Applies new metadata to a replica. Returns true if it was removed or changed role. */
   private updateReplica(replica: RangeReplica, range: Range, open: Segment): boolean {
     const before = replica.open.segment
-    if (!replica.update(this.topic, range)) {
+    if (!replica.update(range)) {
       if (replica.role instanceof RangeLeader) replica.role.onMetadataChanged()
       return false
     }

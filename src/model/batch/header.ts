@@ -29,7 +29,7 @@ import {
 } from '../../base/bytes.ts'
 import { crc32cJoined, crc32cOf } from '../../base/checksum.ts'
 import { CODECS, type Codec } from '../../base/compression/codecs.ts'
-import { type ErrorCode } from '../../base/errors.ts'
+import type { ErrorCode } from '../../base/errors.ts'
 
 export const BATCH_HEADER_BYTES = 61
 /** Size of baseOffset and batchLength, which batchLength does not count. */

@@ -14,7 +14,7 @@
 import { type SegmentRef, sameSegmentRef } from '../../model/segment/entry.ts'
 import { type Disk, DiskError } from '../../ports/disk.ts'
 import type { IndexSlot } from '../index/index-file.ts'
-import { type SegmentIndex } from '../index/segment-index.ts'
+import type { SegmentIndex } from '../index/segment-index.ts'
 import { isBad, readBlock } from './check.ts'
 import type { LogFile } from './file.ts'
 import {

@@ -32,7 +32,7 @@ function replicaWith(
     watched: new Set(),
     store: { find: () => undefined, loadState },
   } as unknown as RangeContext
-  return new RangeReplica(context, TOPIC, rangeAt(1), false)
+  return new RangeReplica(context, { topic: TOPIC }, rangeAt(1), false)
 }
 
 test('a waiter woken by a roll loads the range state of the newly opened segment', () => {
@@ -42,7 +42,7 @@ test('a waiter woken by a roll loads the range state of the newly opened segment
     return new Promise(() => {})
   })
   replica.watchers.add(0, { wake: () => void replica.ensureLoaded() })
-  assert.ok(replica.update(TOPIC, rangeAt(2)))
+  assert.ok(replica.update(rangeAt(2)))
   assert.deepEqual(asked, ['2 token-2'])
 })
 
@@ -50,7 +50,7 @@ test('a waiting request gets NOT_LEADER, not DAMAGED, when a roll moves the rang
   const replica = replicaWith(() => Promise.resolve(undefined))
   let loading: Promise<void> | undefined
   replica.watchers.add(0, { wake: () => void (loading ??= replica.ensureLoaded()) })
-  replica.update(TOPIC, rangeAt(2))
+  replica.update(rangeAt(2))
   replica.stop('gone', { code: 'NOT_LEADER', message: 'the range has moved' })
   await assert.rejects(async () => loading, { code: 'NOT_LEADER' })
 })

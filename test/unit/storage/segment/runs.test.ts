@@ -87,7 +87,7 @@ test('concurrent readers of runs and of single batches get the same bytes within
         const follow = async (joins: boolean): Promise<void> => {
           for (let offset = from; ; ) {
             const read = await segment.read(0, offset, maxBytes, joins)
-            assert.deepEqual(bytesOf(read), bytesOf(model.read(0, offset, maxBytes, highWatermark)))
+            assert.ok(bytesOf(read).equals(bytesOf(model.read(0, offset, maxBytes, highWatermark))))
             for (const entry of read) assertWellFormed(entry, offset)
             const last = read.at(-1)
             if (last === undefined) return

@@ -1,0 +1,157 @@
+// A history of single records after a restart: its files are unread, and its batches come in runs.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EMPTY } from '../../../../src/base/bytes.ts'
+import { crc32c } from '../../../../src/base/checksum.ts'
+import { RangeReconciler } from '../../../../src/core/segment/range-reconciler.ts'
+import { batchesIn } from '../../../../src/model/batch/decode.ts'
+import { baseOffset, leaderEpoch } from '../../../../src/model/batch/header.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { batchOfSize, first, locate, poll, send } from '../../../support/kafka/partition.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
+
+const SEGMENT_ENTRIES = 20
+const RECORDS = 2 * SEGMENT_ENTRIES + 1
+const BATCH_BYTES = 4000
+const ALONE = { ...KAFKA_CLUSTER, brokers: 1, warmUpMs: 0 }
+const POLICY = { partitions: 1, segmentEntries: SEGMENT_ENTRIES }
+const SEALED_FILE = /^topics\/t-.*0[12]\.(log|index)$/
+
+async function writeHistory(cluster: Cluster): Promise<void> {
+  const replicationFactor = cluster.machines.length
+  await cluster.admin.createTopic('t', { policy: { replicationFactor, ...POLICY } })
+  const client =
+    replicationFactor === 1 ? await connectKafka(cluster) : (await locate(cluster)).leader
+  for (let i = 0; i < RECORDS; i++)
+    assert.equal((await send(client, batchOfSize(BATCH_BYTES, i))).errorCode, 0)
+  await cluster.sleep(3000)
+}
+
+async function restart(cluster: Cluster): Promise<void> {
+  await cluster.stop(0)
+  await cluster.start(0)
+}
+
+async function assertReadable(cluster: Cluster): Promise<void> {
+  let next = 0
+  for await (const { timestamp } of cluster.client.consumer({
+    topic: 't',
+    from: 'earliest',
+    stopAtEnd: true,
+  }))
+    assert.equal(timestamp, next++)
+  assert.equal(next, RECORDS)
+}
+
+function sealedFiles(cluster: Cluster): string[] {
+  return cluster
+    .machine()
+    .disk.paths()
+    .filter((path) => SEALED_FILE.test(path))
+}
+
+test('a start reads no verified segment, and still counts, serves and deletes them', () =>
+  simulate(ALONE, async (cluster) => {
+    await writeHistory(cluster)
+    const sealed = async () =>
+      first((await cluster.admin.describeTopic('t')).ranges).segments.slice(0, 2)
+    const before = await sealed()
+    const read = new Set<string>()
+    cluster.machine().disk.before = ({ kind, path }) => {
+      if (kind === 'read' && SEALED_FILE.test(path)) read.add(path)
+    }
+    await restart(cluster)
+    assert.deepEqual(await sealed(), before)
+    assert.deepEqual([...read], [])
+    await assertReadable(cluster)
+    assert.equal(read.size, 4)
+    await restart(cluster)
+    await cluster.admin.alterTopic('t', { retentionMs: 1000 })
+    await cluster.until('retention has removed the files', () => sealedFiles(cluster).length === 0)
+  }))
+
+const DAMAGE: Record<string, (bytes: Uint8Array) => Uint8Array | undefined> = {
+  missing: () => undefined,
+  truncated: (bytes) => bytes.slice(0, -10),
+  zeroed: (bytes) => new Uint8Array(bytes.length),
+}
+
+for (const [how, damage] of Object.entries(DAMAGE)) {
+  const restartWithDamaged = async (cluster: Cluster, extension: string): Promise<string> => {
+    await writeHistory(cluster)
+    await cluster.stop(0)
+    const { disk } = cluster.machine()
+    const path = first(sealedFiles(cluster).filter((each) => each.endsWith(extension)))
+    disk.replace(path, damage(disk.bytesOf(path)))
+    await cluster.start(0)
+    return path
+  }
+
+  test(`a verified segment whose index is ${how} is served`, () =>
+    simulate(ALONE, async (cluster) => {
+      await restartWithDamaged(cluster, '.index')
+      await assertReadable(cluster)
+    }))
+
+  test(`the only copy of a verified segment that is ${how} is reported as damaged`, () =>
+    simulate(ALONE, async (cluster) => {
+      await restartWithDamaged(cluster, '.log')
+      await assert.rejects(assertReadable(cluster), { code: 'DAMAGED' })
+    }))
+
+  test(`a replica of a verified segment that is ${how} is not vouched for, and is repaired [long]`, () =>
+    simulate(KAFKA_CLUSTER, async (cluster) => {
+      await restartWithDamaged(cluster, '.log')
+      const { topicId, ranges } = await cluster.admin.describeTopic('t')
+      const inspect = () =>
+        cluster.machine().internals.replicas.inspect({ topicId, range: 0, segment: 1 })
+      // Only damage that leaves the size as it was waits for a read.
+      if (how === 'zeroed') assert.equal((await inspect()).kind, 'damaged')
+      await cluster.sleep(10_000)
+      const answer = await inspect()
+      assert.equal(answer.kind === 'whole' && answer.digest, first(first(ranges).segments).digest)
+    }))
+}
+
+test('Kafka fetches of a recreated topic return the same bytes from files as from the cache', () =>
+  simulate(ALONE, async (cluster) => {
+    await cluster.admin.createTopic('t')
+    await cluster.admin.deleteTopic('t')
+    await writeHistory(cluster)
+    const fetchAll = async (): Promise<string[][]> => {
+      const client = await connectKafka(cluster)
+      const fetched: string[][] = []
+      for (const offset of [0, 5, 11, 18, 20]) {
+        const { records } = await poll(client, offset, { maxBytes: 6 * BATCH_BYTES - 1 })
+        fetched.push(
+          batchesIn(records ?? EMPTY).map(
+            (batch) => `${baseOffset(batch)} ${leaderEpoch(batch)} ${crc32c(batch)}`,
+          ),
+        )
+      }
+      return fetched
+    }
+    const cached = await fetchAll()
+    assert.deepEqual(
+      cached.map(({ length }) => length),
+      [5, 5, 5, 2, 5],
+    )
+    await restart(cluster)
+    assert.deepEqual(await fetchAll(), cached)
+  }))
+
+test('the work of rolling every range after a kill grows only with their number', (t) =>
+  simulate(ALONE, async (cluster) => {
+    const ranges = 60
+    const policy = { partitions: ranges, ranges, rangeMode: 'fixed' } as const
+    await cluster.admin.createTopic('t', { policy })
+    cluster.kill(0)
+    const { mock } = t.mock.method(RangeReconciler.prototype, 'onMetadataApplied')
+    await cluster.start(0)
+    await cluster.sleep(10_000)
+    const updates = mock.callCount()
+    assert.ok(updates >= ranges && updates <= 3 * ranges, `${updates} updates`)
+  }))
