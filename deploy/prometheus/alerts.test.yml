@@ -176,6 +176,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: eastguard_disk_full{job="eastguard",instance="a"}
+        values: '0 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardDiskFull, eval_time: 30s }
+      - { alertname: EastGuardDiskFull, eval_time: 2m }
+      - alertname: EastGuardDiskFull
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A broker refuses writes because its disk is full.
+              runbook: docs/operate/alerts.md#diskfull
+
+  - interval: 1m
+    input_series:
       - series: eastguard_segments_damaged{job="eastguard",instance="a"}
         values: '0 1 0'
     alert_rule_test:

@@ -3,6 +3,7 @@
 import type { Decoded } from '../base/schema-frame.ts'
 import type { Grant, Quota, TokenInfo } from './access/types.ts'
 import type { Alert, BrokerResources, BrokerSample } from './cluster/monitoring.ts'
+import type { MoveProgress } from './cluster/moves.ts'
 import type { ListedBroker } from './cluster/servers.ts'
 import type { GroupProgress, WaitingRecord } from './group/summary.ts'
 import type { RemoteStorageStatus } from './topic/remote-storage.ts'
@@ -43,6 +44,7 @@ export interface ApiBrokerDetails extends ApiBroker {
 
 export interface ApiBrokers {
   readonly brokers: readonly ApiBrokerDetails[]
+  readonly moves: MoveProgress | null
 }
 
 export interface ApiBrokerRange {

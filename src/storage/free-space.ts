@@ -15,6 +15,7 @@ const FULL_HINT =
 export class FreeSpace {
   /** At the last poll, less the bytes appended since. */
   bytes = 0
+  totalBytes = 0
   isFull = false
   private readonly reserveBytes: number
   private readonly log: Log

@@ -162,6 +162,10 @@ class Store implements LogStore {
     return this.space.bytes
   }
 
+  get totalBytes(): number {
+    return this.space.totalBytes
+  }
+
   get reserveBytes(): number {
     return this.env.options.reserveBytes
   }
@@ -248,7 +252,9 @@ class Store implements LogStore {
 
   private async pollSpace(): Promise<void> {
     try {
-      this.space.bytes = (await this.env.disk.space()).freeBytes
+      const { freeBytes, totalBytes } = await this.env.disk.space()
+      this.space.bytes = freeBytes
+      this.space.totalBytes = totalBytes
     } catch (error) {
       this.env.log.warn('the free space of the disk cannot be read', { err: error })
     }

@@ -170,6 +170,8 @@ export interface LogStore {
   readonly isFull: boolean
   /** Free disk space at the last poll (once a second), less the bytes appended since. */
   readonly freeBytes: number
+  /** The size of the disk at the last poll. */
+  readonly totalBytes: number
   /** The disk counts as full below this many free bytes. */
   readonly reserveBytes: number
   /** Starts a group commit if needed. Call once per received chunk, not per request. */

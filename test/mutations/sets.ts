@@ -9,11 +9,13 @@ import { ELASTIC_MUTATIONS } from './elastic.ts'
 import { EXACTLY_ONCE_MUTATIONS } from './exactly-once.ts'
 import { GROUP_MUTATIONS } from './groups.ts'
 import { HALF_FAILURE_MUTATIONS } from './half-failures.ts'
+import { HISTORY_MUTATIONS } from './history.ts'
 import { JOB_MUTATIONS } from './jobs.ts'
 import {
   CLUSTER,
   COMBINED,
   GROUPS,
+  HISTORY,
   JOBS,
   type Judge,
   MEMBERSHIP,
@@ -54,6 +56,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   zones: judgedBy(ZONES, ZONES_MUTATIONS),
   'half-failures': HALF_FAILURE_MUTATIONS,
   recovery: judgedBy(RECOVERY, RECOVERY_MUTATIONS),
+  history: judgedBy(HISTORY, HISTORY_MUTATIONS),
   offsets: OFFSETS_MUTATIONS,
   replication: REPLICATION_MUTATIONS,
   'kafka-groups': judgedBy(MIXED_GROUPS, KAFKA_GROUP_MUTATIONS),

@@ -9,6 +9,7 @@ import { OFFSETS_TOPIC } from '../../src/model/topic/system-topics.ts'
 import type { GroupPlan } from '../../src/sim/checkers/group-history.ts'
 import { combinedPlan, widePlan } from '../../src/sim/scenarios/combined/plan.ts'
 import { halfFailuresPlan } from '../../src/sim/scenarios/half-failures/plan.ts'
+import { STEP_KINDS } from '../../src/sim/scenarios/history/plan.ts'
 import type { Plan } from '../../src/sim/scenarios/run.ts'
 import type { TimedStep } from '../../src/sim/scenarios/storage/plan.ts'
 import { serversPlan, zonesPlan } from '../../src/sim/scenarios/zones/plan.ts'
@@ -149,6 +150,20 @@ const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
       'group records': 5,
       acknowledged: 5,
     },
+  },
+  history: {
+    promise: 'a long history moves only when it must, is copied once, and leaves room for writes',
+    seeds: 60,
+    sample: [
+      { seed: 2, steps: [{ kind: 'replace', broker: 0, crash: { afterMs: 3000, broker: 0.9 } }] },
+    ],
+    perRun: { acknowledged: 250, 'dropped replicas': 20, 'KiB copied': 1000 },
+    inSample: [
+      'records removed from expiring',
+      'records removed from compacted',
+      'crashes in mid-copy',
+    ],
+    inSoak: STEP_KINDS,
   },
   zones: {
     promise: 'everything keeps working after any loss that the cluster has called safe',

@@ -10,6 +10,8 @@ import { combinedPlan, widePlan } from '../../src/sim/scenarios/combined/plan.ts
 import { CombinedRun } from '../../src/sim/scenarios/combined/scenario.ts'
 import { halfFailuresPlan } from '../../src/sim/scenarios/half-failures/plan.ts'
 import { HalfFailuresRun } from '../../src/sim/scenarios/half-failures/scenario.ts'
+import { historyPlan } from '../../src/sim/scenarios/history/plan.ts'
+import { HistoryRun } from '../../src/sim/scenarios/history/scenario.ts'
 import { membershipPlan } from '../../src/sim/scenarios/membership/plan.ts'
 import { MembershipRun } from '../../src/sim/scenarios/membership/scenario.ts'
 import { recoveryPlan } from '../../src/sim/scenarios/recovery/plan.ts'
@@ -36,6 +38,7 @@ export type ScenarioName =
   | 'servers'
   | 'half-failures'
   | 'recovery'
+  | 'history'
   | 'combined'
   | 'wide'
   | 'groups'
@@ -66,6 +69,7 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   servers: scenario(serversPlan, ZonesRun),
   'half-failures': scenario(halfFailuresPlan, HalfFailuresRun),
   recovery: scenario(recoveryPlan, RecoveryRun),
+  history: scenario(historyPlan, HistoryRun),
   combined: scenario(combinedPlan, CombinedRun),
   wide: scenario(widePlan, CombinedRun),
   groups: scenario(groupPlan, CombinedRun),

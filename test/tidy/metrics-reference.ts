@@ -14,7 +14,7 @@ const TABLES: readonly (RegExp | undefined)[] = [
   /^(topic_|group_|request_|delivery_|produce|wal_sync|event_loop|hot_|transactions_)/,
   undefined,
   /^(client_|tls_|oidc_|(listener|native|kafka|walrus)_connections)/,
-  /^(coordinator_|range_|segment_|sealed_|topics|ranges_(under_care|waiting))/,
+  /^(coordinator_|range_|segment_|sealed_|move_|topics|ranges_(under_care|waiting))/,
   /^(members_|peer_|data_|cluster_key)/,
   /^background_/,
   /^scrub_/,

@@ -336,12 +336,22 @@ const STORAGE: readonly Row[] = [
   [
     'free disk space',
     'none',
-    `**writes fail with \`STORAGE_FULL\`, and ${alert('DiskFilling')} fires**`,
+    `**writes fail with \`STORAGE_FULL\`, and ${alert('DiskFull')} fires**`,
   ],
   [
     'a dead replica to return',
     key('repair_delay_ms'),
     'the replica is replaced if there is a spare broker',
+  ],
+  [
+    'a cleanly stopped replica of a verified segment with two other copies, unless `repair_delay_ms` is set',
+    segment.STOPPED_REPAIR_DELAY_MS,
+    'the replica is replaced if there is a spare broker',
+  ],
+  [
+    'disk space for a repair or a drain',
+    'none',
+    `**${alert('UnderReplicated')} or ${alert('DrainStalled')} fires, and names the cause**`,
   ],
   [
     'entries that a repair copies from another replica',

@@ -209,6 +209,7 @@ export function settingsOf(
       fenceWaitMs: config.fenceWaitMs,
       hwStaleMs: config.hwStaleMs,
       repairDelayMs: config.repairDelayMs,
+      isRepairDelaySet: sources?.repair_delay_ms.kind !== 'default',
     }),
 
     ...storageSettings(config),

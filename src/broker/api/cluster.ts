@@ -15,6 +15,7 @@ import type {
   BrokerSample,
   EventLoopTime,
 } from '../../model/cluster/monitoring.ts'
+import type { Moves } from '../../model/cluster/moves.ts'
 import type { RegisteredBroker } from '../../model/cluster/processes.ts'
 import type { QuorumProgress, QuorumStatus } from '../../model/cluster/raft-status.ts'
 import type { OrphanPage, OrphanPosition, RecoveryReport } from '../../model/cluster/recovery.ts'
@@ -76,6 +77,8 @@ export interface ClusterApi {
   usage(context: RequestContext): Promise<readonly BrokerUsage[]>
   /** Asks all brokers. Rejects with UNKNOWN_BROKER, or UNSUPPORTED_VERSION below feature level 3. */
   margin(context: RequestContext, stopping: readonly NodeId[]): Promise<Margin>
+  /** Asks all brokers. Rejects with UNSUPPORTED_VERSION below feature level 5. */
+  moves(context: RequestContext): Promise<Moves>
   /** The alerts of all brokers, firing ones first. */
   alerts(context: RequestContext): Promise<readonly Alert[]>
   /** Traffic and latency totals of each broker that responds. */

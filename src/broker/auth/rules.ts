@@ -177,6 +177,7 @@ export const CLUSTER_RULES: Rules<ClusterApi> = {
   processes: requires(() => []),
   eventLoops: requires(() => []),
   resources: requires(() => []),
+  moves: requires(() => []),
   margin: requires(() => []),
   usage: requires(() => []),
   setRole: audited(() => [ADMINISTER]),

@@ -1,5 +1,6 @@
 // The broker's configuration and ports.
 
+import { STOPPED_REPAIR_DELAY_MS } from '../../core/segment/timings.ts'
 import { SEGMENT_TIMING, type SegmentTiming } from '../../core/segment/types.ts'
 import type { Quota } from '../../model/access/types.ts'
 import type { ConfigSource, DynamicKey } from '../../model/cluster/config.ts'
@@ -67,7 +68,7 @@ export interface ReplicationOptions {
 }
 
 export const REPLICATION_DEFAULTS: ReplicationOptions = {
-  segmentTiming: SEGMENT_TIMING,
+  segmentTiming: { ...SEGMENT_TIMING, stoppedRepairDelayMs: STOPPED_REPAIR_DELAY_MS },
   leaseSyncMs: 100,
   hwStaleMs: 2000,
 }

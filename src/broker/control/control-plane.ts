@@ -22,7 +22,12 @@ import { isHeartbeatMessage, type PeerMessage } from '../../wire/peer/shards.ts'
 import { Coordinator } from '../coordinator/coordinator.ts'
 import type { ControlOptions, RangeAlert, SeenBroker } from '../coordinator/types.ts'
 import type { NodeLoad } from '../metadata/segment-load.ts'
-import type { CoordinatorClient, CoordinatorRedirect, ReplicaHooks } from '../range/types.ts'
+import type {
+  CoordinatorClient,
+  CoordinatorRedirect,
+  MoveStatus,
+  ReplicaHooks,
+} from '../range/types.ts'
 import { AlertBroadcaster } from './alert-broadcaster.ts'
 import { CoordinatorRequestHandler } from './coordinator-request-handler.ts'
 import { LeaseRenewer } from './lease-renewer.ts'
@@ -62,6 +67,10 @@ export class ControlPlane implements CoordinatorClient {
   /** Whether this broker holds a valid lease to accept writes for the segment. */
   leased(key: SegmentKey): boolean {
     return this.leases.hasLease(key)
+  }
+
+  get moves(): MoveStatus {
+    return this.coordinator.moves
   }
 
   hasAllLeases(): boolean {
@@ -143,6 +152,8 @@ export class ControlPlane implements CoordinatorClient {
       case 'broker-work':
       case 'work-offer':
         return this.coordinator.placer.receive(from, message)
+      case 'broker-storage':
+        return this.coordinator.moves.onReport(from, message)
       case 'broker-delays':
         return this.options.onDelays(from, message)
       case 'broker-faults':

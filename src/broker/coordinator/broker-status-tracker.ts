@@ -101,17 +101,21 @@ export class BrokerStatusTracker {
 
   /** When this broker first saw the node as down. No delay applies to one that was replaced. */
   deadSince(node: NodeId): number | undefined {
-    const isReplaced = this.options.nodes().get(node)?.replacedBy !== undefined
-    return isReplaced && this.downSince.has(node)
+    return this.isReplaced(node) && this.downSince.has(node)
       ? Number.NEGATIVE_INFINITY
       : this.downSince.get(node)
+  }
+
+  /** Whether a new broker has taken its name. */
+  isReplaced(node: NodeId): boolean {
+    return this.options.nodes().get(node)?.replacedBy !== undefined
   }
 
   isAlive(node: NodeId): boolean {
     return this.known.get(node)?.alive ?? (this.inStartupGrace && !this.isRemoved(node))
   }
 
-  private isRemoved(node: NodeId): boolean {
+  isRemoved(node: NodeId): boolean {
     return this.options.nodes().get(node)?.role === 'removed'
   }
 
@@ -211,6 +215,7 @@ function isSame(a: SeenBroker, b: SeenBroker | undefined): boolean {
   return (
     a.alive === b?.alive &&
     a.boot === b.boot &&
+    a.hasLeft === b.hasLeft &&
     a.suspect === b.suspect &&
     a.hostLabel === b.hostLabel &&
     a.rackLabel === b.rackLabel

@@ -29,12 +29,12 @@ import { BrokerStatusTracker } from './broker-status-tracker.ts'
 import { EffectExecutor } from './effect-executor.ts'
 import { LedShard } from './led-shard.ts'
 import { Placer } from './placement/placer.ts'
-import { ZoneSpreader } from './placement/zone-spreader.ts'
 import { type RangeKey, RangeReconcileQueue } from './range-reconcile-queue.ts'
 import { Autoscaler } from './resize/autoscaler.ts'
 import { PendingSplits } from './resize/pending-splits.ts'
 import { Resizer } from './resize/resizer.ts'
-import { SealedReconcileQueue } from './sealed-reconcile-queue.ts'
+import type { SealedReconcileQueue } from './sealed-reconcile-queue.ts'
+import { SegmentMoves } from './segment-moves.ts'
 import { OVERLOAD_HOLD_MS } from './timings.ts'
 import type { ControlOptions, RangeAlert } from './types.ts'
 import {
@@ -75,13 +75,13 @@ export type Report = Extract<
 
 export class Coordinator {
   readonly placer: Placer
+  readonly moves: SegmentMoves
   readonly brokers: BrokerStatusTracker
   private readonly options: ControlOptions
   private readonly load: SegmentLoad
   private readonly send: (to: NodeId, message: SegmentMessage) => void
   private readonly ranges: RangeReconcileQueue
   private readonly sealed: SealedReconcileQueue
-  private readonly spreader: ZoneSpreader
   private readonly resizer: Resizer
   private readonly autoscaler: Autoscaler
   private readonly pendingSplits: PendingSplits
@@ -95,11 +95,6 @@ export class Coordinator {
   private checkedPeriod = -1
   private overloadEndMs = Number.NEGATIVE_INFINITY
   private hasOverdueLease = false
-  /**
-   * The brokers that have been down for longer than the repair delay, whose replicas are therefore
-   * moved to others.
-   */
-  private lostBrokers: ReadonlySet<NodeId> = new Set()
 
   constructor(options: ControlOptions, send: (to: NodeId, message: SegmentMessage) => void) {
     const { scope, ports, metadata, timing } = options
@@ -120,21 +115,21 @@ export class Coordinator {
     })
     const effects = this.makeEffectExecutor()
     this.load = new SegmentLoad(metadata)
-    this.placer = new Placer(options, this.brokers, this.load, send)
-    this.spreader = new ZoneSpreader(options, this.brokers, this.placer)
-    const common = {
+    this.placer = new Placer(options, this.brokers, this.load, (to, message) => {
+      send(to, message)
+      // The two reports share a frame.
+      const storage = message.kind === 'broker-load' ? this.moves.report() : undefined
+      if (storage !== undefined) send(to, storage)
+    })
+    this.moves = new SegmentMoves(options, this.brokers, this.placer, effects)
+    this.sealed = this.moves.queue
+    const candidatesOf = (range: string): Candidates => this.placer.candidates(range, 'open')
+    this.ranges = new RangeReconcileQueue({
       clock: ports.clock,
       timing,
-      topic: (topicId: TopicId): Topic | undefined => ifPresent(metadata.topic(topicId)),
-    }
-    const forAny =
-      (state: 'open' | 'sealed') =>
-      (range: string): Candidates =>
-        this.placer.candidates(range, state)
-    this.ranges = new RangeReconcileQueue({
-      ...common,
+      topic: (topicId) => ifPresent(metadata.topic(topicId)),
       drainTimeoutMs: options.drainTimeoutMs,
-      candidatesOf: forAny('open'),
+      candidatesOf,
       isWritten: (key) => this.isWritten(key),
       // The limit is doubled, because `bytes` counts a snapshot once when it is built and once for
       // each copy that is sent.
@@ -144,17 +139,12 @@ export class Coordinator {
       random: ports.random,
       perform: (task, effect) => effects.range(task, effect),
     })
-    this.sealed = new SealedReconcileQueue({
-      ...common,
-      candidatesOf: forAny('sealed'),
-      perform: (task, effect) => effects.sealed(task, effect),
-    })
     scope.onStop(() => {
       for (const led of Array.from(this.led.values())) this.dropShard(led)
     })
     this.resizer = new Resizer(options, {
       send,
-      candidatesOf: forAny('open'),
+      candidatesOf,
       termOf: (topicId) => this.ledOfTopic(topicId)?.term,
       isRolling: (topicId, range) => {
         const reconciler = this.ranges.of({ topicId, range })?.reconciler
@@ -281,7 +271,7 @@ export class Coordinator {
     const { shards, timing } = this.options
     for (let shard = 0; shard < shards.count; shard++) this.ledOf(shard)
     const changed = this.brokers.refresh(this.now)
-    if (this.refreshLostBrokers() || changed) this.brokersChanged()
+    if (this.moves.absences.refresh(this.now) || changed) this.brokersChanged()
     const overdueMs = this.now - timing.leaseTtlMs / 2
     this.hasOverdueLease = false
     for (const led of this.led.values()) {
@@ -294,30 +284,16 @@ export class Coordinator {
       timeoutCounter(this.options.ports.metrics)('lease')
     }
     this.scanShards()
-    const onlyDrains = this.ranges.isDraining && this.lostBrokers.size === 0
-    this.sealed.tick(this.ranges.isSaturated || onlyDrains || this.isOverloaded)
+    const onlyDrains = this.ranges.isDraining && this.moves.absences.lost.size === 0
+    this.moves.tick(this.ranges.isSaturated || onlyDrains, this.isOverloaded)
     this.placer.tick()
-    // Replicas are spread over zones only while no repair is waiting, because repairs are more
-    // urgent.
-    if (this.sealed.waitingCount === 0 && !this.isOverloaded) this.spreader.tick(this.now)
   }
 
   private brokersChanged(): void {
     this.ticker.wake()
     for (const led of this.led.values()) this.unscanned.add(led)
     this.ranges.brokersChanged()
-    this.sealed.brokersChanged()
-    this.spreader.brokersChanged()
-  }
-
-  /** Updates the brokers down for longer than the repair delay. Returns whether they changed. */
-  private refreshLostBrokers(): boolean {
-    const { repairDelayMs } = this.options.timing
-    const lost = this.brokers.downFor(repairDelayMs, this.now)
-    const changed =
-      lost.size !== this.lostBrokers.size || [...lost].some((node) => !this.lostBrokers.has(node))
-    this.lostBrokers = lost
-    return changed
+    this.moves.brokersChanged()
   }
 
   // Shards.
@@ -365,7 +341,8 @@ export class Coordinator {
       this.ranges.onTopicChanged(topicId, before)
       this.sealed.onTopicChanged(topicId)
       this.resizer.onTopicChanged(topicId)
-      if (topic !== undefined) this.scanTopic(led, topic, this.statusOf(led), before)
+      if (topic === undefined) this.sealed.dequeue(topicId)
+      else this.scanTopic(led, topic, this.statusOf(led), before)
     }
     if (this.hasWork) this.ticker.wake()
   }
@@ -390,13 +367,13 @@ export class Coordinator {
     const { topicId } = topic
     this.autoscaler.observe(topic)
     this.pendingSplits.observe(topic)
-    this.spreader.observe(topic, before)
+    this.moves.spreader.observe(topic, before)
     for (const { range, priority } of findUnhealthyRanges(topic, status, before)) {
       this.ranges.enqueue(led, { topicId, range }, priority)
     }
-    for (const { range, segment } of findUnhealthySegments(topic, status, before)) {
-      this.sealed.enqueue(led, { topicId, range, segment })
-    }
+    this.sealed.dequeue(topicId, topic, before)
+    for (const segment of findUnhealthySegments(topic, status, before))
+      this.sealed.enqueue(led, segment)
   }
 
   private statusOf(led: LedShard): ClusterStatus {
@@ -408,7 +385,8 @@ export class Coordinator {
       full: (node) => brokers.isFull(node),
       degraded: (node) => brokers.isDegraded(node),
       leaseExpired: (node) => led.isLeaseExpired(node),
-      lost: (node) => this.lostBrokers.has(node),
+      lost: (node) => this.moves.absences.lost.has(node),
+      expectedBack: (node) => this.moves.absences.expectedBack.has(node),
       written: (key) => this.isWritten(key),
       healthy: brokers.healthy(),
       serverOf: (node) => brokers.serverOf(node),

@@ -29,6 +29,12 @@ assert(
 )
 /** A reconciler without progress for this long is requeued if others are waiting. */
 export const SEALED_RECONCILER_STALL_MS = 180_000
+/** How often a few of the segments that wait for disk space are tried again. */
+export const ROOM_RETRY_MS = 1000
+/** The time constant of the average rate of moves. One segment can take a minute. */
+export const MOVE_RATE_SMOOTHING_MS = 120_000
+/** After this long without a move, the next one starts a new average. */
+export const MOVE_RATE_RESET_MS = 30_000
 
 // Placement
 
@@ -67,6 +73,8 @@ assert(
 export const WORK_HOLD_MS = 600_000
 /** A move to another zone that has not begun in this time goes to the end of the queue. */
 export const ZONE_MOVE_BEGIN_MS = 10_000
+/** The pause between two searches for segments that could move to a disk with room. */
+export const DISK_SEARCH_PAUSE_MS = 30_000
 
 // Splits and merges
 

@@ -25,6 +25,8 @@ export interface SeenBroker extends RingNode {
   readonly alive: boolean
   /** SWIM suspects that the broker has failed. */
   readonly suspect?: boolean
+  /** The broker was stopped cleanly. */
+  readonly hasLeft?: boolean
   /** Latest known boot count. */
   readonly boot: number
 }
@@ -57,6 +59,7 @@ export interface ControlOptions {
   /** Whether this broker is refusing writes because its disk is full. */
   diskFull(): boolean
   diskUsage(): DiskUsage
+  diskSize(): { readonly totalBytes: number; readonly reserveBytes: number }
   /** Whether this broker runs the balancer while it leads metadata shard 0. */
   readonly autoBalance: () => boolean
   readonly degraded: DegradedBrokers

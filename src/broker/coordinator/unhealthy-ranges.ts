@@ -3,11 +3,13 @@
 
 import { isOffloaded } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
+import { awaitsReturn, isHistory, liveCopies } from '../../core/segment/history.ts'
 import { countServers, type ServerOf } from '../../model/cluster/servers.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { changedSegments, rangeChanges } from '../metadata/changed-segments.ts'
 import type { Priority } from './waiting-ranges.ts'
+import type { UnhealthySegment } from './waiting-segments.ts'
 
 export interface ClusterStatus {
   alive(node: NodeId): boolean
@@ -23,6 +25,8 @@ export interface ClusterStatus {
   leaseExpired(leader: NodeId): boolean
   /** The broker has been down for longer than the repair delay. */
   lost(node: NodeId): boolean
+  /** The broker was stopped cleanly, and will probably return. */
+  expectedBack(node: NodeId): boolean
   /** The range was written recently. */
   written(range: Omit<SegmentKey, 'segment'>): boolean
   /** How many servers may be given a segment. */
@@ -75,8 +79,8 @@ export function findUnhealthySegments(
   topic: Topic,
   status: ClusterStatus,
   before?: Topic,
-): readonly { readonly range: number; readonly segment: number }[] {
-  const unhealthy: { range: number; segment: number }[] = []
+): readonly UnhealthySegment[] {
+  const unhealthy: UnhealthySegment[] = []
   const target = Math.min(topic.policy.replicationFactor, status.healthy)
   const examined = changedSegments(topic, before)
   for (const { range, segment: other } of examined) {
@@ -91,14 +95,23 @@ export function findUnhealthySegments(
     // A lost replica is replaced only if another broker is available.
     const moves =
       replicas.some((node) => status.leaving(node)) ||
-      remaining.length < Math.min(replicas.length, target)
+      (remaining.length < Math.min(replicas.length, target) &&
+        !awaitsReturn(other, topic.policy, status))
     // Verification needs every remaining replica. A broker's return or loss triggers a rescan.
     const unsettled =
       digest === '' &&
       remaining.length >= Math.max(1, topic.policy.minInsyncReplicas) &&
       remaining.every((node) => status.alive(node))
-    if (short || overReplicated || moves || unsettled)
-      unhealthy.push({ range: range.range, segment })
+    if (!(short || overReplicated || moves || unsettled)) continue
+    const key = { topicId: topic.topicId, range: range.range, segment }
+    const copies = liveCopies(other, topic.policy, status)
+    if (digest === '') unhealthy.push({ key, rank: 0, bytes: 0, isLarge: false })
+    else if (copies === 0) unhealthy.push({ key, rank: Infinity, bytes: 0, isLarge: false })
+    else {
+      // The moves of an earlier shard leader go first, or each election would add to their number.
+      const rank = 2 * copies - Number(overReplicated)
+      unhealthy.push({ key, rank, bytes: other.bytes ?? 0, isLarge: isHistory(other) })
+    }
   }
   return unhealthy
 }

@@ -4,6 +4,7 @@
 //
 // A broker is new until it has caught up once. The profile records that, so a restart cannot skip it.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { PeriodicTask } from '../../base/periodic-task.ts'
@@ -19,11 +20,12 @@ import { clusterLevel } from '../metadata/feature-level.ts'
 import type { VoterPlacement } from '../metadata/types.ts'
 import type { ClusterState } from '../monitoring/cluster-state.ts'
 import { livenessOf } from '../monitoring/describe-cluster.ts'
+import type { CoordinatorClient } from '../range/types.ts'
 import type { SegmentRepairer } from '../repair/segment-repairer.ts'
 import { REPAIRS_STALLED_MS } from '../repair/timings.ts'
 import type { Uses } from '../rpc/service-parts.ts'
 import type { Surveyor } from './surveyor.ts'
-import { ARRIVAL_ANSWER_MS, ARRIVAL_CHECK_MS } from './timings.ts'
+import { ARRIVAL_ANSWER_MS, ARRIVAL_CHECK_MS, ARRIVAL_NO_ROOM_MS } from './timings.ts'
 
 /**
  * Below feature level 3, this many checks in a row must find no obstacle, because the totals of
@@ -42,6 +44,7 @@ interface Dependencies extends Uses<'scope' | 'options' | 'ports' | 'metadata' |
   readonly placement: VoterPlacement
   readonly surveyor: Surveyor
   readonly repairs: SegmentRepairer
+  readonly control: Pick<CoordinatorClient, 'moves'>
   cluster(): ClusterState
 }
 
@@ -52,6 +55,8 @@ export class Arrival {
   /** The brokers that have run beside this one, which it therefore does not replace. */
   private readonly contemporaries = new Set<NodeId>()
   private readonly startedMs: number
+  /** By the broker that asks, since when every remaining copy has been waiting for disk space. */
+  private readonly noRoomSinceMs = new Map<NodeId, number>()
   private confirmations = 0
 
   constructor(deps: Dependencies) {
@@ -60,8 +65,12 @@ export class Arrival {
     deps.calls.register(PROGRESS, async ({ isNew, ignoresSilence }, { from }) => {
       const survey = await deps.surveyor.survey()
       const live = [...survey.brokers.keys()].filter((node) => isLive(survey, node))
-      const judged = ignoresSilence ? { ...survey, silentShards: 0 } : survey
-      return { obstacle: catchUpObstacle(judged, from, isNew), live }
+      const silentShards = ignoresSilence ? 0 : survey.silentShards
+      const open = survey.sets.filter(({ minInsyncReplicas }) => minInsyncReplicas > 0)
+      const sets = this.hasWaitedForRoom(from) ? open : survey.sets
+      const obstacle = catchUpObstacle({ ...survey, silentShards, sets }, from, isNew)
+      if (obstacle === undefined) this.noRoomSinceMs.delete(from)
+      return { obstacle, live }
     })
     const schedule = { intervalMs: ARRIVAL_CHECK_MS, aligned: true }
     new PeriodicTask(deps.scope, schedule, () => this.check()).runWithin(0)
@@ -81,6 +90,17 @@ export class Arrival {
    */
   private get hasWaitedForShards(): boolean {
     return this.deps.ports.clock.monotonic() - this.startedMs >= REPAIRS_STALLED_MS
+  }
+
+  /** Copies for which no disk has room must not keep a broker out of service. */
+  private hasWaitedForRoom(node: NodeId): boolean {
+    const { bytesLeft, bytesWithoutRoom } = this.deps.control.moves.progress()
+    if (bytesWithoutRoom === 0 || bytesWithoutRoom < bytesLeft) {
+      this.noRoomSinceMs.clear()
+      return false
+    }
+    const nowMs = this.deps.ports.clock.monotonic()
+    return nowMs - getOrAdd(this.noRoomSinceMs, node, () => nowMs) >= ARRIVAL_NO_ROOM_MS
   }
 
   private async check(): Promise<void> {

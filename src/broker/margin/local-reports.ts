@@ -1,4 +1,4 @@
-// Answers the two questions of a survey: what this broker coordinates, and which copies it lacks.
+// Answers the questions of a survey: what this broker coordinates, and which copies it lacks.
 
 import { EastGuardError } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
@@ -33,6 +33,13 @@ export const LED_SHARDS = {
   }),
 }
 
+/** From feature level 5. */
+export const LED_BYTES = {
+  name: 'margin.bytes',
+  request: s.empty,
+  response: s.list(s.struct({ replicas: NODES, replicationFactor: s.u16, bytes: s.u53 })),
+}
+
 export const COPIES = {
   name: 'margin.copies',
   request: s.list(s.struct(SHARD_AT)),
@@ -57,6 +64,11 @@ export function serveSurveys(deps: Dependencies): void {
     const { ring, shards } = placement.outlook()
     return { ring, shards, sets: sets.read(shards.map(({ shard }) => shard)) }
   })
+  calls.register(LED_BYTES, () =>
+    sets
+      .read(placement.outlook().shards.map(({ shard }) => shard))
+      .filter(({ bytes }) => bytes > 0),
+  )
   calls.register(COPIES, async (shards) => {
     // A broker that has not applied an assignment does not know that it lacks the copy.
     await Promise.all(shards.map(({ shard, index }) => placement.reach(shard, index)))

@@ -3,8 +3,10 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { marginOf } from '../../core/margin/margin.ts'
+import { shortfallsOf } from '../../core/margin/shortfalls.ts'
 import { unitOf } from '../../core/metadata/servers.ts'
 import type { Margin } from '../../model/cluster/margin.ts'
+import type { Shortfall } from '../../model/cluster/moves.ts'
 import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { clusterLevel, requireFeatureLevel } from '../metadata/feature-level.ts'
@@ -53,6 +55,10 @@ export class MarginMeter {
     const unknown = stopping.find((node) => !survey.brokers.has(node))
     if (unknown === undefined) return marginOf(survey, stopping)
     throw new EastGuardError('UNKNOWN_BROKER', `there is no broker with the node id ${unknown}`)
+  }
+
+  async shortfalls(rooms: ReadonlyMap<NodeId, number>): Promise<readonly Shortfall[]> {
+    return shortfallsOf(await this.deps.surveyor.storedSets(), rooms)
   }
 
   async measure(): Promise<void> {

@@ -4,10 +4,16 @@
 import type { ReplicaSet } from '../../core/margin/survey.ts'
 import { isOffloaded } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
+import { isHistory } from '../../core/segment/history.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { rangeChanges, segmentChanges } from '../metadata/changed-segments.ts'
 
-type Sets = Map<string, ReplicaSet>
+interface SizedSet extends ReplicaSet {
+  /** Of the verified segments that need room to move. */
+  readonly bytes: number
+}
+
+type Sets = Map<string, SizedSet>
 
 interface Tally {
   readonly sets: Sets
@@ -34,7 +40,7 @@ export class ReplicaSets {
   }
 
   /** Forgets all other shards. */
-  read(shards: readonly number[]): readonly ReplicaSet[] {
+  read(shards: readonly number[]): readonly SizedSet[] {
     this.tallies = new Map(shards.map((shard) => [shard, this.refreshed(shard)]))
     const all: Sets = new Map()
     for (const { sets } of this.tallies.values()) for (const set of sets.values()) add(all, set)
@@ -77,12 +83,13 @@ function count(sets: Sets, { policy }: Topic, segment: Segment, sign: 1 | -1): v
     replicationFactor: policy.replicationFactor,
     minInsyncReplicas: segment.state === 'open' ? policy.minInsyncReplicas : 0,
     segments: sign,
+    bytes: isHistory(segment) ? sign * (segment.bytes ?? 0) : 0,
   })
 }
 
-function add(sets: Sets, set: ReplicaSet): void {
+function add(sets: Sets, set: SizedSet): void {
   const key = `${set.replicationFactor} ${set.minInsyncReplicas} ${set.replicas.join()}`
   const segments = set.segments + (sets.get(key)?.segments ?? 0)
   if (segments === 0) sets.delete(key)
-  else sets.set(key, { ...set, segments })
+  else sets.set(key, { ...set, segments, bytes: set.bytes + (sets.get(key)?.bytes ?? 0) })
 }

@@ -4,7 +4,9 @@
 import { Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { withFaults } from '../../core/margin/reach.ts'
+import type { StoredSet } from '../../core/margin/shortfalls.ts'
 import type { Survey, SurveyedBroker } from '../../core/margin/survey.ts'
+import { serverOf } from '../../core/metadata/servers.ts'
 import { isCounted } from '../../core/metadata/voters.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import { FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
@@ -17,7 +19,7 @@ import { livenessOf } from '../monitoring/describe-cluster.ts'
 import { SAMPLE } from '../monitoring/reports.ts'
 import type { PeerMethod } from '../rpc/method.ts'
 import type { Uses } from '../rpc/service-parts.ts'
-import { COPIES, LED_SHARDS } from './local-reports.ts'
+import { COPIES, LED_BYTES, LED_SHARDS } from './local-reports.ts'
 
 interface Dependencies extends Uses<'options' | 'metadata' | 'calls'> {
   readonly placement: VoterPlacement
@@ -26,6 +28,7 @@ interface Dependencies extends Uses<'options' | 'metadata' | 'calls'> {
 export class Surveyor {
   private readonly deps: Dependencies
   readonly survey: () => Promise<Survey> = shared(() => this.gather())
+  private readonly ledBytes = shared(() => this.ask(this.alive, LED_BYTES, {}))
   private readonly checkFaults = shared(() => this.ask(this.alive, CHECK_FAULTS, {}))
 
   constructor(deps: Dependencies) {
@@ -37,6 +40,16 @@ export class Surveyor {
     if (clusterLevel(this.deps.metadata) < FEATURE_LEVEL_4) return await this.survey()
     const [survey, reports] = await Promise.all([this.survey(), this.checkFaults()])
     return withFaults(survey, reports)
+  }
+
+  /** Leaves out the shards whose leader does not answer. */
+  async storedSets(): Promise<readonly StoredSet[]> {
+    const sets = [...(await this.ledBytes()).values()].flat()
+    const { nodes } = this.deps.metadata.state
+    return sets.map(({ replicas, replicationFactor, bytes }) => {
+      const servers = [...new Set(replicas.map((node) => serverOf(nodes, node)))]
+      return { servers, replicationFactor, bytes }
+    })
   }
 
   /** The brokers that answer, of any release. Gossip takes seconds to notice a dead one. */

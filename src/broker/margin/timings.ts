@@ -9,3 +9,5 @@ export const ARRIVAL_CHECK_MS = 1000
  * that wait for other brokers.
  */
 export const ARRIVAL_ANSWER_MS: number = 2 * 3 * PEER_REPORT_TIMEOUT_MS
+/** A broker waits this long for copies that lack disk space, because its own disk may provide it. */
+export const ARRIVAL_NO_ROOM_MS = 15_000

@@ -25,6 +25,8 @@ export interface ClusterState extends DescribeClusterResponse {
   readonly successors: ReadonlyMap<number, number>
   /** The evidence against each degraded broker. */
   readonly degraded: ReadonlyMap<NodeId, string>
+  /** Whether some repair or drain waits for disk space. */
+  readonly lacksRoom: boolean
   readonly faults: ClusterFaults
 }
 
@@ -58,6 +60,7 @@ export function clusterStateOf(deps: Dependencies): () => ClusterState {
       drains,
       successors,
       degraded: control.degradedBrokers(),
+      lacksRoom: control.moves.progress().bytesWithoutRoom > 0,
       faults: control.faults(),
       brokersNeeded: totals.minInsyncMax,
       needsDrainingVoters: needsDrainingVoters(metadata.state),

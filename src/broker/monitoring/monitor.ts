@@ -140,7 +140,11 @@ export class Monitor {
       ...brokerConditions({
         number,
         queue: { depth: this.queueDepth(), rises: this.queueTrend.rises },
-        disk: { freeShare, isFull: store.isFull },
+        disk: {
+          freeShare,
+          isFull: store.isFull,
+          obstacle: this.deps.control.moves.reliefObstacle(),
+        },
         damaged: this.damagedSegments(),
         quarantined: ports.metrics.readGauge('eastguard_quarantined_segments') ?? 0,
         failedAssertions: ports.metrics.readGauge('eastguard_failed_assertions') ?? 0,

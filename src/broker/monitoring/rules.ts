@@ -29,6 +29,8 @@ const QUEUE_RISES = 3
 const LAG_RISES = 5
 export const REPAIR_STALLED_SECONDS = 300
 
+const LACKS_ROOM = 'copies are waiting for disk space, so enlarge the disks or add a broker'
+
 export type AlertName =
   | 'RangesUnavailable'
   | 'ShardsUnavailable'
@@ -42,6 +44,7 @@ export type AlertName =
   | 'DrainStalled'
   | 'MetadataQueueRising'
   | 'DiskFilling'
+  | 'DiskFull'
   | 'DeduplicationFilling'
   | 'RetentionHeld'
   | 'CollectionSuspended'
@@ -136,6 +139,12 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     scope: 'broker',
     forMs: 0,
     hint: 'shorten retention, enlarge the disk, or add a broker',
+  },
+  DiskFull: {
+    severity: 'critical',
+    scope: 'broker',
+    forMs: 0,
+    hint: 'enlarge the disk, add a broker, or shorten retention; writes resume by themselves',
   },
   DeduplicationFilling: {
     severity: 'warning',
@@ -246,7 +255,12 @@ export interface Condition {
 export interface BrokerState {
   readonly number: number
   readonly queue: { readonly depth: number; readonly rises: number }
-  readonly disk: { readonly freeShare: number; readonly isFull: boolean }
+  readonly disk: {
+    readonly freeShare: number
+    readonly isFull: boolean
+    /** Why no segment moves off it. */
+    readonly obstacle?: string | undefined
+  }
   readonly damaged: number
   readonly quarantined: number
   readonly failedAssertions: number
@@ -272,9 +286,10 @@ export function* clusterConditions(cluster: ClusterState): Generator<Condition> 
     ['ShardsUnavailable', 'metadata shards without a leader', cluster.shards - cluster.shardsLed],
     ['UnderReplicated', 'ranges with too few live replicas', cluster.underReplicated],
   ] as const) {
-    if (count > 0) yield { name, subject: '', message: `${what}: ${count}` }
+    const cause = name === 'UnderReplicated' && cluster.lacksRoom ? `; ${LACKS_ROOM}` : ''
+    if (count > 0) yield { name, subject: '', message: `${what}: ${count}${cause}` }
   }
-  const obstacles: string[] = []
+  const obstacles: string[] = cluster.lacksRoom ? [LACKS_ROOM] : []
   for (const broker of cluster.brokers) {
     const { nodeId, nodeNumber, role, state, diskFull } = broker
     if (role === 'removed') continue
@@ -347,10 +362,13 @@ export function* brokerConditions(broker: BrokerState): Generator<Condition> {
     const message = `the metadata queue of broker ${subject} has risen to ${queue.depth}`
     yield { name: 'MetadataQueueRising', subject, message }
   }
+  const advice = disk.obstacle === undefined ? '' : `; ${disk.obstacle}`
   if (disk.isFull || disk.freeShare < DISK_FREE_SHARE_MIN) {
-    const used = disk.isFull ? 'full' : `${Math.round(100 - disk.freeShare * 100)}% full`
+    const used = disk.isFull ? 'full' : `${Math.round(100 - disk.freeShare * 100)}% full${advice}`
     yield { name: 'DiskFilling', subject, message: `the disk of broker ${subject} is ${used}` }
   }
+  if (disk.isFull)
+    yield { name: 'DiskFull', subject, message: `broker ${subject} refuses writes${advice}` }
   if (Math.max(broker.idFillRatio, broker.idMemoryRatio) >= ID_FILL_ALERT_RATIO) {
     const message =
       broker.idMemoryRatio > broker.idFillRatio

@@ -9,6 +9,7 @@ import type { WorkByPartition } from '../../core/placement/range-work.ts'
 import type { WorkScale } from '../../core/placement/relief-planner.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
 import type { ClusterFaults } from '../../model/cluster/faults.ts'
+import type { MoveProgress } from '../../model/cluster/moves.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type {
   EndReason,
@@ -125,4 +126,14 @@ export interface CoordinatorClient {
   /** The number of open segments that `node` holds and leads. */
   loadOf(node: NodeId): NodeLoad
   usageOf(node: NodeId): BrokerUsage
+  readonly moves: MoveStatus
+}
+
+/** The moves of sealed segments in the whole cluster, as the brokers last reported them. */
+export interface MoveStatus {
+  progress(): MoveProgress
+  /** What repairs may still copy to each live server that is not leaving. Infinite if unknown. */
+  roomByServer(): ReadonlyMap<NodeId, number>
+  /** Set if this broker's disk is crowded, and no segment can move off it. */
+  reliefObstacle(): string | undefined
 }

@@ -13,7 +13,7 @@ import {
 } from '../../model/cluster/admin.ts'
 import type { QuorumStatus } from '../../model/cluster/raft-status.ts'
 import { countServers, serverOfPeer } from '../../model/cluster/servers.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_2, FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type RedirectBroker, redirectError, SEGMENT_UNKNOWN } from '../../model/topic/redirect.ts'
 import { RESIZE_REQUEST, type ResizeRequest } from '../../model/topic/resize.ts'
@@ -114,6 +114,11 @@ export function clusterApi(deps: ServiceDeps, discardProgress: DiscardProgress):
       supported: options.supportedLevel,
     }),
     margin: (_context, stopping) => deps.margin.describe(stopping),
+    async moves() {
+      requireFeatureLevel(metadata, { feature: 'describing moves', level: FEATURE_LEVEL_5 })
+      const shortfalls = await deps.margin.shortfalls(control.moves.roomByServer())
+      return { ...control.moves.progress(), shortfalls }
+    },
     async usage() {
       const nodes = [...metadata.state.nodes].filter(([, { role }]) => role !== 'removed')
       return nodes.map(([node]) => control.usageOf(node))

@@ -8,6 +8,7 @@ import type { NodeId } from '../../model/ids.ts'
 import type { CommandContext } from '../context.ts'
 import { CLUSTER_STABLE_MS, PROCEDURE_POLL_MS, WAIT_PROGRESS_MS } from '../timings.ts'
 import { ifAvailable, ifSupported, isLive } from './broker-survey.ts'
+import { withProgress } from './moves.ts'
 import { type Core, withServers } from './servers.ts'
 
 export interface View {
@@ -28,6 +29,8 @@ export interface Wait {
   readonly timeoutS: number
   /** How long there must be no obstacle. Default: long enough for all reports to arrive. */
   readonly stableMs?: number
+  /** Whether the progress lines include the bytes left to move. */
+  readonly showsMoves?: boolean
   obstacles(view: View): Promise<readonly string[]>
 }
 
@@ -88,7 +91,8 @@ export class ClusterWatch {
         })
       } else if (text !== shown.text && now - shown.atMs >= WAIT_PROGRESS_MS) {
         shown = { text, atMs: now }
-        out.note(`  waiting until ${goal}: ${text}`)
+        const status = wait.showsMoves ? await withProgress(this.latest.context, text) : text
+        out.note(`  waiting until ${goal}: ${status}`)
       }
       await time.sleep(PROCEDURE_POLL_MS, signal)
     }

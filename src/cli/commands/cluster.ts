@@ -22,6 +22,7 @@ import {
   marginIfSupported,
   marginLine,
 } from './margin.ts'
+import { moveFields, movesIfAvailable, progressLine, withProgress } from './moves.ts'
 import { addRoleCommands } from './roles.ts'
 import { addRollingRestartCommand } from './rolling-restart.ts'
 import { SegmentCopies } from './segment-copies.ts'
@@ -128,7 +129,9 @@ async function settledWithin(context: CommandContext, withinMs: number): Promise
     }
     if (reasons.length > 0 && now >= reportAt) {
       reportAt = now + WAIT_PROGRESS_MS
-      out.note(`waiting for ${awaitedChange(info)}: ${reasons.join('; ')}`)
+      out.note(
+        `waiting for ${awaitedChange(info)}: ${await withProgress(context, reasons.join('; '))}`,
+      )
     }
     await sleepUnlessInterrupted(CLUSTER_WAIT_POLL_MS, signal)
   }
@@ -202,9 +205,10 @@ async function show(
   const { out, client, call } = context
   const usages = await ifSupported(client.admin().describeUsage(call))
   const usage = new Map(usages.map((broker) => [broker.nodeId, broker]))
-  const [alerts = [], keys] = await Promise.all([
+  const [alerts = [], keys, moves] = await Promise.all([
     ifAvailable(client.admin().listAlerts(call)),
     keysByBroker(context),
+    movesIfAvailable(context),
   ])
   const isDegraded = ({ nodeNumber }: BrokerInfo): boolean =>
     alerts.some(({ name, subject }) => name === 'BrokerDegraded' && subject === String(nodeNumber))
@@ -224,6 +228,7 @@ async function show(
       settled: reasons.length === 0,
       unsettled: reasons,
       margin: marginFields(margin),
+      moves: moveFields(moves),
       brokers: brokers.map((broker) => ({
         ...brokerFields(broker),
         degraded: isDegraded(broker),
@@ -269,16 +274,21 @@ async function show(
       broker.nodeId,
     ]),
   )
-  if (info.shardsLed < info.shards) {
-    const which = leaderless(info.shards - info.shardsLed, info.shards)
-    out.warn(
-      `${which}: requests for their topics fail with METADATA_UNAVAILABLE until a majority of their replicas is up, and the totals may leave them out; if their disks are gone for good, see docs/operate/disaster.md#recover-from-a-lost-majority`,
-    )
-  }
+  warnOfLeaderless(context, info)
   for (const warning of [...issueWarnings(info.issues), ...keyWarnings(keys, brokers)])
     out.warn(warning)
   const more = info.unavailable + info.underReplicated - info.issues.length
   if (more > 0) out.note(`and ${plural(more, 'range')} more`)
+  const progress = progressLine(moves)
+  if (progress !== undefined) await out.line(progress)
   if (margin !== undefined) await out.line(marginLine(margin, unit))
   await out.line(reasons.length === 0 ? 'settled' : `not settled: ${reasons.join('; ')}`)
+}
+
+function warnOfLeaderless({ out }: CommandContext, info: ClusterInfo): void {
+  if (info.shardsLed >= info.shards) return
+  const which = leaderless(info.shards - info.shardsLed, info.shards)
+  out.warn(
+    `${which}: requests for their topics fail with METADATA_UNAVAILABLE until a majority of their replicas is up, and the totals may leave them out; if their disks are gone for good, see docs/operate/disaster.md#recover-from-a-lost-majority`,
+  )
 }

@@ -14,13 +14,14 @@ import {
 import type { NodeRole } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
 import { withContext } from '../failure.ts'
-import { plural } from '../output.ts'
+import { plural, showBytesCount } from '../output.ts'
 import { timeoutOption } from './arguments.ts'
 import { brokerNamed } from './broker-names.ts'
 import { ifAvailable, ifSupported, isLive } from './broker-survey.ts'
 import { ClusterWatch, type View, type Wait } from './cluster-watch.ts'
 import { requireConsent } from './consent.ts'
 import { marginIfSupported, marginLine, showRisks } from './margin.ts'
+import { movesIfAvailable } from './moves.ts'
 import {
   CORE_ONLY,
   checkIntent,
@@ -74,6 +75,7 @@ async function decommission(context: CommandContext, named: string, flags: Flags
   if (broker.role !== 'removed') {
     await checkRemainder(watch.latest, target, flags)
     await checkRecords(watch.latest, target)
+    await checkRoom(watch.latest, target, flags)
     await requireConsent(context, flags, `drain ${subject} and remove it permanently?`)
     await setRole(watch.latest, target, 'draining')
     out.note(`draining ${subject}`)
@@ -150,6 +152,20 @@ async function checkRemainder(view: View, target: Target, flags: Flags): Promise
     refuse(`the metadata needs ${SMALL_CLUSTER_VOTERS} to survive a failure`, accept)
 }
 
+/** Refuses a drain that would stop halfway for lack of disk space. */
+async function checkRoom({ context }: View, target: Target, flags: Flags): Promise<void> {
+  const isDown = !target.cores.some(isLive)
+  if (keepsServer(target) || (isDown && flags.allowFewerReplicas)) return
+  const shortfall = (await movesIfAvailable(context))?.shortfalls.find(
+    ({ serverId }) => serverId === serverOfListed(target.broker),
+  )
+  if (shortfall === undefined) return
+  const message = `at least ${showBytesCount(shortfall.bytes)} of the records of ${target.subject} would not fit on the other disks`
+  throw new EastGuardError('INVALID_ARGUMENT', message, {
+    hint: `first enlarge them, add a broker or shorten retention${isDown ? ', or accept that with --allow-fewer-replicas' : ''}`,
+  })
+}
+
 /** A broker that is down cannot hand over the records that only it has. */
 async function checkRecords(view: View, target: Target): Promise<void> {
   if (target.cores.some(isLive)) return
@@ -181,6 +197,7 @@ async function drain(watch: ClusterWatch, target: Target, flags: Flags): Promise
   await watch.until({
     goal: `${subject} is drained`,
     failure: `${subject} was not drained`,
+    showsMoves: true,
     timeoutS: flags.timeout,
     async obstacles(view) {
       const cores = coresIn(view, target)
@@ -234,6 +251,7 @@ async function awaitHandOver(watch: ClusterWatch, leaving: Leaving, flags: Flags
   const wait: Wait = {
     goal: `the other brokers have taken over from ${leaving.subject}`,
     failure: `the other brokers have not taken over from ${leaving.subject}`,
+    showsMoves: true,
     timeoutS: flags.timeout,
     async obstacles(view) {
       const { info, context, brokers } = view

@@ -6,6 +6,7 @@ import type { CommandContext } from '../context.ts'
 import { plural } from '../output.ts'
 import { ifAvailable } from './broker-survey.ts'
 import { marginFields, marginIfSupported, marginLine } from './margin.ts'
+import { movesIfAvailable, shortfallLine } from './moves.ts'
 import { refusedCertificates } from './refused-certificates.ts'
 import { describeBrokers } from './servers.ts'
 import { noteHeldUpgrade } from './upgrade.ts'
@@ -19,10 +20,11 @@ export function addHealthCommand(program: Command, context: () => CommandContext
 
 async function health(context: CommandContext): Promise<void> {
   const { out, client, call } = context
-  const [reported, margin, refused] = await Promise.all([
+  const [reported, margin, refused, moves] = await Promise.all([
     client.admin().listAlerts(call),
     ifAvailable(marginIfSupported(context)),
     refusedCertificates(context),
+    movesIfAvailable(context),
   ])
   const alerts = [...refused, ...reported]
   const firing = alerts.filter(({ state }) => state === 'firing').length
@@ -30,6 +32,8 @@ async function health(context: CommandContext): Promise<void> {
     await out.document({
       healthy: firing === 0,
       margin: marginFields(margin),
+      shortfalls:
+        moves?.shortfalls.map(({ serverId, bytes }) => ({ server_id: serverId, bytes })) ?? null,
       alerts: alerts.map(({ activeMs, ...alert }) => ({ ...alert, active_ms: activeMs })),
     })
   } else if (alerts.length === 0) {
@@ -44,6 +48,8 @@ async function health(context: CommandContext): Promise<void> {
   if (!out.json && margin !== undefined) {
     const brokers = await ifAvailable(describeBrokers(context))
     await out.line(marginLine(margin, unitAmong(brokers ?? [])))
+    const shortfall = shortfallLine(moves, brokers ?? [])
+    if (shortfall !== undefined) out.note(shortfall)
   }
   if (!out.json) await noteHeldUpgrade(context)
   if (firing > 0) throw new Error(`${plural(firing, 'alert')} firing; see docs/operate/alerts.md`)

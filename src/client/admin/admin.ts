@@ -8,6 +8,7 @@ import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
 import { type ClusterConfig, checkConfigChanges } from '../../model/cluster/config.ts'
 import type { Margin } from '../../model/cluster/margin.ts'
 import type { Alert, EventLoopTime } from '../../model/cluster/monitoring.ts'
+import type { Moves } from '../../model/cluster/moves.ts'
 import type { RegisteredBroker } from '../../model/cluster/processes.ts'
 import type { BrokerCore } from '../../model/cluster/servers.ts'
 import type { UpgradeStatus } from '../../model/cluster/upgrade.ts'
@@ -28,6 +29,7 @@ import {
   describeCores,
   describeEventLoops,
   describeMargin,
+  describeMoves,
   describeProcesses,
   describeUsage,
   forceEnd,
@@ -390,6 +392,11 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     const deadline = this.deadline('describeUsage', options)
     return (await this.cluster.callForView('describing broker usage', describeUsage, {}, deadline))
       .brokers
+  }
+
+  async describeMoves(options: CallOptions = {}): Promise<Moves> {
+    const deadline = this.deadline('describeMoves', options)
+    return await this.cluster.callForView('describing moves', describeMoves, {}, deadline)
   }
 
   async describeCores(options: CallOptions = {}): Promise<readonly BrokerCore[]> {

@@ -3,6 +3,7 @@
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
 import type { Margin } from '../../model/cluster/margin.ts'
 import type { Alert, EventLoopTime } from '../../model/cluster/monitoring.ts'
+import type { Moves } from '../../model/cluster/moves.ts'
 import type { RegisteredBroker } from '../../model/cluster/processes.ts'
 import type { BrokerCore } from '../../model/cluster/servers.ts'
 import type { GroupProgress, GroupSummary } from '../../model/group/summary.ts'
@@ -194,6 +195,8 @@ export interface Admin extends BackupAdmin, ConfigAdmin, RecoveryAdmin {
   describeCluster(options?: CallOptions): Promise<ClusterInfo>
   /** Ranges led, replicas and bytes per broker. */
   describeUsage(options?: CallOptions): Promise<readonly BrokerUsage[]>
+  /** The progress of repairs and drains, and the servers whose segments the others have no room for. */
+  describeMoves(options?: CallOptions): Promise<Moves>
   /** For how long the event loop of each live broker has been busy. */
   describeEventLoops(options?: CallOptions): Promise<readonly EventLoopTime[]>
   /** Every broker that has ever registered, with the release, uptime and cluster keys of live ones. */

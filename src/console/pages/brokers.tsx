@@ -1,6 +1,7 @@
 // The brokers' resources, one broker's ranges, and the dialog that drains it.
 
 import type { VNode } from 'preact'
+import { showProgress } from '../../model/cluster/moves.ts'
 import {
   coresBeside,
   countServers,
@@ -56,6 +57,15 @@ function diskOf({ resources: of }: ApiBrokerDetails): VNode {
 
 function memoryOf({ resources }: ApiBrokerDetails): VNode {
   return <Meter used={resources?.memoryBytes} total={resources?.memoryBudgetBytes} />
+}
+
+function Moves({ of }: { of: ApiBrokers | undefined }): VNode | null {
+  const moves = of?.moves
+  const progress = moves && showProgress(moves, bytes)
+  if (!progress) return null
+  return (
+    <p class={moves.bytesWithoutRoom > 0 ? 'notice warn' : 'notice'}>The cluster has {progress}.</p>
+  )
 }
 
 function planDrain(broker: ApiBrokerDetails, all: readonly ApiBrokerDetails[]): Plan {
@@ -116,6 +126,7 @@ export function BrokersPage(): VNode {
     <>
       <Header title="Brokers" note="Select one to see its ranges or to drain it" />
       <PollStatus of={polled} />
+      <Moves of={polled.data} />
       {brokers && (
         <section class="card flush" aria-label="Brokers">
           <Table
@@ -206,6 +217,7 @@ export function BrokerPage({ name }: { name: string }): VNode {
         />
       </Header>
       <PollStatus of={polled} />
+      <Moves of={polled.data} />
       {resources === null && <p class="notice warn">{SILENT}</p>}
       <Stats
         values={{

@@ -49,3 +49,12 @@ export function zoneMove(
   )
   return to.length === 0 ? undefined : { from, to: to.map(({ node }) => node) }
 }
+
+/** Whether the segment stays in as many zones and on as many hosts if `to` replaces `from`. */
+export function keepsSpread(replicas: readonly Site[], from: NodeId, to: Site): boolean {
+  const after = [...replicas.filter(({ node }) => node !== from), to]
+  return (
+    dispensable([...replicas, to]).includes(from) &&
+    domains(after, 'hostLabel') >= domains(replicas, 'hostLabel')
+  )
+}

@@ -8,7 +8,7 @@
 import { appendTo } from '../../base/collections/maps.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { backoffDelayMs } from './broker-backoff.ts'
-import { DIGEST_PROOF_MS, DIGEST_REFRESH_MS } from './timings.ts'
+import { COPY_POLL_MS_MAX, DIGEST_PROOF_MS, DIGEST_REFRESH_MS } from './timings.ts'
 import type { InspectAnswer, SegmentTiming } from './types.ts'
 
 interface Inspection {
@@ -131,6 +131,15 @@ export class Inspections {
     return {}
   }
 
+  wasAsked(node: NodeId): boolean {
+    return this.byNode.get(node)?.lastProgressMs !== undefined
+  }
+
+  /** Whether the replica has said how much it holds. */
+  hasAnswered(node: NodeId): boolean {
+    return this.byNode.get(node)?.answer !== undefined
+  }
+
   /** Whether the replica's last response, of any age, had this digest. */
   hasDigest(node: NodeId, digest: string): boolean {
     const answer = this.byNode.get(node)?.answer
@@ -156,9 +165,13 @@ export class Inspections {
   }
 
   /** The polling interval, short enough to see progress before a replica counts as stalled. */
-  private pause({ requestsSent }: Inspection): number {
+  private pause({ requestsSent, answer }: Inspection): number {
     const { retryMs, repairDelayMs } = this.timing
-    return Math.min(backoffDelayMs(requestsSent + 1, retryMs), Math.max(retryMs, repairDelayMs / 2))
+    const limitMs = Math.min(
+      repairDelayMs / 2,
+      answer?.kind === 'part' ? COPY_POLL_MS_MAX : Infinity,
+    )
+    return Math.min(backoffDelayMs(requestsSent + 1, retryMs), Math.max(retryMs, limitMs))
   }
 
   private of(node: NodeId): Inspection {

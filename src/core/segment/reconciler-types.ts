@@ -50,6 +50,14 @@ export interface Candidates {
   deadSince(node: NodeId): number | undefined
   /** Whether the broker is draining or removed, so that its replicas must move. */
   leaving(node: NodeId): boolean
+  /** Whether the broker was removed permanently. */
+  removed?(node: NodeId): boolean
+  /** Whether the broker was stopped cleanly, and so recently that it will probably return. */
+  expectedBack?(node: NodeId): boolean
+  /** The brokers on which a copy of this size would leave too little room for writes. */
+  withoutRoom?(bytes: number): readonly NodeId[]
+  /** False while other shard leaders may be giving the broker's last room to their own copies. */
+  mayCopyNow?(node: NodeId, bytes: number): boolean
   /** If absent, each broker is a server of its own. */
   readonly servers?: {
     serverOf(node: NodeId): NodeId

@@ -9,10 +9,14 @@
 // the settled digest (before settling, the unanimous one). Conflicting digests are never resolved
 // by majority. A replica is dropped only when enough others are proven, and old proofs are renewed
 // before settling or dropping. A replica may move to another core of its server; the two count as one.
+//
+// A proof costs a read of the whole copy. The old replicas of a settled segment are therefore
+// presumed complete, and asked only once a drop lacks nothing but their proofs.
 
 import { sharingServer } from '../../model/cluster/servers.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { backoffDelayMs } from './broker-backoff.ts'
+import { awaitsReturn, isHistory, type SealedSegment } from './history.ts'
 import { Inspections } from './inspections.ts'
 import { ReconcilerLog } from './reconciler-log.ts'
 import type { Candidates, LogEffect, ProposalOutcome, ReplicaPolicy } from './reconciler-types.ts'
@@ -30,12 +34,7 @@ const NO_REPLICA_FAULT = 'unavailable: no replica of a sealed segment is reachab
 export interface SealedView {
   readonly topicId: TopicId
   readonly range: number
-  readonly segment: {
-    readonly segment: number
-    readonly replicas: readonly NodeId[]
-    /** Empty until the segment is settled. */
-    readonly digest: string
-  }
+  readonly segment: SealedSegment & { readonly segment: number }
   readonly policy: ReplicaPolicy
 }
 
@@ -74,10 +73,18 @@ export class SealedSegmentReconciler {
   private quiet = false
   /** Before the settling, replicas may answer from memory. A drop needs a read of their files. */
   private hasUnreadProofs = false
+  /** The replicas that were added after the seal, as far as this reconciler can tell. */
+  private added: readonly NodeId[]
+  /** Whether to stay busy until a new copy is complete, even if no drop follows. */
+  private readonly awaitsCopies: boolean
+  /** Why the replica that is due has not been added. */
+  private obstacle: 'room' | 'turn' | undefined
 
   constructor(view: SealedView, timing: SegmentTiming) {
     this.view = view
     this.timing = timing
+    this.added = view.segment.replicas.slice(view.policy.replicationFactor)
+    this.awaitsCopies = isHistory(view.segment)
     this.inspections = new Inspections(timing)
     this.report = new ReconcilerLog(() => this.logFields())
   }
@@ -85,6 +92,21 @@ export class SealedSegmentReconciler {
   /** Whether the segment is settled and as fully replicated as possible. */
   get idle(): boolean {
     return this.quiet
+  }
+
+  /** Whether a further replica is due, but no broker that could take it has room. */
+  get lacksRoom(): boolean {
+    return this.obstacle === 'room'
+  }
+
+  /** The new replicas that are not known to be complete. */
+  get copying(): readonly NodeId[] {
+    return this.added.filter((node) => !this.isComplete(node))
+  }
+
+  /** 0 until the segment is settled. */
+  get bytes(): number {
+    return this.view.segment.bytes ?? 0
   }
 
   get fault(): string | undefined {
@@ -107,6 +129,9 @@ export class SealedSegmentReconciler {
     if (changed) this.proposal = undefined
     if (before.digest === '' && digest !== '') this.hasUnreadProofs = true
     this.inspections.keepOnly(replicas)
+    this.added = replicas.filter(
+      (node) => this.added.includes(node) || !before.replicas.includes(node),
+    )
   }
 
   updateBrokers(candidates: Candidates, nowMs: number): void {
@@ -161,6 +186,7 @@ export class SealedSegmentReconciler {
     this.updateBrokers(candidates, nowMs)
     this.reportStalls(candidates, nowMs)
     const out: SealedEffect[] = []
+    let needed: readonly NodeId[] = []
     if (this.proposal !== undefined) this.repeat(this.proposal, nowMs, out)
     else if (nowMs >= this.pausedUntilMs) {
       let next = this.next(candidates, nowMs)
@@ -169,15 +195,50 @@ export class SealedSegmentReconciler {
         this.inspections.keepOnly([])
         next = undefined
       }
-      this.inspections.need(this.replicasToVerify(next, candidates, nowMs), nowMs)
+      needed =
+        next === undefined
+          ? this.proofsForDrop(candidates, nowMs)
+          : this.replicasToVerify(next, candidates, nowMs)
+      this.inspections.need(needed, nowMs)
       if (next !== undefined && this.inspections.hasFreshProofs(nowMs))
         this.propose(next, candidates, nowMs, out)
     }
     const to = this.quiet
       ? []
-      : this.inspections.due(this.aliveReplicas(candidates), this.unverifiedReplicas(), nowMs)
+      : this.inspections.due(
+          this.replicasToAsk(needed, candidates, nowMs),
+          this.unverifiedReplicas(),
+          nowMs,
+        )
     if (to.length > 0) out.push({ kind: 'inspect', to })
     return [...this.report.take(), ...out]
+  }
+
+  private replicasToAsk(
+    needed: readonly NodeId[],
+    candidates: Candidates,
+    nowMs: number,
+  ): readonly NodeId[] {
+    const alive = this.aliveReplicas(candidates)
+    // A stalled replica is replaced only if another one is proven.
+    if (this.view.segment.digest === '' || alive.some((node) => this.isStalled(node, nowMs)))
+      return alive
+    return alive.filter(
+      (node) =>
+        needed.includes(node) || this.added.includes(node) || this.inspections.wasAsked(node),
+    )
+  }
+
+  /** The replicas to prove for a drop that lacks nothing else. Empty if there is no such drop. */
+  private proofsForDrop(candidates: Candidates, nowMs: number): readonly NodeId[] {
+    const remaining = this.view.segment.replicas.filter(
+      (node) => !this.needsReplacement(node, candidates, nowMs),
+    )
+    const presumed = remaining.filter(
+      (node) => candidates.alive(node) && this.isPresumed(node, nowMs),
+    )
+    const drop = this.drop(remaining, presumed, candidates)
+    return drop === undefined ? [] : presumed.filter((node) => node !== drop.replica)
   }
 
   /** Reports each stall once, even if no spare broker can replace the replica. */
@@ -243,7 +304,7 @@ export class SealedSegmentReconciler {
   /** Whether the reported fault has cleared. Other replicas may still be missing. */
   private isFaultCleared(alive: readonly NodeId[], nowMs: number): boolean {
     if (this.report.fault === NO_REPLICA_FAULT) return true
-    return this.view.segment.digest !== '' && alive.every((node) => this.isProven(node, nowMs))
+    return this.view.segment.digest !== '' && alive.every((node) => this.isPresumed(node, nowMs))
   }
 
   /** The common digest, if all remaining replicas are complete and meet the in-sync minimum. */
@@ -268,11 +329,9 @@ export class SealedSegmentReconciler {
     const { replicas } = this.view.segment
     const { replicationFactor } = this.view.policy
     const remaining = replicas.filter((node) => !this.needsReplacement(node, candidates, nowMs))
-    const replaced = replicas.filter((node) => !remaining.includes(node))
-    const others = new Set([...replaced, ...siblingsOf(candidates, remaining)])
-    const picked = candidates.pick(replicationFactor, remaining, undefined, others)
+    this.obstacle = undefined
     if (withoutSiblings(candidates, remaining).length < replicationFactor) {
-      const fresh = picked.find((node) => !replicas.includes(node))
+      const fresh = this.destination(remaining, candidates)
       this.underReplicatedSinceMs =
         fresh === undefined ? undefined : (this.underReplicatedSinceMs ?? nowMs)
       const lost = remaining.length < replicas.length
@@ -281,23 +340,70 @@ export class SealedSegmentReconciler {
         candidates.stableSince?.() ?? nowMs,
       )
       const waitOver = lost || nowMs - sinceMs >= NEW_BROKER_DELAY_MS
-      if (fresh !== undefined && waitOver) {
+      if (fresh !== undefined && waitOver && this.obstacle === undefined) {
         return { kind: 'reassign', change: 'add', replica: fresh, seen: replicas }
       }
     } else this.underReplicatedSinceMs = undefined
-    return this.drop(remaining, candidates, nowMs)
+    const proven = remaining.filter((node) => candidates.alive(node) && this.isProven(node, nowMs))
+    return (
+      this.dropRemoved(remaining, candidates, nowMs) ?? this.drop(remaining, proven, candidates)
+    )
   }
 
-  private drop(
+  /** The broker for a further replica. Sets `obstacle`. */
+  private destination(remaining: readonly NodeId[], candidates: Candidates): NodeId | undefined {
+    const { segment, policy } = this.view
+    const { replicas, bytes = 0 } = segment
+    const replaced = replicas.filter((node) => !remaining.includes(node))
+    const others = [...replaced, ...siblingsOf(candidates, remaining)]
+    const pick = (without: readonly NodeId[]): NodeId | undefined =>
+      candidates
+        .pick(policy.replicationFactor, remaining, undefined, new Set([...others, ...without]))
+        .find((node) => !replicas.includes(node))
+    if (!isHistory(segment)) return pick([])
+    // A move between the cores of a server frees as much as it takes.
+    const holders = [...replicas, ...siblingsOf(candidates, this.aliveReplicas(candidates))]
+    const crowded = (candidates.withoutRoom?.(bytes) ?? []).filter(
+      (node) => !holders.includes(node),
+    )
+    const found = pick(crowded)
+    const isLastCopy = policy.replicationFactor > 1 && this.aliveReplicas(candidates).length <= 1
+    if (isLastCopy) return found ?? pick([])
+    if (found === undefined) this.obstacle = crowded.length > 0 ? 'room' : undefined
+    else if (!holders.includes(found) && candidates.mayCopyNow?.(found, bytes) === false)
+      this.obstacle = 'turn'
+    return found
+  }
+
+  /** A removed broker that is down has no copy to lose, so only its replacement must be proven. */
+  private dropRemoved(
     remaining: readonly NodeId[],
     candidates: Candidates,
     nowMs: number,
   ): ReassignEffect | undefined {
     const { replicas, digest } = this.view.segment
+    const gone = replicas.find(
+      (node) => candidates.removed?.(node) === true && !candidates.alive(node),
+    )
+    if (gone === undefined || digest === '') return undefined
+    const copies = remaining.filter(
+      (node) => candidates.alive(node) && this.isPresumed(node, nowMs),
+    )
+    const isReplaced =
+      copies.some((node) => this.added.includes(node)) &&
+      withoutSiblings(candidates, copies).length >= this.view.policy.replicationFactor
+    return isReplaced ? dropOf(gone, replicas) : undefined
+  }
+
+  private drop(
+    remaining: readonly NodeId[],
+    proven: readonly NodeId[],
+    candidates: Candidates,
+  ): ReassignEffect | undefined {
+    const { replicas, digest } = this.view.segment
     // Until the segment is settled, any replica may hold entries that the others lack.
     if (digest === '') return undefined
     const { replicationFactor, minInsyncReplicas } = this.view.policy
-    const proven = remaining.filter((node) => candidates.alive(node) && this.isProven(node, nowMs))
     const removed = replicas.filter((node) => !remaining.includes(node))
     // A dead replica may return, so it is dropped only once fully replaced. A draining one is also
     // dropped if the cluster is too small to replace it, but not if other brokers are just down or
@@ -325,9 +431,18 @@ export class SealedSegmentReconciler {
   }
 
   private isProven(node: NodeId, nowMs: number): boolean {
-    return (
-      this.isComplete(node) && !this.inspections.isStalled(node, nowMs, this.timing.repairDelayMs)
-    )
+    return this.isComplete(node) && !this.isStalled(node, nowMs)
+  }
+
+  /** Whether the replica is proven, or is an old one about which nothing is known. */
+  private isPresumed(node: NodeId, nowMs: number): boolean {
+    if (this.added.includes(node) || this.inspections.hasAnswered(node))
+      return this.isProven(node, nowMs)
+    return !this.isStalled(node, nowMs)
+  }
+
+  private isStalled(node: NodeId, nowMs: number): boolean {
+    return this.inspections.isStalled(node, nowMs, this.timing.repairDelayMs)
   }
 
   private isComplete(node: NodeId): boolean {
@@ -341,13 +456,16 @@ export class SealedSegmentReconciler {
   /** Whether to replace the replica: it is draining, or has been dead or stalled too long. */
   private needsReplacement(node: NodeId, candidates: Candidates, nowMs: number): boolean {
     if (candidates.leaving(node)) return true
-    const { repairDelayMs } = this.timing
+    const { segment, policy } = this.view
     const since = this.deadSinceMs.get(node)
-    if (since !== undefined) return nowMs - since >= repairDelayMs
-    if (!this.inspections.isStalled(node, nowMs, repairDelayMs)) return false
+    if (since !== undefined)
+      return (
+        nowMs - since >= this.timing.repairDelayMs && !awaitsReturn(segment, policy, candidates)
+      )
+    if (!this.isStalled(node, nowMs)) return false
     // Replacing a stalled replica helps only if there is a complete copy to repair from.
-    const { replicas } = this.view.segment
-    const others = replicas.length < 2 * this.view.policy.replicationFactor
+    const { replicas } = segment
+    const others = replicas.length < 2 * policy.replicationFactor
     return others && replicas.some((other) => this.isProven(other, nowMs))
   }
 
@@ -359,7 +477,11 @@ export class SealedSegmentReconciler {
       replicas.length >
       Math.min(this.view.policy.replicationFactor, withoutSiblings(candidates, replicas).length)
     const all = alive.length === replicas.length && !alive.some((node) => candidates.leaving(node))
-    return (all && !overReplicated) || alive.every((node) => this.isProven(node, nowMs))
+    if (all && !overReplicated) return !this.awaitsCopies || this.copying.length === 0
+    return (
+      alive.every((node) => this.isPresumed(node, nowMs)) &&
+      this.proofsForDrop(candidates, nowMs).length === 0
+    )
   }
 
   private aliveReplicas(candidates: Candidates): readonly NodeId[] {

@@ -103,6 +103,10 @@ export const SERIAL_ROLL_REST_MS_MIN = 75
 
 // Sealed segments
 
+/** The default wait for a broker that was stopped cleanly, which allows for a reboot. */
+export const STOPPED_REPAIR_DELAY_MS = 900_000
+/** A copy is polled this often, because the next one starts only when it is known to be complete. */
+export const COPY_POLL_MS_MAX = 1000
 /** How long a reported digest proves that a replica is intact. */
 export const DIGEST_PROOF_MS = 20_000
 /** A replica is asked for its digest again halfway, so that the proof does not lapse. */

@@ -29,6 +29,8 @@ export interface SegmentTiming {
   readonly retryMs: number
   /** A replica that has been gone for longer is replaced. */
   readonly repairDelayMs: number
+  /** If set, verified segments with two other copies wait this long after a clean stop. */
+  readonly stoppedRepairDelayMs?: number | undefined
 }
 
 export const SEGMENT_TIMING: SegmentTiming = {

@@ -89,6 +89,10 @@ export const BROKERS: z.ZodType<Api.ApiBrokers> = z.object({
         .describe('Null if the broker is down, does not respond or runs release 0.1.0.'),
     }),
   ),
+  moves: z
+    .object({ bytesLeft: z.number(), bytesPerSecond: z.number(), bytesWithoutRoom: z.number() })
+    .nullable()
+    .describe('The progress of repairs and drains. Null below feature level 5.'),
 })
 
 export const BROKER_RANGES: z.ZodType<Api.ApiList<Api.ApiBrokerRange>> = listOf(

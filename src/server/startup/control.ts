@@ -45,6 +45,7 @@ export function openControl(
     oldestSyncMs: () => store.oldestSyncAgeMs(),
     diskFull: () => store.isFull,
     diskUsage: diskUsageOf(store, ports.clock),
+    diskSize: () => store,
     send: (to, messages) => part.send(to, messages),
     isSilent: (node) => part.isSilent(node),
     isUnreachable: (node) => part.isUnreachable(node),

@@ -10,6 +10,8 @@ interface ReplicationKeys {
   readonly fenceWaitMs: number
   readonly hwStaleMs: number
   readonly repairDelayMs: number
+  /** A delay that the operator has set also applies after a clean stop. */
+  readonly isRepairDelaySet?: boolean
 }
 
 /** Lease safety margin: prevents two leaders as long as clock rates differ by less than 10%. */
@@ -25,6 +27,7 @@ export function replicationOptions(keys: ReplicationKeys): ReplicationOptions {
       replicaAckTimeoutMs,
       fenceWaitMs,
       repairDelayMs,
+      ...(keys.isRepairDelaySet && { stoppedRepairDelayMs: undefined }),
     },
     leaseSyncMs: keys.leaseSyncMs,
     hwStaleMs: keys.hwStaleMs,

@@ -15,6 +15,7 @@ import {
   type Alert,
   type EventLoopTime,
 } from '../../model/cluster/monitoring.ts'
+import type { Moves } from '../../model/cluster/moves.ts'
 import { KEY_FILE_STATES, type RegisteredBroker } from '../../model/cluster/processes.ts'
 import type { BrokerCore } from '../../model/cluster/servers.ts'
 import { MEMBER_STATES } from '../../model/cluster/swim.ts'
@@ -90,6 +91,19 @@ export const describeEventLoops = {
   operation: OPERATION.DESCRIBE_EVENT_LOOPS,
   request: s.empty,
   response: s.struct({ brokers: s.list(EVENT_LOOP_TIME) }),
+}
+
+const MOVES: s.Schema<Moves> = s.struct({
+  bytesLeft: s.i64,
+  bytesPerSecond: s.i64,
+  bytesWithoutRoom: s.i64,
+  shortfalls: s.list(s.struct({ serverId: NODE_ID, bytes: s.i64 })),
+})
+
+export const describeMoves = {
+  operation: OPERATION.DESCRIBE_MOVES,
+  request: s.empty,
+  response: MOVES,
 }
 
 const PROCESS_STATUS = s.struct({

@@ -293,6 +293,24 @@ export const SEGMENT_MESSAGES = {
   }),
   /** The broker that has accepted an offer asks a coordinator for the roll or split. */
   'work-move': s.variant(40, { handover: HANDOVER, fromPermille: VARINT, toPermille: VARINT }),
+
+  // From version 7, at feature level 5.
+
+  /** Accompanies `broker-load`, and replaces the sender's previous report. */
+  'broker-storage': s.variant(41, {
+    /** The size and the free space are without the reserve. */
+    disk: s.struct({ usableBytes: VARINT, availableBytes: VARINT, storedBytes: VARINT }),
+    /** Of the shards that the sender leads, like the next three fields. */
+    progress: s.struct({ bytesLeft: VARINT, bytesPerSecond: VARINT, bytesWithoutRoom: VARINT }),
+    /** Copies that the servers' own reports may not include yet. */
+    incoming: s.list(s.struct({ server: NODE_ID, bytes: VARINT })),
+    /** Whether segments are moving off crowded disks. */
+    isRelieving: s.bool,
+    /** The servers with a crowded disk from which no segment can move. */
+    stuck: s.list(NODE_ID),
+    /** Recent clean stops, of which gossip tells nothing to a broker that starts later. */
+    stopped: s.list(s.struct({ node: NODE_ID, boot: VARINT, forMs: VARINT })),
+  }),
 }
 
 export type SegmentMessage = s.Union<'kind', typeof SEGMENT_MESSAGES>
@@ -307,6 +325,7 @@ export type BrokerDelays = Extract<SegmentMessage, { kind: 'broker-delays' }>
 export type BrokerFaults = Extract<SegmentMessage, { kind: 'broker-faults' }>
 export type LinkProbe = Extract<SegmentMessage, { kind: 'link-probe' }>
 export type BrokerWork = Extract<SegmentMessage, { kind: 'broker-work' }>
+export type BrokerStorage = Extract<SegmentMessage, { kind: 'broker-storage' }>
 export type WorkOffer = Extract<SegmentMessage, { kind: 'work-offer' }>
 export type WorkMove = Extract<SegmentMessage, { kind: 'work-move' }>
 export type MoveRange = Extract<SegmentMessage, { kind: 'move-range' }>

@@ -21,6 +21,7 @@ import {
   describeCores,
   describeEventLoops,
   describeMargin,
+  describeMoves,
   describeProcesses,
   describeUsage,
   forceEnd,
@@ -270,6 +271,7 @@ const CASES: Partial<Record<OperationName, Case>> = {
   DESCRIBE_MARGIN: needing([], describeMargin, () => ({ stopping: [] })),
   DESCRIBE_PROCESSES: needing([], describeProcesses, () => ({})),
   DESCRIBE_CORES: needing([], describeCores, () => ({})),
+  DESCRIBE_MOVES: needing([], describeMoves, () => ({})),
   DESCRIBE_EVENT_LOOPS: needing([], describeEventLoops, () => ({})),
   DESCRIBE_USAGE: needing([], describeUsage, () => ({})),
   SET_BROKER_ROLE: needing(['admin cluster'], setBrokerRole, ({ nodeId }) => ({

@@ -12,6 +12,7 @@ test('three brokers settle quickly, and then send messages per peer rather than 
   assert.equal(Math.round(active.get('leases')?.messages ?? 0), every(100))
   assert.deepEqual([...idle.keys()].sort(), [
     'broker-load',
+    'broker-storage',
     'heartbeats',
     'keep-alive',
     'leases',

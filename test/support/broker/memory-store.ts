@@ -192,6 +192,7 @@ export class MemoryStore implements LogStore {
 
   isFull = false
   readonly freeBytes: number = 2 ** 40
+  readonly totalBytes: number = 2 ** 40
   readonly reserveBytes: number = 0
   oldestSyncAgeMs(): number {
     return 0

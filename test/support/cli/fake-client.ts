@@ -242,6 +242,12 @@ export class FakeClient implements Client {
         Promise.reject(new EastGuardError('UNKNOWN_OPERATION', 'an earlier release')),
       describeProcesses: async () => [],
       describeCores: async () => [],
+      describeMoves: async () => ({
+        bytesLeft: 0,
+        bytesPerSecond: 0,
+        bytesWithoutRoom: 0,
+        shortfalls: [],
+      }),
       describeEventLoops: async () => [],
       describeUsage: async () => [],
       setBrokerRole: async (_node, role) => {

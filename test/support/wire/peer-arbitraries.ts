@@ -360,6 +360,15 @@ const SEGMENT: {
     fromPermille: whole,
     toPermille: whole,
   }),
+  'broker-storage': fc.record({
+    kind: fc.constant('broker-storage'),
+    disk: fc.record({ usableBytes: whole, availableBytes: whole, storedBytes: whole }),
+    progress: fc.record({ bytesLeft: whole, bytesPerSecond: whole, bytesWithoutRoom: whole }),
+    incoming: fc.array(fc.record({ server: node, bytes: whole }), few),
+    isRelieving: fc.boolean(),
+    stuck: fc.array(node, few),
+    stopped: fc.array(fc.record({ node, boot: whole, forMs: whole }), few),
+  }),
   'ask-load': fc.record({ kind: fc.constant('ask-load') }),
   'balance-turn': fc.record({
     kind: fc.constant('balance-turn'),

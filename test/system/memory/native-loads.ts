@@ -193,6 +193,7 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
     })),
     DESCRIBE_PROCESSES: one(cluster.describeProcesses, () => ({})),
     DESCRIBE_CORES: one(cluster.describeCores, () => ({})),
+    DESCRIBE_MOVES: one(cluster.describeMoves, () => ({})),
     DESCRIBE_EVENT_LOOPS: one(cluster.describeEventLoops, () => ({})),
     DESCRIBE_USAGE: one(cluster.describeUsage, () => ({})),
     LIST_ALERTS: one(cluster.listAlerts, () => ({})),

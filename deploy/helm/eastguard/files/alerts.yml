@@ -137,6 +137,13 @@ groups:
           summary: A disk is more than 85% full or refuses writes.
           runbook: docs/operate/alerts.md#diskfilling
 
+      - alert: EastGuardDiskFull
+        expr: eastguard_disk_full == 1
+        labels: { severity: critical }
+        annotations:
+          summary: A broker refuses writes because its disk is full.
+          runbook: docs/operate/alerts.md#diskfull
+
       - alert: EastGuardDamageFound
         expr: eastguard_segments_damaged > 0
         labels: { severity: critical }

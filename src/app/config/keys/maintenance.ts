@@ -132,7 +132,7 @@ export const MAINTENANCE_KEYS = {
     choices: ['on', 'off'],
     aliases: { true: 'on', false: 'off' },
     section: 'Maintenance',
-    what: 'Whether segments roll early to even out leaders and write load, and to relieve a saturated broker. Use the same value on every broker.',
+    what: 'Whether segments roll early to even out leaders and write load, and to relieve a saturated broker, and whether sealed segments move off disks that are over 85% full. Use the same value on every broker.',
   },
   drain_timeout_ms: {
     kind: 'duration',

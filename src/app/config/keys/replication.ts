@@ -68,7 +68,7 @@ export const REPLICATION_KEYS = {
     least: 0,
     most: 2_592_000_000,
     section: 'Replication',
-    what: 'How long a broker may be down before its segments are re-replicated to other brokers. A broker that returns sooner only catches up.',
+    what: 'How long a broker may be down before its segments are re-replicated to other brokers. A broker that returns sooner only catches up. Unless this key is set, verified segments that still have two copies wait 15 minutes for a broker that was stopped cleanly.',
     raising:
       'copies less when brokers restart; segments stay under-replicated longer after a failure',
     lowering: 'restores the number of copies sooner; a restart may cause needless copying',

@@ -16,7 +16,8 @@ export interface BrokerStatus {
 export function seenBroker(peer: PeerInfo): SeenBroker {
   const { nodeId: node, server, hostLabel, rackLabel, state, boot } = peer
   const suspect = state === 'suspect'
-  return { node, server, hostLabel, rackLabel, alive: state === 'alive' || suspect, suspect, boot }
+  const alive = state === 'alive' || suspect
+  return { node, server, hostLabel, rackLabel, alive, suspect, hasLeft: state === 'left', boot }
 }
 
 /**

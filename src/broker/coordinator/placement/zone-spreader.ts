@@ -1,19 +1,20 @@
 // Spreads segments over all zones again after one has returned or was added. A sealed segment gets a
 // further replica, and its reconciler drops a crowded one once the copy is proven. An open one rolls.
 
-import { rangeByNumber, segmentByNumber } from '../../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../../core/metadata/types.ts'
 import { type Site, type ZoneMove, zoneMove } from '../../../core/placement/zone-spread.ts'
+import { isHistory } from '../../../core/segment/history.ts'
 import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import { keyText, type SegmentKey, storageNumber } from '../../../model/segment/key.ts'
 import { changedSegments } from '../../metadata/changed-segments.ts'
 import { clusterLevel } from '../../metadata/feature-level.ts'
-import { ifPresent } from '../../metadata/topic-lookup.ts'
 import type { BrokerStatusTracker } from '../broker-status-tracker.ts'
-import { BROKERS_STABLE_MS, ZONE_MOVE_BEGIN_MS } from '../timings.ts'
+import { BROKERS_STABLE_MS, DISK_SEARCH_PAUSE_MS, ZONE_MOVE_BEGIN_MS } from '../timings.ts'
 import type { ControlOptions } from '../types.ts'
+import type { ClusterDisks } from './cluster-disks.ts'
 import { eligibleBrokers } from './eligibility.ts'
+import { addReplica, findLed, hasSurplus } from './led-segments.ts'
 import type { Placer } from './placer.ts'
 
 /** Per coordinator. A copy takes as much disk and network as a repair. */
@@ -24,7 +25,10 @@ export class ZoneSpreader {
   private readonly options: ControlOptions
   private readonly brokers: BrokerStatusTracker
   private readonly placer: Placer
-  private readonly waiting = new Map<string, SegmentKey>()
+  private readonly disks: ClusterDisks
+  private waiting = new Map<string, SegmentKey>()
+  private withoutRoom = new Map<string, SegmentKey>()
+  private retryAtMs = 0
   private readonly moving = new Map<
     string,
     { readonly key: SegmentKey; readonly sinceMs: number }
@@ -32,7 +36,13 @@ export class ZoneSpreader {
   /** The brokers that can take a replica. Empty unless they are in several zones. */
   private sites: ReadonlyMap<NodeId, Site> = new Map()
 
-  constructor(options: ControlOptions, brokers: BrokerStatusTracker, placer: Placer) {
+  constructor(
+    options: ControlOptions,
+    brokers: BrokerStatusTracker,
+    placer: Placer,
+    disks: ClusterDisks,
+  ) {
+    this.disks = disks
     this.options = options
     this.brokers = brokers
     this.placer = placer
@@ -45,6 +55,7 @@ export class ZoneSpreader {
     const hasZones = new Set(eligible.map(({ rackLabel }) => rackLabel)).size > 1
     this.sites = new Map(hasZones ? eligible.map((site) => [site.node, site]) : [])
     this.waiting.clear()
+    this.withoutRoom.clear()
   }
 
   observe(topic: Topic, before: Topic | undefined): void {
@@ -58,8 +69,8 @@ export class ZoneSpreader {
 
   tick(nowMs: number): void {
     for (const [text, { key, sinceMs }] of this.moving) {
-      const found = this.find(key)
-      if (found && found.segment.replicas.length > found.topic.policy.replicationFactor) continue
+      const found = findLed(this.options, key)
+      if (hasSurplus(found)) continue
       const isDue = found && this.moveOf(found.topic, found.segment)
       // A segment that has changed but needs a further move is already waiting again.
       if (isDue && !this.waiting.has(text) && nowMs - sinceMs < ZONE_MOVE_BEGIN_MS) continue
@@ -69,22 +80,19 @@ export class ZoneSpreader {
     if (nowMs - this.brokers.stableSinceMs < BROKERS_STABLE_MS) return
     // An earlier release would drop the new replica instead of the crowded one.
     if (clusterLevel(this.options.metadata) < FEATURE_LEVEL_3) return
+    if (this.waiting.size === 0 && nowMs >= this.retryAtMs) {
+      this.waiting = this.withoutRoom
+      this.withoutRoom = new Map()
+      // The random part keeps the retries from always missing this broker's turn.
+      const jitter = this.waiting.size === 0 ? 0 : this.options.ports.random.float()
+      this.retryAtMs = nowMs + (1 + jitter) * DISK_SEARCH_PAUSE_MS
+    }
     let left = EXAMINED_MAX
     for (const [text, key] of this.waiting) {
       if (this.moving.size >= MOVES_MAX || left-- === 0) return
       this.waiting.delete(text)
       if (this.begin(key)) this.moving.set(text, { key, sinceMs: nowMs })
     }
-  }
-
-  /** Undefined if the segment is gone or has another coordinator. */
-  private find(key: SegmentKey): { topic: Topic; segment: Segment; term: number } | undefined {
-    const { metadata, shards } = this.options
-    const term = shards.leads(metadata.shardOf(key.topicId))
-    const topic = ifPresent(metadata.topic(key.topicId))
-    const range = topic && rangeByNumber(topic, key.range)
-    const segment = range && segmentByNumber(range, key.segment)
-    return topic && segment && term !== undefined ? { topic, segment, term } : undefined
   }
 
   /** Segments that are unsettled, or have too few or too many replicas, are left to reconcilers. */
@@ -96,21 +104,28 @@ export class ZoneSpreader {
   }
 
   private begin(key: SegmentKey): boolean {
-    const { metadata, ports } = this.options
-    const found = this.find(key)
+    const { ports } = this.options
+    const found = findLed(this.options, key)
     const move = found && this.moveOf(found.topic, found.segment)
     if (found === undefined || move === undefined) return false
-    const { replicas: seen, state } = found.segment
+    const { replicas: seen, state, bytes = 0 } = found.segment
+    const crowded = this.disks.withoutRoom(bytes)
+    const to = isHistory(found.segment)
+      ? move.to.filter((node) => !crowded.includes(node) && this.disks.mayCopyNow(node, bytes))
+      : move.to
+    if (to.length === 0) {
+      this.withoutRoom.set(keyText(key), key)
+      return false
+    }
     // The load table counts only open segments, so it would send every sealed one to one broker.
-    const replica = move.to[Math.floor(ports.random.float() * move.to.length)] as NodeId
+    const replica = to[Math.floor(ports.random.float() * to.length)] as NodeId
     if (state === 'open') {
       this.placer.move({ key, replicas: [...seen.filter((node) => node !== move.from), replica] })
       return true
     }
     ports.log.info('copying a sealed segment to another zone', { ...key, broker: replica })
-    metadata
-      .propose({ kind: 'ReassignSegment', ...key, change: 'add', replica, seen }, found.term)
-      .catch((err: unknown) => ports.log.debug('could not add a replica', { ...key, err }))
+    this.disks.onCopying(keyText(key), replica, bytes)
+    void addReplica(this.options, found, replica)
     return true
   }
 }

@@ -20,10 +20,14 @@ function brokerOf({ api, context, name }: Call): BrokerEndpoint {
 }
 
 async function listBrokers({ api, context }: Call): Promise<ApiBrokers> {
-  const [cluster, usage, resources] = await Promise.all([
+  const [cluster, usage, resources, moves] = await Promise.all([
     api.cluster.describe(context),
     api.cluster.usage(context),
     api.cluster.resources(context),
+    api.cluster.moves(context).catch((error: unknown) => {
+      if (error instanceof EastGuardError && error.code === 'UNSUPPORTED_VERSION') return null
+      throw error
+    }),
   ])
   const brokers = cluster.brokers.flatMap((broker) => {
     const used = usage.find(({ nodeId }) => nodeId === broker.nodeId)
@@ -38,7 +42,7 @@ async function listBrokers({ api, context }: Call): Promise<ApiBrokers> {
     }
   })
   // Parsing drops the fields that are not part of the API.
-  return BROKERS.parse({ brokers })
+  return BROKERS.parse({ brokers, moves })
 }
 
 export const BROKER_ROUTES: readonly Route[] = [

@@ -6,6 +6,7 @@ import {
   describeCores,
   describeEventLoops,
   describeMargin,
+  describeMoves,
   describeProcesses,
   describeUsage,
   forceEnd,
@@ -36,6 +37,7 @@ export const CLUSTER_HANDLERS: readonly HandlerEntry[] = [
   handler(describeProcesses, async (api, context) => ({
     brokers: await api.cluster.processes(context),
   })),
+  handler(describeMoves, (api, context) => api.cluster.moves(context)),
   handler(describeMargin, (api, context, { stopping }) => api.cluster.margin(context, stopping)),
   handler(setBrokerRole, async (api, context, { nodeId, role }) => ({
     role: await api.cluster.setRole(context, nodeId, role),

@@ -20,6 +20,7 @@ import {
   describeCores,
   describeEventLoops,
   describeMargin,
+  describeMoves,
   describeProcesses,
   describeUsage,
   forceEnd,
@@ -297,6 +298,17 @@ export const MESSAGES = [
       brokers: fc.array(
         fc.record({ nodeId, boot: u32, uptimeMs: u32, busyMs: fc.option(u32, { nil: undefined }) }),
       ),
+    }),
+  ),
+  messageCase(
+    'DESCRIBE_MOVES',
+    describeMoves,
+    empty,
+    fc.record({
+      bytesLeft: u32,
+      bytesPerSecond: u32,
+      bytesWithoutRoom: u32,
+      shortfalls: fc.array(fc.record({ serverId: nodeId, bytes: u32 })),
     }),
   ),
   messageCase('DESCRIBE_MARGIN', describeMargin, fc.record({ stopping: fc.array(nodeId) }), margin),

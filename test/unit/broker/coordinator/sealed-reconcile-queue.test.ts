@@ -2,6 +2,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { LedShard } from '../../../../src/broker/coordinator/led-shard.ts'
 import { SealedReconcileQueue } from '../../../../src/broker/coordinator/sealed-reconcile-queue.ts'
+import {
+  type ClusterStatus,
+  findUnhealthySegments,
+} from '../../../../src/broker/coordinator/unhealthy-ranges.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import { manualClock } from '../../../support/storage/ports.ts'
@@ -24,9 +28,11 @@ test('a sealed segment gives up its reconcile slot when it stalls, but not while
     timing: SEGMENT_TIMING,
     topic: () => ({ policy, ranges: [{ range: 0, segments }] }) as unknown as Topic,
     candidatesOf: () => world.candidates(),
+    onCopying: () => {},
+    onMoved: () => {},
     perform: ({ key }) => void begun.add(key.segment),
   })
-  for (const key of keys) cares.enqueue({} as LedShard, key)
+  for (const key of keys) cares.enqueue({} as LedShard, { key, rank: 0, bytes: 0, isLarge: false })
   for (let ahead = 1; ahead < 10; ahead++) {
     clock.advance(50_000)
     cares.tick(false)
@@ -40,4 +46,67 @@ test('a sealed segment gives up its reconcile slot when it stalls, but not while
   clock.advance(180_000)
   cares.tick(false)
   assert.equal(begun.size, 33)
+})
+
+/** C and D are lost. Of 10,000 segments, the last is not verified, and the one before has one copy. */
+function repairing(bytes: number) {
+  const world = new World('ABCDE', 'ABC')
+  for (const name of 'CD') world.dead.add(idOf(name))
+  const { topicId, policy } = world.view
+  const segments = Array.from({ length: 10_000 }, (_, i) => ({
+    segment: i + 1,
+    state: 'sealed',
+    bytes,
+    digest: i === 9999 ? '' : 'd',
+    replicas: Array.from(i === 9998 ? 'ACD' : 'ABC', idOf),
+  }))
+  const topic = { topicId, policy, ranges: [{ range: 0, segments }] } as unknown as Topic
+  const candidates = { ...world.candidates(), deadSince: () => Number.NEGATIVE_INFINITY }
+  const begun = new Set<number>()
+  const clock = manualClock()
+  const queue = new SealedReconcileQueue({
+    clock,
+    timing: SEGMENT_TIMING,
+    topic: () => topic,
+    candidatesOf: () => candidates,
+    onCopying: () => {},
+    onMoved: () => {},
+    perform: ({ key }) => void begun.add(key.segment),
+  })
+  const status: Partial<ClusterStatus> = {
+    alive: (node) => !world.dead.has(node),
+    lost: (node) => world.dead.has(node),
+    leaving: () => false,
+    serverOf: (node) => node,
+    healthy: 3,
+  }
+  for (const segment of findUnhealthySegments(topic, status as ClusterStatus))
+    queue.enqueue({} as LedShard, segment)
+  return { world, queue, begun, clock }
+}
+
+test('a few segments move at a time, those with the fewest copies first, beside verifications', () => {
+  for (const [bytes, others] of [
+    [2 ** 20, [1, 2, 3, 4, 5, 6, 7]],
+    [2 ** 30, [1, 2, 3]],
+  ] as const) {
+    const { queue, begun } = repairing(bytes)
+    queue.tick(false)
+    queue.tick(false)
+    assert.deepEqual([...begun], [10_000, 9999, ...others])
+    assert.equal(queue.bytesLeft, 9999 * bytes)
+  }
+})
+
+test('segments without room are set aside a few per tick, and move once there is room', () => {
+  const { world, queue, begun, clock } = repairing(2 ** 20)
+  world.withoutRoom = 'E'
+  queue.tick(false)
+  assert.ok(queue.waitingCount > 9000)
+  while (queue.waitingCount > 0) queue.tick(false)
+  assert.deepEqual([begun.size, queue.bytesWithoutRoom], [2, 9998 * 2 ** 20])
+  world.withoutRoom = ''
+  clock.advance(1000)
+  queue.tick(false)
+  assert.equal(begun.size, 9)
 })

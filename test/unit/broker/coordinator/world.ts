@@ -279,6 +279,7 @@ export class World {
       brokers: () => this.seen(),
       oldestSyncMs: () => machine.oldestSyncMs,
       diskFull: () => machine.diskFull,
+      diskSize: () => ({ totalBytes: 2 ** 30, reserveBytes: 0 }),
       diskUsage: () => ({ freeBytes: 2 ** 30, storedBytes: 0 }),
       autoBalance: () => false,
       drainTimeoutMs: 10_000,

@@ -24,6 +24,10 @@ export class World {
   readonly holds: Map<NodeId, InspectAnswer> = new Map()
   readonly dead: Set<NodeId> = new Set()
   readonly leaving: Set<NodeId> = new Set()
+  readonly removed: Set<NodeId> = new Set()
+  readonly expectedBack: Set<NodeId> = new Set()
+  /** The brokers that have space for writes, but not for a repair. */
+  withoutRoom = ''
   readonly full: Set<NodeId> = new Set()
   /** The brokers that are cores of one server. */
   siblings = ''
@@ -63,6 +67,9 @@ export class World {
       stopping: () => false,
       alive: (node) => !this.dead.has(node),
       leaving: (node) => this.leaving.has(node),
+      removed: (node) => this.removed.has(node),
+      expectedBack: (node) => this.expectedBack.has(node),
+      withoutRoom: () => ids(this.withoutRoom),
       members: () => this.members,
       servers: { serverOf, coresOf: (node) => (siblings.includes(node) ? siblings : [node]) },
       boot: (node) => this.boots.get(node),

@@ -72,8 +72,9 @@ test('differing replica digests raise an alarm and are not resolved by majority'
 })
 
 test('a sealed segment is reported as unavailable or divergent only while that lasts', () => {
-  const world = new World('ABC', 'ABC', 'd')
-  for (const name of 'ABC') world.dead.add(idOf(name))
+  // A is the newest replica, so it is inspected.
+  const world = new World('ABCD', 'BCDA', 'd')
+  for (const name of 'ABCD') world.dead.add(idOf(name))
   world.passes(1000)
   assert.match(world.reconciler.fault ?? '', /^unavailable/)
   assert.equal(world.reconciler.idle, false)
@@ -294,12 +295,12 @@ function moving(answer: (n: number) => InspectAnswer = (end) => ({ kind: 'part',
 const timesAsked = (world: World, name: string): number =>
   world.asked.filter((one) => one === name).length
 
-test('complete replicas are verified again only once during a long repair, just before the drop', () => {
+test('complete replicas are read only once during a long repair, just before the drop', () => {
   const world = moving()
-  assert.equal(timesAsked(world, 'A'), 1)
+  assert.equal(timesAsked(world, 'A'), 0)
   becomesWhole(world, 'D')
   assert.deepEqual(world.told, ['add D', 'drop C'])
-  assert.deepEqual([timesAsked(world, 'A'), timesAsked(world, 'C')], [2, 1])
+  assert.deepEqual([timesAsked(world, 'A'), timesAsked(world, 'C')], [1, 0])
 })
 
 test('no replica is dropped and no segment is settled on an outdated verification', () => {
@@ -326,7 +327,7 @@ test('a replica drop waits for a slow digest without verifying the other replica
   assert.deepEqual(world.told, ['add D'])
   becomesWhole(world, 'B')
   assert.deepEqual(world.told, ['add D', 'drop C'])
-  assert.equal(timesAsked(world, 'A'), 2)
+  assert.equal(timesAsked(world, 'A'), 1)
 })
 
 test('replica verifications expire while the reconciler waits for a silent replica', () => {
@@ -408,4 +409,72 @@ test('a missing replica does not go to the server of one that is briefly down', 
   world.dead.add(idOf('A'))
   world.passes(repairDelayMs - 1000)
   assert.deepEqual(world.told, [])
+})
+
+function withRemoved(isDown: boolean): World {
+  const world = new World('ABCD', 'ABC', 'd')
+  for (const set of [world.leaving, world.removed, ...(isDown ? [world.dead] : [])])
+    set.add(idOf('C'))
+  world.passes(30_000)
+  assert.deepEqual(world.told, ['add D'])
+  return world
+}
+
+test('only the replacement of a removed broker is read, unless that broker still runs', () => {
+  for (const isDown of [true, false]) {
+    const world = withRemoved(isDown)
+    becomesWhole(world, 'D')
+    assert.deepEqual(world.told, ['add D', 'drop C'])
+    assert.deepEqual(
+      world.asked.filter((name) => name !== 'D'),
+      isDown ? [] : ['A', 'B'],
+    )
+  }
+})
+
+test('a removed broker stays a replica while another is down, or its replacement differs', () => {
+  const down = withRemoved(true)
+  down.dead.add(idOf('A'))
+  becomesWhole(down, 'D')
+  const differing = withRemoved(true)
+  differing.holds.set(idOf('D'), { kind: 'whole', digest: 'other' })
+  differing.passes(11_000)
+  assert.deepEqual([down.told, differing.told], [['add D'], ['add D']])
+})
+
+test('a segment with two live copies waits for a stopped broker, until a drain or a failure', () => {
+  for (const [set, name] of [
+    ['leaving', 'C'],
+    ['leaving', 'A'],
+    ['dead', 'A'],
+  ] as const) {
+    const world = new World('ABCDE', 'ABC', 'd')
+    world.dead.add(idOf('C'))
+    world.expectedBack.add(idOf('C'))
+    world.passes(5 * repairDelayMs, 5000)
+    assert.deepEqual([world.told, world.asked], [[], []])
+    world[set].add(idOf(name))
+    world.passes(100)
+    assert.deepEqual(world.told, ['add D'])
+  }
+})
+
+test('a last copy waits neither for a stopped broker nor for room', () => {
+  const world = new World('ABC', 'AB', 'd', 2)
+  world.withoutRoom = 'C'
+  world.dead.add(idOf('B'))
+  world.expectedBack.add(idOf('B'))
+  world.passes(repairDelayMs + 2000, 1000)
+  assert.deepEqual(world.told, ['add C'])
+})
+
+test('a drain keeps its replica and reads nothing until a broker has room', () => {
+  const world = new World('ABCDE', 'ABC', 'd')
+  world.withoutRoom = 'DE'
+  world.leaving.add(idOf('C'))
+  world.passes(5000)
+  assert.deepEqual([world.told, world.asked, world.reconciler.lacksRoom], [[], [], true])
+  world.withoutRoom = 'D'
+  world.passes(100)
+  assert.deepEqual([world.told, world.reconciler.lacksRoom], [['add E'], false])
 })
