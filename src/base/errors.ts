@@ -292,7 +292,8 @@ export const ERRORS = {
   DEDUPLICATION_CONFLICT: {
     number: 39,
     retriable: false,
-    meaning: 'an earlier record has the same deduplication id and key, but another value',
+    meaning:
+      'an earlier record has the same deduplication id and key but another value, or an Idempotency-Key was used for another request',
     hint: 'give a new record a new id, and repeat a record with exactly the same value',
   },
   TOO_MANY_SOURCES: {

@@ -164,7 +164,7 @@ function resumable(
   let advice = `${prefix}, and nothing from there on; once the cause is fixed, ${resume}`
   if (lastMaybeStored === 0) advice = 'this run stored nothing, so it can be repeated'
   else if (resumeMayRepeat && idField !== undefined)
-    advice = `${prefix}, and later ${unit}s may be stored too; within the topic's deduplication window none is stored twice, so ${resume}`
+    advice = `${prefix}, and later ${unit}s may be stored too; within the topic's deduplication window none is stored twice; once the cause is fixed, ${resume}`
   else if (resumeMayRepeat)
     advice = `${prefix}, and later ${unit}s may be stored too; to lose none, at the risk of duplicates, ${resume}`
   // Report an interrupt rather than the errors that it caused.

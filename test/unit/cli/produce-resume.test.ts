@@ -98,5 +98,8 @@ test('with ids, the hint after a failed write says that resuming stores nothing 
   const results = [{ status: 'unknown' }]
   rig.client.refusal = new EastGuardError('TIMEOUT', 'no answer', { detail: { results } })
   const { error } = await produce(rig, 'id,n\n1,a\n', '--csv --id-field id')
-  assert.match(error?.hint ?? '', /window none is stored twice, so repeat .* --start-at 2$/)
+  assert.match(
+    error?.hint ?? '',
+    /window none is stored twice; once the cause is fixed, repeat .* --start-at 2$/,
+  )
 })
