@@ -6,7 +6,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import { dataFrame } from '../../wire/data/codec.ts'
+import { replyFrame } from '../../wire/data/codec.ts'
 import type { Call, Reply } from '../../wire/data/messages.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { Flow, Lane } from '../transport/data/types.ts'
@@ -111,7 +111,7 @@ function takeReplies(state: PeerCallState, budgetBytes: number): Uint8Array[] {
     const reply = state.replies.shift()
     if (reply === undefined) break
     state.replyBytes -= reply.body.length
-    frames.push(...dataFrame(reply))
+    frames.push(...replyFrame(reply))
   }
   return frames
 }

@@ -3,17 +3,20 @@
 import { Truncated } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
 import { decodeEntries, type EncodedEntries, NO_ENTRIES } from './entries.ts'
-import { frameOf, openFrame } from './frame.ts'
+import { frameOf, frameWithBlob, openFrame } from './frame.ts'
 import {
   type Append,
   DATA_HEADERS,
   type DataControlMessage,
   type DataHeader,
   type DataMessage,
+  type Reply,
 } from './messages.ts'
 
 const { variantOf } = s.union('kind', DATA_HEADERS)
 const APPEND = DATA_HEADERS.append.tag
+/** Up to this size, a copy is cheaper than another buffer in the write. */
+const COPIED_BODY_BYTES_MAX = 4096
 
 export function dataFrame(
   header: DataHeader,
@@ -33,6 +36,13 @@ export function appendFrame(
   entries: EncodedEntries,
 ): readonly Uint8Array[] {
   return frameOf(APPEND, (w) => w.u32(channel).i64(highWatermark), entries, 32)
+}
+
+/** The same bytes as from `dataFrame`, without a copy of a large body. */
+export function replyFrame(reply: Reply): readonly Uint8Array[] {
+  const { id, failed, body } = reply
+  if (body.length <= COPIED_BODY_BYTES_MAX) return dataFrame(reply)
+  return frameWithBlob(DATA_HEADERS.reply.tag, (w) => w.i64(id).u8(failed ? 1 : 0), body)
 }
 
 /** Decodes a frame (without its length field) without copying. Throws Truncated. */

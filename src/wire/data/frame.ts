@@ -7,7 +7,7 @@
 // The CRC covers their count, so a missing entry is detected.
 
 import { putU32 } from '../../base/bytes.ts'
-import { crc32cOf } from '../../base/checksum.ts'
+import { crc32c, crc32cOf } from '../../base/checksum.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import type { VersionRange } from '../../model/cluster/versions.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
@@ -46,6 +46,22 @@ export function frameOf(
   const begin = w.finish()
   putU32(begin, CRC_AT, crc32cOf(begin, KIND_AT, size))
   return [begin, ...pieces]
+}
+
+/** A frame without entries, whose head ends in `blob`. That is not copied, so it must not change. */
+export function frameWithBlob(
+  kind: number,
+  head: (w: ByteWriter) => void,
+  blob: Uint8Array,
+): readonly Uint8Array[] {
+  const w = new ByteWriter(32).u32(0).u32(0).u8(kind).u32(0).u32(0)
+  head(w)
+  const size = w.u32(blob.length).size + blob.length
+  w.setU32(0, size - LENGTH_BYTES)
+  w.setU32(HEAD_BYTES_AT, size - HEAD_AT)
+  const begin = w.finish()
+  putU32(begin, CRC_AT, crc32c(blob, crc32cOf(begin, KIND_AT, begin.length)))
+  return [begin, blob]
 }
 
 export interface OpenedFrame {

@@ -3,7 +3,12 @@ import { describe, it } from 'node:test'
 import { Truncated } from '../../../../src/base/cursor.ts'
 import { topicId } from '../../../../src/model/ids.ts'
 import { segmentRefOf } from '../../../../src/model/segment/key.ts'
-import { appendFrame, readDataMessage } from '../../../../src/wire/data/codec.ts'
+import {
+  appendFrame,
+  dataFrame,
+  readDataMessage,
+  replyFrame,
+} from '../../../../src/wire/data/codec.ts'
 import { encodeEntries } from '../../../../src/wire/data/entries.ts'
 import { frameOf } from '../../../../src/wire/data/frame.ts'
 import { DATA_HEADERS } from '../../../../src/wire/data/messages.ts'
@@ -168,5 +173,14 @@ it('a data port message with a malformed staging token is refused, as tokens bec
   for (const token of ['a'.repeat(300), '../../x', 'a\0b']) {
     const open = { kind: 'open', channel: 1, key: of, token, end: 0, highWatermark: 0 } as const
     assert.throws(() => readDataMessage(written(open).subarray(4)), Truncated)
+  }
+})
+
+it('a large reply has the same bytes, although its body is not copied', () => {
+  for (const failed of [false, true]) {
+    const body = Uint8Array.from({ length: 5000 }, (_, i) => i)
+    const reply = { kind: 'reply', id: 2 ** 40 + 7, failed, body } as const
+    assert.ok(replyFrame(reply).includes(body))
+    assert.deepEqual(Buffer.concat(replyFrame(reply)), Buffer.concat(dataFrame(reply)))
   }
 })
