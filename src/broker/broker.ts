@@ -127,14 +127,9 @@ export class Broker {
       for (const runtime of runtimes.all()) runtime.stop()
     })
     this.data = new DataPlane(replication, context, runtimes, channels)
-    const { calls } = this.data
+    const { calls, repairClient, replacements, fileCopier } = this.data
     this.stager = new Stager(context, this.data.snapshotSender)
-    this.repairs = new SegmentRepairer(
-      replication,
-      context,
-      this.data.repairClient,
-      this.data.replacements,
-    )
+    this.repairs = new SegmentRepairer(replication, context, repairClient, replacements, fileCopier)
     this.collector = new StorageGarbageCollector(context)
     this.lifecycle = new TopicLifecycle(context, runtimes, this.repairs, this.collector)
     replication.onStop(() => {

@@ -5,6 +5,8 @@ import type { NodeId } from '../model/ids.ts'
 import type { DataMessage } from '../wire/data/messages.ts'
 import type { RangeContext } from './range/context.ts'
 import type { TopicRuntimes } from './range/topic-runtimes.ts'
+import { FileCopier } from './repair/file-copier.ts'
+import { serveFiles } from './repair/file-transfer.ts'
 import { RepairClient, RepairServer } from './repair/repair-transfer.ts'
 import { Replacements } from './repair/replacements.ts'
 import type { Channels } from './replication/channels.ts'
@@ -16,6 +18,7 @@ export class DataPlane {
   readonly snapshotSender: SnapshotSender
   readonly calls: PeerCalls
   readonly repairClient: RepairClient
+  readonly fileCopier: FileCopier
   readonly replacements: Replacements
   private readonly channels: Channels
   private readonly replicationReceiver: ReplicationReceiver
@@ -33,6 +36,8 @@ export class DataPlane {
     this.received = new SnapshotReceiver(context, links)
     this.replacements = new Replacements(context.nodeId)
     this.served = new RepairServer(context, bulk, this.replacements)
+    this.fileCopier = new FileCopier(scope, context, this.calls)
+    serveFiles(scope, context, this.calls)
     bulk.onLink((node, direction, up) => {
       if (direction === 'out') this.repairClient.onLinkChanged(node, up)
       else this.served.onLinkChanged(node)

@@ -123,6 +123,10 @@ class Flusher implements SegmentEngine, FlushRequests<Segment> {
     }
   }
 
+  get digestThreads(): DigestThreads {
+    return this.context.digestThreads
+  }
+
   get unflushedBytes(): number {
     return this.context.budget.unflushedBytes
   }

@@ -20,6 +20,7 @@ import { type AlignedMemory, type Disk, DiskError, type DiskFault } from '../por
 import type { Log } from '../ports/log.ts'
 import type { Metrics } from '../ports/metrics.ts'
 import type { Random } from '../ports/random.ts'
+import { IncomingFile } from './copy/incoming-file.ts'
 import { DurableDirs } from './durable-dirs.ts'
 import { observeSyncs } from './flush-pace.ts'
 import { openSegmentEngine } from './flusher.ts'
@@ -54,6 +55,7 @@ import { Trash } from './trash.ts'
 import type {
   AppendCapacity,
   Catalog,
+  FileTransfer,
   LogStore,
   LogStoreListener,
   LogStoreOptions,
@@ -270,7 +272,7 @@ class Store implements LogStore {
     this.openWal.commit()
   }
 
-  create(key: SegmentKey, listener: SegmentListener): SegmentLog {
+  create(key: SegmentKey, listener: SegmentListener): StoredSegment {
     const ofRange = this.pendingRemovals.get({ ...key, segment: WHOLE_RANGE })
     const pathFree = ofRange ?? this.pendingRemovals.get(key)
     const segment = this.engine.create(key, listener, pathFree)
@@ -358,9 +360,9 @@ class Store implements LogStore {
   }
 
   /** Fails the store on a non-transient disk error. As in the WAL, a sync is never retried. */
-  private async failOnDiskError(work: Promise<void>): Promise<void> {
+  private async failOnDiskError<T>(work: Promise<T>): Promise<T> {
     try {
-      await work
+      return await work
     } catch (error) {
       if (error instanceof DiskError && !TRANSIENT_FAULTS.has(error.fault)) this.fail(error)
       throw error
@@ -392,6 +394,51 @@ class Store implements LogStore {
     await this.trash.remove(DATA_EXTENSIONS.map((extension) => `${base}.${extension}`))
     // Clear the damage mark last, so that a crash cannot leave damaged files unmarked.
     await this.forgetDamage(key)
+  }
+
+  canReceiveFile(key: SegmentKey, endEntry: number): boolean {
+    const old = this.segments.get(key)
+    if (old === undefined) return true
+    const isWithin = old.end <= endEntry && old.knownHighWatermark <= endEntry
+    return isWithin && old.flushedEnd === old.end && !old.isPacked
+  }
+
+  async receiveFile(key: SegmentKey, transfer: FileTransfer): Promise<SegmentLog> {
+    const { env, trash, durableDirs, space } = this
+    const { digestThreads } = this.engine
+    const turn = (): Promise<void> => nextTurn(env.clock)
+    const file = new IncomingFile(
+      { ...env, trash, durableDirs, space, digestThreads, turn },
+      key,
+      transfer,
+    )
+    try {
+      await this.failOnDiskError(file.receive())
+      return await this.failOnDiskError(this.adopt(key, transfer, file))
+    } finally {
+      await this.failOnDiskError(file.close())
+    }
+  }
+
+  private async adopt(
+    key: SegmentKey,
+    transfer: FileTransfer,
+    file: IncomingFile,
+  ): Promise<SegmentLog> {
+    const { endEntry, digest, fileBytes } = transfer
+    const name = this.env.catalog.topicName(key.topicId)
+    if (name === undefined || !transfer.isNeeded() || !this.canReceiveFile(key, endEntry))
+      throw new EastGuardError('NOT_READY', 'the segment has changed while it was copied')
+    const base = segmentBase(name, key)
+    const retired = this.segments.get(key)?.retire()
+    const segment = this.create(key, { durable: () => {} })
+    await segment.adopt({ base, endEntry, digest, fileBytes, bytes: file.entryBytes }, async () => {
+      await retired
+      if (segment.retired) return
+      await file.moveTo(base)
+      await this.forgetDamage(key)
+    })
+    return segment
   }
 
   private async forgetDamage(key: SegmentKey): Promise<void> {

@@ -25,8 +25,9 @@ import { EntryDigest } from './segment/digest.ts'
 import { LogFile } from './segment/file.ts'
 import { FlushDigest } from './segment/flush-digest.ts'
 import { checksumSeed } from './segment/format.ts'
+import { readFailed } from './segment/reader.ts'
 import { SegmentReads } from './segment/reads.ts'
-import type { StoredSegment, VerifiedSize } from './segment/types.ts'
+import type { ReceivedFile, StoredSegment, VerifiedSize } from './segment/types.ts'
 import { FileVerifier } from './segment/verifier.ts'
 import { type PendingTruncation, SegmentWriter, truncateSegment } from './segment/writer.ts'
 import { STALLED_SEGMENT_MS } from './timings.ts'
@@ -264,6 +265,38 @@ export class Segment implements StoredSegment {
     if (this.sealed) this.advance(Math.min(this.durableEnd, this.endEntry ?? 0))
   }
 
+  adopt(file: ReceivedFile, putInPlace: () => Promise<void>): Promise<void> {
+    assert(this.end === 0 && !this.sealed, 'only a new segment adopts a file')
+    this.sealed = true
+    this.endEntry = file.endEntry
+    const adopted = (async () => {
+      await this.pathFree
+      await putInPlace()
+      this.checkNotRetired()
+      this.useFiles(file.base)
+      this.onFoundVerified(file.fileBytes, file)
+      this.flushDigest.onRead(file.digest)
+    })()
+    this.sealing = adopted.catch(() => undefined)
+    return adopted
+  }
+
+  wholeFileBytes(endEntry: number): number | undefined {
+    if (this.damage !== undefined) throw new EastGuardError('NOT_READY', this.damage)
+    const isWhole = this.end === endEntry && this.writer.writtenEnd === endEntry
+    const hasFile = this.files !== undefined && !this.isPacked && !this.retired
+    return isWhole && hasFile ? this.writer.fileBytes : undefined
+  }
+
+  async readFile(position: number, length: number): Promise<Uint8Array> {
+    assert(this.files !== undefined, 'only a whole file is read for a copy')
+    try {
+      return await this.files.log.read(position, length, 'uncached')
+    } catch (error) {
+      throw readFailed(error)
+    }
+  }
+
   readEntries(fromEntry: number, maxBytes: number): readonly Entry[] | undefined {
     if (this.damage !== undefined || this.retired || fromEntry < this.tail.start) return undefined
     return this.tail.sliceBytes(fromEntry, maxBytes)
@@ -283,12 +316,15 @@ export class Segment implements StoredSegment {
     for (let next = 0; next < this.end; ) {
       this.checkServed()
       // Read flushed entries from the file, not the cache: the digest must verify the file.
-      const inFile = next < this.writer.writtenEnd
-      const entries = inFile
-        ? await this.reads.blockOf(next, () => throttle(0), 'uncached')
-        : this.tail.scanChunk(next, this.end)
-      await digest.addFrom(next, entries, throttle)
-      next = (entries.at(-1) as Entry).entryNumber + 1
+      if (next < this.writer.writtenEnd) {
+        const block = await this.reads.storedBlockOf(next, () => throttle(0))
+        await digest.addStored(block.body, next, block.end, throttle)
+        next = block.end
+      } else {
+        const entries = this.tail.scanChunk(next, this.end)
+        await digest.addAll(entries, throttle)
+        next += entries.length
+      }
       moved?.()
     }
     const hex = digest.hex()

@@ -24,11 +24,16 @@ export class Trash {
     await this.disk.syncDir(TRASH_DIR)
   }
 
+  /** An unused path. The next start removes whatever is there. */
+  newPath(): string {
+    return `${TRASH_DIR}/${++this.number}`
+  }
+
   /** Durably deletes `paths`, which must share one parent directory. Ignores missing paths. */
   async remove(paths: readonly string[]): Promise<void> {
     const moved: string[] = []
     for (const path of paths) {
-      const to = `${TRASH_DIR}/${++this.number}`
+      const to = this.newPath()
       if (await this.moved(path, to)) moved.push(to)
     }
     if (moved.length === 0) return

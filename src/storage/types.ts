@@ -52,6 +52,20 @@ export interface SegmentVerifier {
   scan(fromEntry: number): AsyncIterable<readonly Entry[]>
 }
 
+/** Another replica's file of a verified segment. */
+export interface FileTransfer {
+  /** These two are from the metadata. */
+  readonly endEntry: number
+  readonly digest: string
+  readonly fileBytes: number
+  /** The file after its header page. A rejection ends the transfer. */
+  readonly chunks: AsyncIterable<Uint8Array>
+  /** Asked in the turn in which the segment is registered. Later removals find it. */
+  isNeeded(): boolean
+  /** Called for each valid block. */
+  onVerified(entries: number): void
+}
+
 export interface SegmentLog {
   readonly key: SegmentKey
   /** The number that the next appended entry must have. */
@@ -102,6 +116,13 @@ export interface SegmentLog {
    * rules of `append` apply. Rejects with DAMAGED, appending none, if they do not continue it.
    */
   install(entries: readonly Entry[]): Promise<void>
+  /**
+   * The size of the segment's own file, if that has exactly the entries below `endEntry`. Throws
+   * NOT_READY if the segment is damaged.
+   */
+  wholeFileBytes(endEntry: number): number | undefined
+  /** Unverified bytes of that file, for another replica's `receiveFile`. Rejects with DAMAGED. */
+  readFile(position: number, length: number): Promise<Uint8Array>
   /**
    * The digest that replicas of a sealed segment compare. Verifies the whole file and calls `moved`
    * after each block. Corruption marks the segment and rejects with DAMAGED. Rejects with NOT_READY
@@ -225,6 +246,14 @@ export interface LogStore {
    * files stay. It must be sealed and replicated: an empty open segment would look valid.
    */
   replaceSegment(key: SegmentKey): Promise<void>
+  /** False if the local copy has entries in a pack, only in the WAL, or beyond `endEntry`. */
+  canReceiveFile(key: SegmentKey, endEntry: number): boolean
+  /**
+   * Durably stores a complete copy, in place of an incomplete or damaged one. That is kept until the
+   * new file is verified and synced. Rejects with DAMAGED if the file is invalid, and STORAGE_FULL
+   * if it does not fit above the reserve.
+   */
+  receiveFile(key: SegmentKey, transfer: FileTransfer): Promise<SegmentLog>
   /**
    * Clears a segment's damage mark if all entries below its final `end` are present and valid.
    * Returns false otherwise.

@@ -229,6 +229,20 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     find: 'if (end < this.end)',
     replace: 'if (false)',
   },
+  {
+    name: 'accept a copied file with another digest',
+    judge: { file: 'test/unit/storage/copy/receive-file.test.js', test: 'an invalid file' },
+    file: 'src/storage/copy/incoming-file.js',
+    find: 'if (found !== digest)',
+    replace: 'if (false)',
+  },
+  {
+    name: 'trust the only copy without reading it back',
+    judge: { file: 'test/integration/broker/repair/file-copy.test.js', test: 'the only one' },
+    file: 'src/broker/repair/segment-repairer.js',
+    find: 'isProven && replicas.length > 2',
+    replace: 'isProven',
+  },
   // Latency.
   {
     name: 'ignore backpressure on the replication connection',

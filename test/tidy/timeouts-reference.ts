@@ -354,7 +354,7 @@ const STORAGE: readonly Row[] = [
     `**${alert('UnderReplicated')} or ${alert('DrainStalled')} fires, and names the cause**`,
   ],
   [
-    'entries that a repair copies from another replica',
+    'the next part that a repair copies from another replica',
     repair.REPAIR_FETCH_TIMEOUT_MS,
     `the copy is retried, with a back-off of up to ${time(repair.REPAIR_RETRY_MS_MAX)}`,
   ],

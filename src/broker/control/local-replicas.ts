@@ -129,7 +129,9 @@ export class LocalReplicas implements Replicas {
   async inspect(key: SegmentKey): Promise<InspectAnswer> {
     const found = this.inspectWithoutReading(key)
     if ('kind' in found) return found
-    const digest = this.mayAnswerFromMemory(found) ? await this.knownDigest(found) : undefined
+    const digest = this.mayAnswerFromMemory(found)
+      ? await this.knownDigest(found)
+      : this.options.repairs.proofOfCopy(found)
     if (digest !== undefined) return { kind: 'whole', digest, bytes: found.bytes }
     // A tiny segment skips the semaphore, because it takes at most one read and coordinators
     // already limit their inspections.

@@ -4,6 +4,7 @@
 import { assert } from '../../base/assert.ts'
 import { getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type Entry, type SegmentRef, sameSegmentRef } from '../../model/segment/entry.ts'
@@ -96,7 +97,12 @@ export class RepairServer {
       throw notReady('the source broker is replacing its own copy of the segment')
     // The scan bypasses the cache, because the requester may discard its own copy once this one has
     // proved readable.
-    for await (const entries of log.verifier.scan(from)) if (!take(entries)) break
+    try {
+      for await (const entries of log.verifier.scan(from)) if (!take(entries)) break
+    } catch (error) {
+      // This copy serves no further request, and no other may have the entries before its damage.
+      if (found.length === 0 || !hasCode(error, 'DAMAGED')) throw error
+    }
     // A small response does not wait for the budget, because consumers may be waiting for the few
     // entries that a replica lacks after a fail-over.
     await budget.spend(

@@ -1,5 +1,6 @@
-// Repairs local copies of sealed segments that are missing, incomplete or damaged. Entries are
-// copied from other replicas or from the holders of the tail (docs/internals/replication.md).
+// Repairs local copies of sealed segments that are missing, incomplete or damaged. A verified
+// segment is copied as a file where possible. Otherwise, entries are copied from other replicas or
+// from the holders of the tail (docs/internals/replication.md).
 //
 //   topic change, seal or inspection ──> check ──> copy, a few segments at a time ──> complete
 //                                                    ^               │
@@ -7,6 +8,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import type { Scope } from '../../base/scope.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
@@ -23,6 +25,7 @@ import { changedSegments } from '../metadata/changed-segments.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import { isPastForcedEnd } from '../range/segment-sealer.ts'
+import type { FileCopier, FileCopy } from './file-copier.ts'
 import type { RepairClient } from './repair-transfer.ts'
 import type { Replacements } from './replacements.ts'
 import { REPAIR_RETRY_MS_MAX, REPAIR_RETRY_MS_MIN } from './timings.ts'
@@ -56,8 +59,7 @@ interface CopyQueue {
   freeSlots: number
 }
 
-interface RepairJob {
-  readonly key: SegmentKey
+interface RepairJob extends FileCopy {
   readonly queue: CopyQueue
   /** The cause. Logged on completion with `copied` and `sources`, which span all attempts. */
   readonly reason: string
@@ -74,6 +76,7 @@ interface Fetched {
 export class SegmentRepairer {
   private readonly context: RepairerDeps
   private readonly repairClient: RepairClient
+  private readonly files: FileCopier
   private readonly jobs = new Map<string, RepairJob>()
   /** Copies that lack entries, but have no job until their seal is written. */
   private readonly sealing = new Map<string, SegmentKey>()
@@ -92,7 +95,9 @@ export class SegmentRepairer {
     context: RepairerDeps,
     repairClient: RepairClient,
     replacements: Replacements,
+    files: FileCopier,
   ) {
+    this.files = files
     this.replacements = replacements
     this.context = context
     this.repairClient = repairClient
@@ -134,8 +139,19 @@ export class SegmentRepairer {
   /** The inspection result for a copy that has only the entries below `end`. */
   partialAnswer(key: SegmentKey, end: number): InspectAnswer {
     const job = this.jobs.get(keyText(key))
-    const queued = job?.queue.ready.has(job) === true
-    return queued ? { kind: 'part', end, ahead: this.copied } : { kind: 'part', end }
+    // A file's entries count only once all have arrived, so `ahead` shows its progress too.
+    const waits = job !== undefined && (job.queue.ready.has(job) || this.files.isRunning(job))
+    return waits ? { kind: 'part', end, ahead: this.copied } : { kind: 'part', end }
+  }
+
+  /**
+   * The digest of a copy that was verified as it arrived, a moment ago. One that may become the only
+   * copy has to be read back instead, because no other could repair a faulty write.
+   */
+  proofOfCopy(log: SegmentLog): string | undefined {
+    const { digest, replicas = [] } = this.segmentOf(log.key) ?? {}
+    const isProven = this.files.isJustCopied(log) && log.verifier.fault === undefined
+    return isProven && replicas.length > 2 ? digest : undefined
   }
 
   private segmentOf({ topicId, range, segment }: SegmentKey): Segment | undefined {
@@ -170,6 +186,16 @@ export class SegmentRepairer {
       copied: 0,
       sources: new Set(),
       retryMs: REPAIR_RETRY_MS_MIN,
+      transfers: 0,
+      verified: 0,
+      invalid: new Map(),
+      isNeeded: () =>
+        !this.scope.stopped && this.segmentOf(key)?.replicas.includes(nodeId) === true,
+      onVerified: (entries) => {
+        this.progressMs = this.context.clock.monotonic()
+        this.copied += entries
+        this.fetched += entries
+      },
     }
     if (this.jobs.size === 0) this.progressMs = this.context.clock.monotonic()
     this.jobs.set(text, job)
@@ -204,7 +230,7 @@ export class SegmentRepairer {
     const { log } = this.context
     let done = false
     try {
-      done = await this.copy(job)
+      done = (await this.copyFile(job)) ?? (await this.copyEntries(job))
     } catch (error) {
       log.warn('a segment could not be repaired and will be tried again', {
         ...this.logFields(key),
@@ -221,8 +247,29 @@ export class SegmentRepairer {
     this.pump(job.queue)
   }
 
+  /** Like `copyEntries`. Undefined if that has to do the work. */
+  private async copyFile(job: RepairJob): Promise<boolean | undefined> {
+    const segment = this.segmentOf(job.key)
+    if (segment === undefined || job.queue === this.tiny || !this.files.suits(job, segment))
+      return undefined
+    // A damaged copy may turn out to be intact, or may have to make room for its replacement.
+    const isDamaged = this.context.store.find(job.key)?.damage !== undefined
+    const outcome = await this.scope
+      .track(this.files.copy(job, segment))
+      .catch((error: unknown) => {
+        if (!isDamaged || !hasCode(error, 'STORAGE_FULL')) throw error
+        return 'unsuitable' as const
+      })
+    if (outcome === 'unsuitable') return undefined
+    if (outcome === 'unavailable') return isDamaged ? undefined : !job.isNeeded()
+    job.copied = segment.endEntry ?? 0
+    job.sources.add(outcome.source)
+    this.onRepaired(job)
+    return true
+  }
+
   /** Returns true if the copy is complete or no longer needed, and false to retry later. */
-  private async copy(job: RepairJob): Promise<boolean> {
+  private async copyEntries(job: RepairJob): Promise<boolean> {
     const { store } = this.context
     const { key } = job
     for (;;) {
@@ -255,10 +302,10 @@ export class SegmentRepairer {
       const log = await this.openCopy(key, segment.endEntry)
       if (log === undefined) continue
       if (isComplete(log, segment.endEntry)) {
-        this.logRepaired(job)
+        this.onRepaired(job)
         return true
       }
-      const fetched = await this.fetch(key, segment, log.end)
+      const fetched = await this.fetch(job, segment, log.end)
       if (fetched === undefined) return false
       await this.install(job, log, fetched)
     }
@@ -295,7 +342,9 @@ export class SegmentRepairer {
     return { topic: ifPresent(this.context.metadata.topic(key.topicId))?.name, ...key }
   }
 
-  private logRepaired({ key, reason, copied, sources }: RepairJob): void {
+  private onRepaired(job: RepairJob): void {
+    const { key, reason, copied, sources } = job
+    this.files.reportInvalidSources(job)
     if (copied === 0) return
     this.context.rangeLog.write('info', `a segment was repaired: ${reason}`, () => {
       return { ...this.logFields(key), entries: copied, sources: [...sources] }
@@ -356,7 +405,7 @@ export class SegmentRepairer {
 
   /** Fetches the next entries from the first source that has them. */
   private async fetch(
-    key: SegmentKey,
+    { key, invalid }: RepairJob,
     segment: Segment,
     from: number,
   ): Promise<Fetched | undefined> {
@@ -373,7 +422,10 @@ export class SegmentRepairer {
         if (entries.length > 0) return { source: node, entries }
       }
     }
-    for (const node of replicas) {
+    // A source serves nothing once it has met its damage. So the one whose damage comes last goes
+    // first, and the others can continue from there.
+    const validEnd = (node: NodeId): number => invalid.get(node) ?? endEntry + 1
+    for (const node of replicas.toSorted((a, b) => validEnd(b) - validEnd(a))) {
       const entries = await this.ask(node, key, undefined, from, endEntry)
       if (entries.length > 0) return { source: node, entries }
     }

@@ -41,7 +41,15 @@ export const ERROR_CODEC = s.convert(s.struct({ number: s.u16, fields: ERROR_FIE
   }),
 })
 
+/** A body that is sent as it is. It is not copied, so it must not change. */
+export const RAW_BODY: s.Schema<Uint8Array> = {
+  minBytes: 0,
+  write: (w, bytes) => w.raw(bytes),
+  read: (r) => r.raw(r.left),
+}
+
 export function encodeBody<T>(codec: s.Schema<T>, value: T): Uint8Array {
+  if (Object.is(codec, RAW_BODY)) return value as Uint8Array
   const w = new ByteWriter()
   codec.write(w, value)
   return w.finish()

@@ -13,6 +13,7 @@ import {
   declaredCrc,
   ENVELOPE_BYTES,
   type Entry,
+  entryNumberAt,
   getEntry,
   getEnvelope,
   getSegmentRef,
@@ -209,6 +210,33 @@ function inEntryOrder(block: BlockHeader, entries: Entry[]): readonly Entry[] | 
     ordered[i] = entry
   }
   return ordered
+}
+
+/** Validates a block like `readBlockYielding`, without decoding its entries. */
+export async function blockFault(
+  ref: SegmentRef,
+  block: BlockHeader,
+  bytes: Uint8Array,
+  turn: () => Promise<void>,
+): Promise<BadEntry | undefined> {
+  const mismatch = { at: 0, reason: 'the entries do not match the block header' }
+  const isSeen = new Uint8Array(block.entryCount)
+  let turnAt = 0
+  for (const piece of block.pieces) {
+    if (piece.at - turnAt >= TURN_BYTES) {
+      turnAt = piece.at
+      await turn()
+    }
+    const end = piece.at + piece.bytes
+    const bad = pieceFault(ref, piece, bytes, piece.at, end)
+    if (bad !== undefined) return bad
+    for (let at = piece.at; at < end; at += ENVELOPE_BYTES + batchBytesAt(bytes, at)) {
+      const i = entryNumberAt(bytes, at) - block.firstEntry
+      if (isSeen[i] !== 0) return mismatch
+      isSeen[i] = 1
+    }
+  }
+  return isSeen.includes(0) ? mismatch : undefined
 }
 
 export function isBad(read: readonly Entry[] | BadEntry): read is BadEntry {

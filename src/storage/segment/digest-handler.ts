@@ -1,10 +1,9 @@
 // The program of the digest thread. It holds one running hash for each segment that it is sent.
 
-import { assert } from '../../base/assert.ts'
-import { getU32 } from '../../base/bytes.ts'
-import { ENVELOPE_BYTES, type Entry, getEntry, type SegmentRef } from '../../model/segment/entry.ts'
+import type { SegmentRef } from '../../model/segment/entry.ts'
 import type { WorkerHandler } from '../../ports/worker.ts'
 import { EntryDigest } from './digest.ts'
+import { digestInput } from './digest-input.ts'
 
 interface AddRequest {
   readonly kind: 'add'
@@ -40,21 +39,9 @@ export function digestHandler(): WorkerHandler<DigestRequest, DigestResponse> {
     const digest = digests.get(id) ?? new EntryDigest(request.ref)
     digests.set(id, digest)
     if (request.kind === 'input') digest.addInput(request.bytes)
-    else for (const entry of entriesOf(request)) digest.add(entry)
-    digest.releaseBuffer()
+    else
+      for (const part of digestInput(request.bytes, request.from, request.end))
+        digest.addInput(part)
     return undefined
   }
-}
-
-function entriesOf({ bytes, from, end }: AddRequest): Entry[] {
-  const entries: Entry[] = []
-  for (let at = 0; at < bytes.length; ) {
-    const batchAt = at + ENVELOPE_BYTES
-    const next = batchAt + getU32(bytes, at + 80)
-    const entry = getEntry(bytes, at, bytes.subarray(batchAt, next))
-    if (entry.entryNumber >= from && entry.entryNumber < end) entries.push(entry)
-    at = next
-  }
-  assert(entries.length === end - from, 'the bytes hold every entry that is to be hashed')
-  return entries.sort((a, b) => a.entryNumber - b.entryNumber)
 }

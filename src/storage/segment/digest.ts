@@ -15,6 +15,7 @@ import {
 } from '../../model/segment/entry.ts'
 import { copyInto } from '../copy-into.ts'
 import type { Throttle } from '../types.ts'
+import { digestInput } from './digest-input.ts'
 
 const GATHER_BYTES = 64 * 1024
 /** A larger batch is hashed where it is. */
@@ -52,11 +53,24 @@ export class EntryDigest {
     return ENVELOPE_BYTES + batch.length
   }
 
-  /** Adds the entries numbered `from` or higher, in steps. */
-  async addFrom(from: number, entries: readonly Entry[], throttle: Throttle): Promise<void> {
+  /** Adds the entries [from, end) of a block's valid body, in steps. */
+  async addStored(body: Uint8Array, from: number, end: number, throttle: Throttle): Promise<void> {
+    let bytes = 0
+    for (const part of digestInput(body, from, end)) {
+      if (bytes + part.length > STEP_BYTES) {
+        await throttle(bytes)
+        bytes = 0
+      }
+      this.addInput(part)
+      bytes += part.length
+    }
+    await throttle(bytes)
+  }
+
+  /** Adds the entries in steps. */
+  async addAll(entries: readonly Entry[], throttle: Throttle): Promise<void> {
     let bytes = 0
     for (const entry of entries) {
-      if (entry.entryNumber < from) continue
       if (bytes >= STEP_BYTES) {
         await throttle(bytes)
         bytes = 0
@@ -79,7 +93,7 @@ export class EntryDigest {
 
   private flush(): Hash {
     this.hash ??= createHash('sha256')
-    this.hash.update(this.gathered.subarray(0, this.length))
+    if (this.length > 0) this.hash.update(this.gathered.subarray(0, this.length))
     this.length = 0
     return this.hash
   }

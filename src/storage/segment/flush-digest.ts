@@ -1,6 +1,6 @@
 // The digest of a segment, computed from its blocks before they are written, so that settling needs
 // no read. It is kept only in memory. A copy that was recovered, truncated below the hashed entries
-// or filled from another replica has none until its file has been read once.
+// or filled with copied entries has none until its file has been read once.
 //
 // A hash cannot move between threads, so a segment's first block decides where all of it is hashed:
 // in the digest thread if that block is large, and otherwise on the event loop.
@@ -48,7 +48,7 @@ export class FlushDigest {
     this.final = undefined
   }
 
-  /** The whole sealed segment was read. */
+  /** The whole sealed segment was read or received. */
   onRead(hex: string): void {
     this.abandon()
     this.end = this.segment.end

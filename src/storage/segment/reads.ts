@@ -7,9 +7,8 @@
 import { assert } from '../../base/assert.ts'
 import { maxTimestamp } from '../../model/batch/header.ts'
 import type { Entry } from '../../model/segment/entry.ts'
-import type { Access } from '../../ports/disk.ts'
 import type { SegmentIndex } from '../index/segment-index.ts'
-import { isBad, readBlockYielding } from './check.ts'
+import { blockFault, isBad, readBlockYielding } from './check.ts'
 import type { SegmentState } from './context.ts'
 import type { LogFile } from './file.ts'
 import { checksumSeed, getBlockHeader } from './format.ts'
@@ -128,15 +127,12 @@ export class SegmentReads {
   }
 
   /** All entries of the block that holds the entry, in entry order. */
-  async blockOf(
-    entryNumber: number,
-    turn: () => Promise<void> = this.segment.context.turn,
-    access?: Access,
-  ): Promise<readonly Entry[]> {
+  async blockOf(entryNumber: number): Promise<readonly Entry[]> {
+    const { turn } = this.segment.context
     return this.guarded(async (index, log) => {
       if (entryNumber >= index.entryEnd) throw new BadFile(`${log.path} lacks entry ${entryNumber}`)
       const at = index.blockOf(entryNumber)
-      const bytes = await log.read(at.position, at.bytes, access)
+      const bytes = await log.read(at.position, at.bytes)
       const header = getBlockHeader(bytes, 0, checksumSeed(this.segment.ref))
       const read =
         header === undefined
@@ -158,6 +154,32 @@ export class SegmentReads {
     )
     if (pieces.length > 0) context.laggingReads.onFileRead(key)
     return pieces
+  }
+
+  /** The valid body of the block that holds the entry, past the page cache, and its end entry. */
+  storedBlockOf(
+    entryNumber: number,
+    turn: () => Promise<void>,
+  ): Promise<{ readonly body: Uint8Array; readonly end: number }> {
+    const { ref } = this.segment
+    return this.guarded(async (index, log) => {
+      if (entryNumber >= index.entryEnd) throw new BadFile(`${log.path} lacks entry ${entryNumber}`)
+      const at = index.blockOf(entryNumber)
+      const bytes = await log.read(at.position, at.bytes, 'uncached')
+      const header = getBlockHeader(bytes, 0, checksumSeed(ref))
+      const where = `${log.path} is damaged in the block at byte ${at.position}`
+      if (
+        header?.firstEntry !== at.firstEntry ||
+        header.headerBytes + header.bodyBytes !== at.bytes
+      )
+        throw new BadFile(`${where}: no valid block header`)
+      const bad = await blockFault(ref, header, bytes, turn)
+      if (bad !== undefined) throw new BadFile(`${where}: ${bad.reason}`)
+      return {
+        body: bytes.subarray(header.headerBytes),
+        end: header.firstEntry + header.entryCount,
+      }
+    })
   }
 
   async index(): Promise<SegmentIndex> {

@@ -20,7 +20,7 @@ import type {
   StoreBudget,
 } from '../types.ts'
 import type { Wal, WalTarget } from '../wal/types.ts'
-import type { StartDigestWorker } from './digest-thread.ts'
+import type { DigestThreads, StartDigestWorker } from './digest-thread.ts'
 
 export interface SegmentEnv {
   readonly disk: PackedDisk
@@ -86,6 +86,12 @@ export interface StoredSegment extends SegmentLog, WalTarget {
   /** Entries below it are synced in the segment file. */
   readonly flushedEnd: number
   readonly retired: boolean
+  readonly isPacked: boolean
+  /**
+   * Makes a new segment the owner of a received file. It is sealed at once, and empty until
+   * `putInPlace` has succeeded. `retire` waits for that, so a removal finds the file.
+   */
+  adopt(file: ReceivedFile, putInPlace: () => Promise<void>): Promise<void>
   /** Recovery: raises `knownHighWatermark` to the value in the inventory. */
   restoreHighWatermark(highWatermark: number): void
   /**
@@ -109,7 +115,15 @@ export interface StoredSegment extends SegmentLog, WalTarget {
   retire(): Promise<void>
 }
 
+export interface ReceivedFile extends VerifiedSize {
+  /** The path without its extension. */
+  readonly base: string
+  readonly fileBytes: number
+  readonly digest: string
+}
+
 export interface SegmentEngine {
+  readonly digestThreads: DigestThreads
   /** Creates an empty segment. Its first flush waits for `pathFree`, the removal of old files. */
   create(key: SegmentKey, listener: SegmentListener, pathFree?: Promise<unknown>): StoredSegment
   /** Opens a segment from disk. A missing file gives an empty segment. */

@@ -102,6 +102,14 @@ export class MemoryLog implements SegmentLog {
     scan: (fromEntry) => this.scan(fromEntry),
   }
 
+  readFile(): never {
+    throw new Error('a log in memory has no file')
+  }
+
+  wholeFileBytes(): undefined {
+    return undefined
+  }
+
   async knownDigest(): Promise<string | undefined> {
     return undefined
   }
@@ -225,6 +233,14 @@ export class MemoryStore implements LogStore {
   }
 
   async quarantine(): Promise<void> {}
+
+  canReceiveFile(): boolean {
+    return false
+  }
+
+  receiveFile(): never {
+    throw new Error('a store in memory has no files')
+  }
 
   async replaceSegment(key: SegmentKey): Promise<void> {
     this.logs.delete(keyText(key))

@@ -6,7 +6,7 @@ import { MIB } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import type { Machine } from '../../../../src/sim/machine.ts'
 import { readAll } from '../../../support/client/read.ts'
-import { metric, segmentFile, segmentFiles, threeOf, withSegments } from './support.ts'
+import { background, metric, segmentFile, segmentFiles, threeOf, withSegments } from './support.ts'
 
 const VALUE = new Uint8Array(8000)
 
@@ -39,11 +39,6 @@ async function write({ client }: Cluster, records: number): Promise<void> {
 async function sealedSegments({ admin }: Cluster) {
   const { ranges } = await admin.describeTopic('big')
   return ranges.flatMap(({ segments }) => segments).filter(({ state }) => state === 'sealed')
-}
-
-async function background({ metrics }: Machine, name: string, labels: string): Promise<number> {
-  const line = new RegExp(`^eastguard_background_${name}\\{${labels}\\} (.*)$`, 'm')
-  return Number(line.exec(await metrics.render())?.[1])
 }
 
 test('segments that end by a roll or a split are settled without a read [long]', () =>

@@ -7,9 +7,11 @@ import { Scope } from '../../../../src/base/scope.ts'
 import { BackgroundBudget } from '../../../../src/broker/common/background-budget.ts'
 import { RangeLog } from '../../../../src/broker/common/range-log.ts'
 import type { RangeContext } from '../../../../src/broker/range/context.ts'
+import { FileCopier } from '../../../../src/broker/repair/file-copier.ts'
 import type { RepairClient } from '../../../../src/broker/repair/repair-transfer.ts'
 import { Replacements } from '../../../../src/broker/repair/replacements.ts'
 import { SegmentRepairer } from '../../../../src/broker/repair/segment-repairer.ts'
+import type { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
 import { type NodeId, nodeId, topicId } from '../../../../src/model/ids.ts'
 import type { Entry } from '../../../../src/model/segment/entry.ts'
@@ -94,6 +96,7 @@ function world(tailFrom?: number): World {
       context,
       fetches,
       new Replacements(context.nodeId),
+      new FileCopier(new Scope(clock), context, {} as PeerCalls),
     ),
     topic: topic as Topic,
   }

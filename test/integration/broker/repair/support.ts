@@ -57,6 +57,15 @@ export async function metric({ metrics }: Machine, name: string): Promise<number
   return Number(new RegExp(`^eastguard_scrub_${name} (.*)$`, 'm').exec(await metrics.render())?.[1])
 }
 
+export async function background(
+  { metrics }: Machine,
+  name: string,
+  labels: string,
+): Promise<number> {
+  const line = new RegExp(`^eastguard_background_${name}\\{${labels}\\} (.*)$`, 'm')
+  return Number(line.exec(await metrics.render())?.[1])
+}
+
 export function withSegments(
   { replicationFactor = 3, ...changes }: Settings & { replicationFactor?: number },
   body: (cluster: Cluster) => Promise<void>,

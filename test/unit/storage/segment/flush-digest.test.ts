@@ -1,10 +1,7 @@
 import assert from 'node:assert/strict'
-import { createHash } from 'node:crypto'
 import { test } from 'node:test'
 import { prng } from '../../../../src/base/prng.ts'
 import { ThreadWorker } from '../../../../src/io/worker/thread-worker.ts'
-import { ENVELOPE_BYTES, type Entry, putEnvelope } from '../../../../src/model/segment/entry.ts'
-import { segmentRefOf } from '../../../../src/model/segment/key.ts'
 import type { Worker } from '../../../../src/ports/worker.ts'
 import { simDisk } from '../../../../src/sim/ports/disk.ts'
 import { simWorker } from '../../../../src/sim/ports/worker.ts'
@@ -15,6 +12,7 @@ import {
 } from '../../../../src/storage/segment/digest-handler.ts'
 import type { StartDigestWorker } from '../../../../src/storage/segment/digest-thread.ts'
 import { seedCount } from '../../../support/seed-count.ts'
+import { digestOf } from '../../../support/storage/digest.ts'
 import { settle } from '../../../support/storage/ports.ts'
 import {
   appendAll,
@@ -27,17 +25,6 @@ import {
   rig,
   withSegment,
 } from '../../../support/storage/segments.ts'
-
-/** The definition that all released versions use. */
-function digestOf(entries: readonly Entry[], key = KEY): string {
-  const hash = createHash('sha256')
-  for (const entry of entries) {
-    const envelope = new Uint8Array(ENVELOPE_BYTES)
-    putEnvelope(envelope, 0, segmentRefOf(key), { ...entry, highWatermark: 0 })
-    hash.update(envelope).update(entry.batch)
-  }
-  return hash.digest('hex')
-}
 
 /** Digest workers in process. Each request first awaits `before`, whose rejection is a crash. */
 function digestWorkers(before: () => Promise<void> = async () => {}) {
