@@ -39,16 +39,23 @@ export function testMatrix(selection: Selection): void {
   const planned = matching(PLANNED, selection.events)
   // Such an abort fails at times on a Kafka cluster where nothing happens.
   const sound = planned.length > 0 ? rows.filter(({ mode }) => mode !== 'unflushed-abort') : []
-  const runs = Math.ceil(sound.length / (ROWS_PER_PROCESSOR * availableParallelism()))
-  for (let at = 0; at < runs; at++) {
-    test(`matrix, ${at + 1} of ${runs}: no client is harmed by ${planned.join(', ')}`, async () => {
-      const some = sound.filter((_, i) => i % runs === at)
-      assertUnharmed(await run(clusters[0] ?? assert.fail(), some, planned), isNoticeOfDeletion)
-    })
+  for (const [title, some] of runsOf(sound)) {
+    test(`${title}: no client is harmed by ${planned.join(', ')}`, async () =>
+      assertUnharmed(await run(clusters[0] ?? assert.fail(), some, planned), isNoticeOfDeletion))
   }
-  for (const fault of matching(FAULTS, selection.events))
-    test(`matrix: a ${fault} of each broker does only the harm that it does on Kafka`, () =>
-      compare(clusters, rows, fault))
+  for (const fault of matching(FAULTS, selection.events)) {
+    for (const [title, some] of runsOf(rows))
+      test(`${title}: a ${fault} of each broker does only the harm that it does on Kafka`, () =>
+        compare(clusters, some, fault))
+  }
+}
+
+function runsOf(rows: readonly Row[]): [title: string, rows: readonly Row[]][] {
+  const length = Math.ceil(rows.length / (ROWS_PER_PROCESSOR * availableParallelism()))
+  return Array.from({ length }, (_, at) => [
+    `matrix, ${at + 1} of ${length}`,
+    rows.filter((_row, i) => i % length === at),
+  ])
 }
 
 /** A group may see that its topic is gone, and then rebalances. */
