@@ -2,6 +2,7 @@
 // three times and leave tens of megabytes of garbage in both threads.
 
 import { concatBytes } from '../../base/bytes.ts'
+import { copyInto } from '../../storage/copy-into.ts'
 
 const SHARED_BYTES = 2 * 1024 * 1024
 
@@ -16,7 +17,7 @@ export class ChunkBuffer {
     this.shared ??= new Uint8Array(new SharedArrayBuffer(SHARED_BYTES))
     let at = 0
     for (const batch of batches) {
-      this.shared.set(batch, at)
+      copyInto(this.shared, at, batch)
       at += batch.length
     }
     return this.shared.subarray(0, at)

@@ -214,10 +214,16 @@ export class Downloader {
     let chunk: Entry[] = []
     let chunkBytes = 0
     for await (const { entries, bytes } of pieces) {
-      // The high watermark is reset, because it is the original segment's. The batch is copied,
-      // because it is a view of a large buffer.
-      for (const entry of entries.filter(({ entryNumber }) => entryNumber >= from))
-        chunk.push({ ...entry, highWatermark: 0, batch: new Uint8Array(entry.batch) })
+      // The high watermark is reset, because it is the original segment's. The batches are copied,
+      // because they are views of a much larger buffer.
+      const copies = new Uint8Array(bytes)
+      let at = 0
+      for (const entry of entries.filter(({ entryNumber }) => entryNumber >= from)) {
+        const batch = copies.subarray(at, at + entry.batch.length)
+        batch.set(entry.batch)
+        at += batch.length
+        chunk.push({ ...entry, highWatermark: 0, batch })
+      }
       chunkBytes += bytes
       await pace(this.deps, 'download', bytes)
       if (chunkBytes < INSTALL_BYTES || chunk.length === 0) continue
