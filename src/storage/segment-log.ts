@@ -14,6 +14,7 @@
 import { assert } from '../base/assert.ts'
 import { Deque } from '../base/collections/deque.ts'
 import { EastGuardError } from '../base/errors.ts'
+import { TINY_SEGMENT_BYTES_MAX } from '../model/limits.ts'
 import { withEncoding } from '../model/segment/encoded-entry.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentRef } from '../model/segment/entry.ts'
 import { type SegmentKey, segmentRefOf } from '../model/segment/key.ts'
@@ -157,7 +158,9 @@ export class Segment implements StoredSegment {
     assert(highWatermark <= this.durableEnd, 'only durable entries are committed')
     if (highWatermark <= this.highWatermark || this.retired) return
     this.highWatermark = highWatermark
-    this.tail.commit(highWatermark, this.flushedEnd)
+    // The range state is about to be rebuilt from these entries, perhaps for thousands of ranges.
+    const staysCached = this.recovered && !this.sealed && this.bytes <= TINY_SEGMENT_BYTES_MAX
+    this.tail.commit(highWatermark, staysCached ? 0 : this.flushedEnd)
     if (highWatermark === this.end) this.stalled = false
     this.mayFlush(highWatermark)
   }

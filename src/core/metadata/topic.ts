@@ -82,7 +82,7 @@ export function withRange(topic: Topic, changed: Range): Topic {
 
 /** Returns the same list if it lacks `old`. Reads none of the items. */
 export function replaced<T>(items: readonly T[], old: T, item: T): readonly T[] {
-  const at = items.lastIndexOf(old)
+  const at = items.indexOf(old)
   return at < 0 ? items : items.with(at, item)
 }
 

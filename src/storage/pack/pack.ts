@@ -22,8 +22,16 @@ export function logPathOf({ topicName, key }: PackedSegment): string {
   return `${segmentBase(topicName, key)}.log`
 }
 
+/** Reads that wait together become one, if that has at most this many bytes for each. */
+const SHARED_READ_BYTES = 64 * 1024
+
 const COPIES = ['head', 'tail'] as const
 type Copy = (typeof COPIES)[number]
+
+interface WaitingRead {
+  readonly logPath: string
+  blocks: Uint8Array | undefined
+}
 
 export class Pack {
   readonly path: string
@@ -35,6 +43,8 @@ export class Pack {
   /** The directory on disk, by log path. */
   private entries: ReadonlyMap<string, PackEntry>
   private readonly removals = new Set<string>()
+  /** The reads that wait for their turn. An earlier one may fill in their blocks. */
+  private readonly waiting = new Set<WaitingRead>()
   private readonly turns = new PrioritySemaphore(1)
   /** After a failed replacement, `entries` may not describe the file, so it is not used again. */
   private failure: Error | undefined
@@ -78,15 +88,43 @@ export class Pack {
 
   /** The segment's blocks, or as much as a truncated file has. Undefined once it is removed. */
   read(logPath: string): Promise<Uint8Array | undefined> {
+    const read: WaitingRead = { logPath, blocks: undefined }
+    if (this.failure === undefined) this.waiting.add(read)
     return this.inTurn(async () => {
+      if (this.cached === undefined && this.waiting.size > 1 && this.waiting.has(read))
+        await this.readWaiting()
+      this.waiting.delete(read)
       const entry = this.entries.get(logPath)
       if (entry === undefined) return undefined
       const { position, bytes } = entry
       if (this.cached !== undefined) return this.cached.subarray(position, position + bytes)
-      return await withFile(this.disk.open(this.path, { mode: 'read' }), (file) =>
-        readAt(file, position, bytes),
-      )
+      return read.blocks ?? (await this.readSpan(position, bytes))
     })
+  }
+
+  private async readWaiting(): Promise<void> {
+    const reads = new Map<WaitingRead, PackEntry>()
+    let from = Infinity
+    let end = 0
+    for (const read of this.waiting) {
+      const entry = this.entries.get(read.logPath)
+      if (entry === undefined) continue
+      reads.set(read, entry)
+      from = Math.min(from, entry.position)
+      end = Math.max(end, entry.position + entry.bytes)
+    }
+    this.waiting.clear()
+    if (reads.size < 2 || end - from > reads.size * SHARED_READ_BYTES) return
+    // After an error, each segment is read by itself.
+    const span = await this.readSpan(from, end - from).catch(() => undefined)
+    for (const [read, { position, bytes }] of reads)
+      read.blocks = span?.subarray(position - from, position - from + bytes)
+  }
+
+  private readSpan(position: number, bytes: number): Promise<Uint8Array> {
+    return withFile(this.disk.open(this.path, { mode: 'read' }), (file) =>
+      readAt(file, position, bytes),
+    )
   }
 
   /** The length of what `read` would return, without reading it. */

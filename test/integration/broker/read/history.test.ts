@@ -143,6 +143,34 @@ test('Kafka fetches of a recreated topic return the same bytes from files as fro
     assert.deepEqual(await fetchAll(), cached)
   }))
 
+test('runs from a file leave out aborted records, and end at an open transaction', () =>
+  simulate(ALONE, async (cluster) => {
+    await cluster.admin.createTopic('t', { policy: POLICY })
+    const plain = cluster.client.producer()
+    const teller = cluster.client.producer({ transactionalId: 'teller' })
+    const record = (timestamp: number) => ({ topic: 't', value: 'v', timestamp })
+    const sendEach = async (...timestamps: number[]): Promise<void> => {
+      for (const timestamp of timestamps) await plain.send(record(timestamp))
+    }
+    await sendEach(1, 2)
+    const aborted = teller.transaction(async (tx) => {
+      await tx.send(record(3))
+      await sendEach(4, 5)
+      throw new Error('cancelled')
+    })
+    await assert.rejects(aborted, /cancelled/)
+    await sendEach(6, 7)
+    await teller.transaction(async (tx) => {
+      await tx.send(record(8))
+      await sendEach(9, 10)
+      await restart(cluster)
+      const read: number[] = []
+      for await (const { timestamp } of cluster.client.consumer({ topic: 't', stopAtEnd: true }))
+        read.push(timestamp)
+      assert.deepEqual(read, [1, 2, 4, 5, 6, 7])
+    })
+  }))
+
 test('the work of rolling every range after a kill grows only with their number', (t) =>
   simulate(ALONE, async (cluster) => {
     const ranges = 60
@@ -155,3 +183,29 @@ test('the work of rolling every range after a kill grows only with their number'
     const updates = mock.callCount()
     assert.ok(updates >= ranges && updates <= 3 * ranges, `${updates} updates`)
   }))
+
+for (const end of ['kill', 'stop'] as const) {
+  test(`after a ${end}, ranges that share a pack are loaded with fewer reads than ranges`, () =>
+    simulate(ALONE, async (cluster) => {
+      const ranges = 60
+      const policy = { partitions: ranges, ranges, rangeMode: 'fixed' } as const
+      await cluster.admin.createTopic('t', { policy })
+      const producer = cluster.client.producer()
+      for (let partition = 0; partition < ranges; partition++)
+        await producer.send({ topic: 't', partition, value: 'v' })
+      if (end === 'kill') cluster.kill(0)
+      else await cluster.stop(0)
+      let reads = 0
+      cluster.machine().disk.before = ({ kind, path }) => {
+        if (kind === 'read' && path.endsWith('.pack')) reads++
+      }
+      await cluster.start(0)
+      const { topicId } = await cluster.admin.describeTopic('t')
+      const { partitions } = cluster.machine().internals
+      const ends = Array.from({ length: ranges }, (_, i) =>
+        partitions.findOffset(topicId, i, 'latest'),
+      )
+      assert.ok((await Promise.all(ends)).every(({ offset }) => offset === 1))
+      assert.ok(reads < ranges, `${reads} reads`)
+    }))
+}
