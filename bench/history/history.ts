@@ -15,6 +15,8 @@ const PARTITIONS = 12
 const SEGMENT_BYTES_MAX = 200e6
 const SEGMENTS_MIN = 12
 const SEAL_MS = 600_000
+const COPY_MS = 24 * 3_600_000
+const POLL_MS = 500
 const PROFILE_MS = 60_000
 
 export type Figure = Omit<Result, 'name'>
@@ -99,7 +101,7 @@ async function writeHistory(cluster: LocalCluster, records: number): Promise<Top
   await admin.createTopic(TOPIC, {
     policy: {
       partitions: PARTITIONS,
-      replicationFactor: cluster.brokers.length,
+      replicationFactor: 1,
       rangeMode: 'fixed',
       ranges: 1,
       segmentBytes: Math.min(SEGMENT_BYTES_MAX, segmentBytes),
@@ -107,11 +109,22 @@ async function writeHistory(cluster: LocalCluster, records: number): Promise<Top
   })
   await writeSingleRecords(admin, TOPIC, records / PARTITIONS)
   await admin.alterTopic(TOPIC, { segmentMs: 1000 })
-  return await within(SEAL_MS, 'the history is verified', async () => {
+  await within(SEAL_MS, 'the history is verified', async () => {
     const topic = await admin.describeTopic(TOPIC)
     const verified = topic.ranges.flatMap(({ segments }) => segments).filter(({ digest }) => digest)
-    return verified.reduce((sum, { endEntry = 0 }) => sum + endEntry, 0) >= records && topic
+    return verified.reduce((sum, { endEntry = 0 }) => sum + endEntry, 0) >= records
   })
+  // Copying the files costs far less than replicating each record.
+  const replicationFactor = cluster.brokers.length
+  await admin.alterTopic(TOPIC, { replicationFactor })
+  const isReplicated = async (): Promise<TopicView | false> => {
+    const topic = await admin.describeTopic(TOPIC)
+    const views = [...(await admin.describeReplicas(topic)).values()]
+    const copies = views.flatMap(({ ranges }) => ranges.flatMap(({ segments }) => segments))
+    const entries = copies.reduce((sum, { held }) => sum + (held?.entries ?? 0), 0)
+    return entries >= replicationFactor * records && topic
+  }
+  return await within(COPY_MS, 'the history is replicated', isReplicated, POLL_MS)
 }
 
 /** With `--profile`, saves each running broker's profile since the last call under that name. */
