@@ -4,10 +4,16 @@ import { Command, Option } from 'commander'
 import { size, wholeNumber } from '../../src/cli/commands/arguments.ts'
 import { Histories, type HistoryOptions, type Row } from '../history/history.ts'
 import { drain, reboot, replace, replaceUnderLoad } from '../history/membership.ts'
+import { replay, replayUnderLoad } from '../history/replay.ts'
+import { cleanStart, killWithManyRanges } from '../history/start.ts'
 import { print, printProgress, type Result } from '../report.ts'
 
 /** Consecutive rows with the same number of brokers share a history. */
 const ROWS: Readonly<Record<string, Row>> = {
+  replay,
+  start: cleanStart,
+  ranges: killWithManyRanges,
+  'replay-load': replayUnderLoad,
   replace,
   'replace-load': replaceUnderLoad,
   drain,

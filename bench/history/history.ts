@@ -4,13 +4,13 @@ import { existsSync, mkdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TopicView } from '../../src/index.ts'
 import { Deployment } from '../../test/support/deployment.ts'
-import { LocalCluster } from '../../test/support/local-cluster.ts'
+import { type LocalBroker, LocalCluster } from '../../test/support/local-cluster.ts'
 import { within } from '../../test/support/time.ts'
 import type { Result } from '../report.ts'
 import { ENTRY_BYTES, writeSingleRecords } from './writer.ts'
 
-const TOPIC = 'history'
-const PARTITIONS = 12
+export const TOPIC = 'history'
+export const PARTITIONS = 12
 /** An hour of one of 40 topics that get 190 GB a day. */
 const SEGMENT_BYTES_MAX = 200e6
 const SEGMENTS_MIN = 12
@@ -66,6 +66,20 @@ export class Histories {
     return this.history
   }
 
+  /** Runs `work` on a new broker without a history. */
+  async onEmptyBroker<T>(
+    { isSecured }: { readonly isSecured: boolean },
+    work: (cluster: LocalCluster, broker: LocalBroker) => Promise<T>,
+  ): Promise<T> {
+    await this.close()
+    const cluster = await formCluster(1, this.options, isSecured)
+    try {
+      return await work(cluster, cluster.brokers[0] as LocalBroker)
+    } finally {
+      await cluster.close()
+    }
+  }
+
   async close(): Promise<void> {
     await this.cluster?.close()
     this.cluster = undefined
@@ -77,7 +91,11 @@ export class Histories {
   }
 }
 
-function formCluster(brokers: number, { dir, profile }: HistoryOptions): Promise<LocalCluster> {
+function formCluster(
+  brokers: number,
+  { dir, profile }: HistoryOptions,
+  isSecured: boolean = true,
+): Promise<LocalCluster> {
   if (profile !== undefined) {
     mkdirSync(profile, { recursive: true })
     process.env['BENCH_PROFILE_DIR'] = profile
@@ -87,7 +105,7 @@ function formCluster(brokers: number, { dir, profile }: HistoryOptions): Promise
     brokers,
     parent: dir,
     kafka: true,
-    deployment: new Deployment({ topics: ['*'], groups: ['*'] }),
+    ...(isSecured && { deployment: new Deployment({ topics: ['*'], groups: ['*'] }) }),
     // A backup would upload the history during the measurement.
     flags: ['--log-level=warn', '--backup-interval-ms=0'],
     nodeFlags: profile === undefined ? [] : [`--import=${preload.href}`],
@@ -128,7 +146,10 @@ async function writeHistory(cluster: LocalCluster, records: number): Promise<Top
 }
 
 /** With `--profile`, saves each running broker's profile since the last call under that name. */
-export async function saveProfiles({ cluster, options }: History, name: string): Promise<void> {
+export async function saveProfiles(
+  { cluster, options }: Pick<History, 'cluster' | 'options'>,
+  name: string,
+): Promise<void> {
   const { profile } = options
   if (profile === undefined) return
   for (const broker of cluster.brokers) {

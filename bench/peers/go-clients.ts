@@ -3,6 +3,7 @@
 
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
@@ -11,14 +12,15 @@ import type { ClientLoad, ClientPlan, RunningClients } from './types.ts'
 
 const SOURCE = fileURLToPath(new URL('../../../bench/peers/go/', import.meta.url))
 
-/** Builds the program in `dir`. */
+/** Builds the program in `dir`, unless it is there. */
 export function goClients(
   dir: string,
   brokers: readonly string[],
   plans: readonly ClientPlan[],
 ): RunningClients {
   const program = join(dir, 'clients')
-  execFileSync('go', ['build', '-buildvcs=false', '-o', program], { cwd: SOURCE })
+  if (!existsSync(program))
+    execFileSync('go', ['build', '-buildvcs=false', '-o', program], { cwd: SOURCE })
   const child = spawn(program, [brokers.join(), JSON.stringify(plans)], {
     stdio: ['pipe', 'pipe', 'inherit'],
   })

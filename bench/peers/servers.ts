@@ -20,7 +20,7 @@ export class Servers {
   constructor(parent: string) {
     this.dir = mkdtempSync(resolve(parent, 'eastguard-bench-'))
     process.on('exit', (code) => {
-      for (const child of this.children) child.kill('SIGKILL')
+      this.kill()
       if (code === 1) for (const log of this.logs()) process.stderr.write(`${log.slice(-1500)}\n`)
       for (const dir of [this.dir, ...this.extraDirs])
         rmSync(dir, { recursive: true, force: true, maxRetries: 10 })
@@ -54,6 +54,10 @@ export class Servers {
   launch(program: string, args: readonly string[]): void {
     const log = openSync(join(this.dir, `${this.children.length}.log`), 'a')
     this.children.push(spawn(program, args, { cwd: this.dir, stdio: ['ignore', log, log] }))
+  }
+
+  kill(): void {
+    for (const child of this.children) child.kill('SIGKILL')
   }
 
   logs(): string[] {

@@ -95,6 +95,10 @@ export interface ClientPlan {
   readonly lz4: boolean
   /** Unless 0, it reads that many records from the start again and again, without a group. Only for franz-go. */
   readonly replays: number
+  /** It only writes that many records, one per batch, before the first sample. Only for franz-go. */
+  readonly fills?: number
+  /** Connects with TLS and SCRAM. Only for franz-go. */
+  readonly login?: { readonly ca: string; readonly user: string; readonly password: string }
 }
 
 /** Latencies count from the time at which a record was due. */

@@ -5,6 +5,8 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -19,6 +21,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 type plan struct {
@@ -31,6 +34,8 @@ type plan struct {
 	Keys       int
 	Lz4        bool
 	Replays    int
+	Fills      int
+	Login      *struct{ Ca, User, Password string }
 }
 
 type latencies struct {
@@ -79,6 +84,16 @@ func start(brokers []string, p plan) {
 	options := []kgo.Opt{
 		kgo.SeedBrokers(brokers...), kgo.ClientID(p.Name), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(codec),
 	}
+	if p.Login != nil {
+		roots := x509.NewCertPool()
+		roots.AppendCertsFromPEM([]byte(p.Login.Ca))
+		login := scram.Auth{User: p.Login.User, Pass: p.Login.Password}
+		options = append(options, kgo.DialTLSConfig(&tls.Config{RootCAs: roots}), kgo.SASL(login.AsSha256Mechanism()))
+	}
+	if p.Fills > 0 {
+		fill(options, p)
+		return
+	}
 	if p.Replays > 0 {
 		go replay(append(options, kgo.ConsumeTopics(p.Reads...)), p.Replays)
 		return
@@ -119,6 +134,19 @@ func replay(options []kgo.Opt, count int) {
 		}
 		client.Close()
 	}
+}
+
+// A batch has no room for a second record.
+func fill(options []kgo.Opt, p plan) {
+	client, err := kgo.NewClient(append(options, kgo.ProducerBatchMaxBytes(int32(2*p.ValueBytes)),
+		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DisableIdempotentWrite(),
+		kgo.MaxProduceRequestsInflightPerBroker(64))...)
+	check(err)
+	for range p.Fills {
+		client.Produce(context.Background(), newRecord(p, 0), func(_ *kgo.Record, err error) { check(err) })
+	}
+	check(client.Flush(context.Background()))
+	client.Close()
 }
 
 func produceAtRandom(client *kgo.Client, p plan) {
