@@ -31,6 +31,8 @@ const LARGE_RUNNING_MIN = 4
 const LARGE_RUNNING_BYTES_MAX = 2 ** 30
 /** Per tick and queue. A reconciler that finds nothing to do takes no slot. */
 const BEGUN_MAX = 200
+/** A stalled segment goes after all others, including those that have waited for room. */
+const STALLED_RANK = Infinity
 
 export interface SealedTask extends WaitingSegment {
   readonly topicName: string
@@ -152,13 +154,14 @@ export class SealedReconcileQueue {
       const waiting = task.isLarge ? this.large.size + this.withoutRoom.size : this.small.size
       if (waiting === 0 || stillMs < SEALED_RECONCILER_STALL_MS) continue
       this.forget(task)
-      this.enqueue(task.led, { ...task, rank: Infinity })
+      this.enqueue(task.led, { ...task, rank: STALLED_RANK })
     }
     const largeMax = yields ? YIELDING_RUNNING_MAX : LARGE_RUNNING_MAX
     this.fill(this.small, yields ? YIELDING_RUNNING_MAX : RUNNING_MAX, BEGUN_MAX)
-    if (this.now >= this.roomRetryAtMs) {
+    const isLargeFirst = this.large.firstRank < STALLED_RANK
+    if (!isLargeFirst && (this.large.size > 0 || this.now >= this.roomRetryAtMs)) {
       const { size } = this.withoutRoom
-      this.fill(this.withoutRoom, this.large.size > 0 ? 0 : largeMax, Math.min(size, RUNNING_MAX))
+      this.fill(this.withoutRoom, largeMax, Math.min(size, RUNNING_MAX))
       if (this.withoutRoom.size === size) this.roomRetryAtMs = this.now + ROOM_RETRY_MS
     }
     this.fill(this.large, largeMax, BEGUN_MAX)

@@ -25,6 +25,11 @@ export class WaitingSegments {
   private readonly byRank = new Map<number, Set<WaitingSegment>>()
   private readonly byTopic = new Map<TopicId, Map<string, WaitingSegment>>()
 
+  /** Infinity if no segment waits. */
+  get firstRank(): number {
+    return Math.min(...this.byRank.keys())
+  }
+
   add(segment: WaitingSegment): void {
     const { key, rank, bytes } = segment
     this.delete(key)
@@ -35,7 +40,7 @@ export class WaitingSegments {
   }
 
   take(): WaitingSegment | undefined {
-    const [first] = this.byRank.get(Math.min(...this.byRank.keys())) ?? []
+    const [first] = this.byRank.get(this.firstRank) ?? []
     if (first !== undefined) this.delete(first.key)
     return first
   }

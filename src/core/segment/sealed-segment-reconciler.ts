@@ -75,6 +75,8 @@ export class SealedSegmentReconciler {
   private hasUnreadProofs = false
   /** The replicas that were added after the seal, as far as this reconciler can tell. */
   private added: readonly NodeId[]
+  /** Those of them that were added before this reconciler began. */
+  private readonly addedEarlier: readonly NodeId[]
   /** Whether to stay busy until a new copy is complete, even if no drop follows. */
   private readonly awaitsCopies: boolean
   /** Why the replica that is due has not been added. */
@@ -84,6 +86,7 @@ export class SealedSegmentReconciler {
     this.view = view
     this.timing = timing
     this.added = view.segment.replicas.slice(view.policy.replicationFactor)
+    this.addedEarlier = this.added
     this.awaitsCopies = isHistory(view.segment)
     this.inspections = new Inspections(timing)
     this.report = new ReconcilerLog(() => this.logFields())
@@ -479,9 +482,21 @@ export class SealedSegmentReconciler {
     const all = alive.length === replicas.length && !alive.some((node) => candidates.leaving(node))
     if (all && !overReplicated) return !this.awaitsCopies || this.copying.length === 0
     return (
-      alive.every((node) => this.isPresumed(node, nowMs)) &&
-      this.proofsForDrop(candidates, nowMs).length === 0
+      alive.every(
+        (node) => this.isPresumed(node, nowMs) || this.mayProveLater(node, candidates, nowMs),
+      ) && this.proofsForDrop(candidates, nowMs).length === 0
     )
+  }
+
+  /** Each retry for room has a new reconciler, which must not repeat a proof that allows no drop. */
+  private mayProveLater(node: NodeId, candidates: Candidates, nowMs: number): boolean {
+    if (!this.lacksRoom || !this.addedEarlier.includes(node) || this.inspections.wasAsked(node))
+      return false
+    const remaining = this.view.segment.replicas.filter(
+      (other) => !this.needsReplacement(other, candidates, nowMs),
+    )
+    const alive = remaining.filter((other) => candidates.alive(other))
+    return this.drop(remaining, alive, candidates) === undefined
   }
 
   private aliveReplicas(candidates: Candidates): readonly NodeId[] {

@@ -7,6 +7,7 @@ import {
   findUnhealthySegments,
 } from '../../../../src/broker/coordinator/unhealthy-ranges.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
+import type { SealedEffect } from '../../../../src/core/segment/sealed-segment-reconciler.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import { manualClock } from '../../../support/storage/ports.ts'
 import { idOf } from '../../core/segment/reconciler-script.ts'
@@ -109,4 +110,62 @@ test('segments without room are set aside a few per tick, and move once there is
   clock.advance(1000)
   queue.tick(false)
   assert.equal(begun.size, 9)
+})
+
+/** One large segment for each replica set. A and B are lost, and E and F have no room. */
+function withFullSpare(replicaSets: readonly string[]) {
+  const world = new World('ABCDEF', 'ABC')
+  for (const name of 'AB') world.dead.add(idOf(name))
+  world.withoutRoom = 'EF'
+  const { topicId, policy } = world.view
+  const bytes = 2 ** 20
+  const segments = replicaSets.map((names, i) => {
+    const replicas = Array.from(names, idOf)
+    return { segment: i + 1, state: 'sealed', bytes, digest: 'd', replicas }
+  })
+  const effects: (SealedEffect & { segment: number })[] = []
+  const clock = manualClock()
+  const queue = new SealedReconcileQueue({
+    clock,
+    timing: SEGMENT_TIMING,
+    topic: () => ({ policy, ranges: [{ range: 0, segments }] }) as unknown as Topic,
+    candidatesOf: () => ({ ...world.candidates(), deadSince: () => Number.NEGATIVE_INFINITY }),
+    onCopying: () => {},
+    onMoved: () => {},
+    perform: ({ key }, effect) => void effects.push({ segment: key.segment, ...effect }),
+  })
+  const keys = segments.map(({ segment }) => ({ topicId, range: 0, segment }))
+  for (const key of keys) queue.enqueue({} as LedShard, { key, rank: 0, bytes, isLarge: true })
+  const tickAfter = (ms: number) => {
+    clock.advance(ms)
+    queue.tick(false)
+    return effects.splice(0)
+  }
+  return { world, queue, keys, tickAfter }
+}
+
+test('a segment that has room for only one of two new replicas is not read while it waits', () => {
+  const { world, queue, keys, tickAfter } = withFullSpare(['ABCD'])
+  const whole = { kind: 'whole', digest: 'd' } as const
+  let reads = 0
+  for (let i = 0; i < 10; i++) {
+    reads += tickAfter(1000).filter(({ kind }) => kind === 'inspect').length
+    for (const key of keys)
+      queue.notify(key, (reconciler, nowMs) =>
+        reconciler.onInspectAnswer(idOf('D'), whole, nowMs, 1),
+      )
+  }
+  assert.deepEqual([reads, queue.bytesWithoutRoom], [0, 2 ** 20])
+  world.withoutRoom = ''
+  assert.ok(tickAfter(1000).some(({ kind }) => kind === 'reassign'))
+})
+
+test('a segment that has waited for room gets the slot of a stalled copy', () => {
+  for (const stalled of [8, 12]) {
+    const { world, tickAfter } = withFullSpare(['ACD', ...Array<string>(stalled).fill('ACDF')])
+    tickAfter(0)
+    world.withoutRoom = ''
+    const effects = [179_900, 100, 179_900, 100].flatMap(tickAfter)
+    assert.ok(effects.some(({ segment, kind }) => segment === 1 && kind === 'reassign'))
+  }
 })
