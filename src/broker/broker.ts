@@ -126,7 +126,7 @@ export class Broker {
     replication.onStop(() => {
       for (const runtime of runtimes.all()) runtime.stop()
     })
-    this.data = new DataPlane(replication, context, runtimes, channels)
+    this.data = new DataPlane(replication, context, runtimes, channels, options)
     const { calls, repairClient, replacements, fileCopier } = this.data
     this.stager = new Stager(context, this.data.snapshotSender)
     this.repairs = new SegmentRepairer(replication, context, repairClient, replacements, fileCopier)

@@ -3,6 +3,7 @@
 import type { Scope } from '../base/scope.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { DataMessage } from '../wire/data/messages.ts'
+import type { BrokerOptions } from './common/options.ts'
 import type { RangeContext } from './range/context.ts'
 import type { TopicRuntimes } from './range/topic-runtimes.ts'
 import { FileCopier } from './repair/file-copier.ts'
@@ -25,7 +26,13 @@ export class DataPlane {
   private readonly received: SnapshotReceiver
   private readonly served: RepairServer
 
-  constructor(scope: Scope, context: RangeContext, runtimes: TopicRuntimes, channels: Channels) {
+  constructor(
+    scope: Scope,
+    context: RangeContext,
+    runtimes: TopicRuntimes,
+    channels: Channels,
+    options: Pick<BrokerOptions, 'others'>,
+  ) {
     const { links } = channels
     const bulk = links.bulk ?? links
     this.channels = channels
@@ -36,7 +43,9 @@ export class DataPlane {
     this.received = new SnapshotReceiver(context, links)
     this.replacements = new Replacements(context.nodeId)
     this.served = new RepairServer(context, bulk, this.replacements)
-    this.fileCopier = new FileCopier(scope, context, this.calls)
+    this.fileCopier = new FileCopier(scope, context, this.calls, (node) =>
+      options.others().some(({ nodeId, state }) => nodeId === node && state === 'alive'),
+    )
     serveFiles(scope, context, this.calls)
     bulk.onLink((node, direction, up) => {
       if (direction === 'out') this.repairClient.onLinkChanged(node, up)

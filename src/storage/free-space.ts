@@ -25,6 +25,10 @@ export class FreeSpace {
     this.log = log
   }
 
+  get roomBytes(): number {
+    return this.isFull ? 0 : Math.max(0, this.bytes - this.reserveBytes)
+  }
+
   fits(bytes: number, mayUseReserve: boolean): boolean {
     const { reserveBytes } = this
     if (this.bytes >= reserveBytes + bytes) return true

@@ -172,6 +172,10 @@ class Store implements LogStore {
     return this.env.options.reserveBytes
   }
 
+  get roomBytes(): number {
+    return this.space.roomBytes
+  }
+
   get isFull(): boolean {
     return this.space.isFull
   }

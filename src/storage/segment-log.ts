@@ -274,7 +274,13 @@ export class Segment implements StoredSegment {
     this.endEntry = file.endEntry
     const adopted = (async () => {
       await this.pathFree
-      await putInPlace()
+      try {
+        await putInPlace()
+      } catch (error) {
+        // The old or the new file may be there. An empty segment would delete it as an orphan.
+        if (!this.retired) this.markDamaged('a disk error interrupted the replacement of its file')
+        throw error
+      }
       this.checkNotRetired()
       this.useFiles(file.base)
       this.onFoundVerified(file.fileBytes, file)

@@ -189,6 +189,8 @@ export interface LogStore {
   capacity(bytes: number, isSystem?: boolean): AppendCapacity
   /** True from a write's rejection for lack of disk space until space is available again. */
   readonly isFull: boolean
+  /** Free disk space above the reserve. 0 while the disk is full. */
+  readonly roomBytes: number
   /** Free disk space at the last poll (once a second), less the bytes appended since. */
   readonly freeBytes: number
   /** The size of the disk at the last poll. */

@@ -240,7 +240,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     name: 'trust the only copy without reading it back',
     judge: { file: 'test/integration/broker/repair/file-copy.test.js', test: 'the only one' },
     file: 'src/broker/repair/segment-repairer.js',
-    find: 'isProven && replicas.length > 2',
+    find: 'isProven && keepsOther',
     replace: 'isProven',
   },
   // Latency.

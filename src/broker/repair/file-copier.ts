@@ -45,15 +45,22 @@ export class FileCopier {
   private readonly scope: Scope
   private readonly context: CopierDeps
   private readonly calls: PeerCalls
+  private readonly isAlive: (node: NodeId) => boolean
   /** The source of each running transfer. */
   private readonly running = new Map<FileCopy, NodeId>()
   private readonly failedAtMs = new Map<NodeId, number>()
   private readonly copiedAtMs = new WeakMap<SegmentLog, number>()
 
-  constructor(scope: Scope, context: CopierDeps, calls: PeerCalls) {
+  constructor(
+    scope: Scope,
+    context: CopierDeps,
+    calls: PeerCalls,
+    isAlive: (node: NodeId) => boolean,
+  ) {
     this.scope = scope
     this.context = context
     this.calls = calls
+    this.isAlive = isAlive
   }
 
   isRunning(copy: FileCopy): boolean {
@@ -63,6 +70,15 @@ export class FileCopier {
   /** Whether the digest that was computed as this file arrived is still a recent proof. */
   isJustCopied(log: SegmentLog): boolean {
     return this.msSince(this.copiedAtMs.get(log)) < COPY_PROOF_MS
+  }
+
+  /** Whether another replica is alive, and is neither draining nor removed. */
+  hasLastingSource(replicas: readonly NodeId[]): boolean {
+    const { metadata, nodeId } = this.context
+    return replicas.some(
+      (node) =>
+        node !== nodeId && this.isAlive(node) && metadata.state.nodes.get(node)?.role === 'member',
+    )
   }
 
   suits(
@@ -127,6 +143,7 @@ export class FileCopier {
     const { metadata, nodeId } = this.context
     const busy = new Set(this.running.values())
     const rank = (node: NodeId): number => {
+      if (!this.isAlive(node)) return 4
       if (this.msSince(this.failedAtMs.get(node)) < FAILED_SOURCE_MS) return 3
       if (metadata.state.nodes.get(node)?.role === 'removed') return 2
       return busy.has(node) ? 1 : 0

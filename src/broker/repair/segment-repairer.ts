@@ -151,7 +151,12 @@ export class SegmentRepairer {
   proofOfCopy(log: SegmentLog): string | undefined {
     const { digest, replicas = [] } = this.segmentOf(log.key) ?? {}
     const isProven = this.files.isJustCopied(log) && log.verifier.fault === undefined
-    return isProven && replicas.length > 2 ? digest : undefined
+    const topic = ifPresent(this.context.metadata.topic(log.key.topicId))
+    const keepsOther =
+      (topic?.policy.replicationFactor ?? 1) > 1 &&
+      replicas.length > 2 &&
+      this.files.hasLastingSource(replicas)
+    return isProven && keepsOther ? digest : undefined
   }
 
   private segmentOf({ topicId, range, segment }: SegmentKey): Segment | undefined {
@@ -257,7 +262,8 @@ export class SegmentRepairer {
     const outcome = await this.scope
       .track(this.files.copy(job, segment))
       .catch((error: unknown) => {
-        if (!isDamaged || !hasCode(error, 'STORAGE_FULL')) throw error
+        if (!hasCode(error, 'STORAGE_FULL')) throw error
+        if (!isDamaged && !this.hasRoomToComplete(job.key, segment)) throw error
         return 'unsuitable' as const
       })
     if (outcome === 'unsuitable') return undefined
@@ -266,6 +272,13 @@ export class SegmentRepairer {
     job.sources.add(outcome.source)
     this.onRepaired(job)
     return true
+  }
+
+  /** Whether there is a partial copy whose missing entries fit on the disk. */
+  private hasRoomToComplete(key: SegmentKey, { bytes = 0 }: Segment): boolean {
+    const { store } = this.context
+    const log = store.find(key)
+    return log !== undefined && log.end > 0 && bytes - log.bytes <= store.roomBytes
   }
 
   /** Returns true if the copy is complete or no longer needed, and false to retry later. */

@@ -121,9 +121,9 @@ export class IncomingFile {
 
   /** Gives up as soon as the rest does not fit, so that a copy never fills the disk. */
   private takeSpace(position: number, bytes: number): void {
-    const { space, options } = this.env
+    const { space } = this.env
     const leftBytes = this.transfer.fileBytes - position
-    if (space.isFull || space.bytes - leftBytes < options.reserveBytes) {
+    if (leftBytes > space.roomBytes) {
       const message = `the disk has no room for the remaining ${leftBytes} bytes of a segment's copy`
       throw new EastGuardError('STORAGE_FULL', message)
     }

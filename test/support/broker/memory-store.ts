@@ -167,6 +167,7 @@ export class MemoryStore implements LogStore {
   readonly logs: Map<string, MemoryLog> = new Map()
   readonly states: Map<string, Uint8Array> = new Map()
   readonly tails: Map<string, readonly Entry[]> = new Map()
+  roomBytes: number = Number.POSITIVE_INFINITY
 
   capacity(): AppendCapacity {
     return 'ok'

@@ -147,6 +147,31 @@ test('a copy that will be the only one is read back before the old one is droppe
     1,
   ))
 
+test('a copy is also read back if an earlier destination has died and is still a replica [long]', () =>
+  withHistory(
+    { segmentTiming: { ...SEGMENT_TIMING, repairDelayMs: 8000 } },
+    async ({ cluster }) => {
+      await cluster.start(3)
+      await cluster.sleep(3000)
+      const replicas = async () => (await firstSegment(cluster)).replicas
+      const old = (await replicas())[0] ?? assert.fail()
+      let faults = 0
+      for (const { disk } of cluster.machines) {
+        disk.before = ({ kind, path }) => {
+          if (kind === 'rename' && /^trash.*log$/.test(path) && faults++ === 0)
+            disk.flipBit(path, MIB, 0)
+        }
+      }
+      await cluster.admin.setBrokerRole(old, 'draining')
+      await cluster.until(async () => (await replicas()).length === 2, WAIT_MS)
+      cluster.kill(cluster.indexOf((await replicas())[1]))
+      assert.equal(faults, 0)
+      await cluster.until(async () => !(await replicas()).includes(old), WAIT_MS)
+      assert.equal(faults, 2)
+    },
+    1,
+  ))
+
 test('a copy that takes far longer than repair_delay_ms keeps its rate and its broker [long]', () =>
   withHistory(
     { repairBytesPerSecond: 200_000, segmentTiming: { ...SEGMENT_TIMING, repairDelayMs: 8000 } },

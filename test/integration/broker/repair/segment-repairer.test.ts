@@ -7,12 +7,12 @@ import { Scope } from '../../../../src/base/scope.ts'
 import { BackgroundBudget } from '../../../../src/broker/common/background-budget.ts'
 import { RangeLog } from '../../../../src/broker/common/range-log.ts'
 import type { RangeContext } from '../../../../src/broker/range/context.ts'
-import { FileCopier } from '../../../../src/broker/repair/file-copier.ts'
+import { FileCopier, type FileCopy } from '../../../../src/broker/repair/file-copier.ts'
 import type { RepairClient } from '../../../../src/broker/repair/repair-transfer.ts'
 import { Replacements } from '../../../../src/broker/repair/replacements.ts'
 import { SegmentRepairer } from '../../../../src/broker/repair/segment-repairer.ts'
 import type { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
-import type { Topic } from '../../../../src/core/metadata/types.ts'
+import type { Segment, Topic } from '../../../../src/core/metadata/types.ts'
 import { type NodeId, nodeId, topicId } from '../../../../src/model/ids.ts'
 import type { Entry } from '../../../../src/model/segment/entry.ts'
 import type { SegmentKey } from '../../../../src/model/segment/key.ts'
@@ -96,7 +96,7 @@ function world(tailFrom?: number): World {
       context,
       fetches,
       new Replacements(context.nodeId),
-      new FileCopier(new Scope(clock), context, {} as PeerCalls),
+      new FileCopier(new Scope(clock), context, {} as PeerCalls, () => true),
     ),
     topic: topic as Topic,
   }
@@ -196,4 +196,38 @@ test('a repair is logged with its topic, reason and source', async () => {
       fields: { topic: 't', ...KEY, entries: copied, sources: [OTHER] },
     })
   }
+})
+
+test('a partial copy is completed by entries if its rest fits, but a second file does not', async (t) => {
+  const full = new EastGuardError('STORAGE_FULL', 'no room')
+  t.mock.method(FileCopier.prototype, 'suits', () => true)
+  t.mock.method(FileCopier.prototype, 'copy', () => Promise.reject(full))
+  const w = world()
+  const bytes = 1e7
+  Object.assign(w.topic.ranges[0]?.segments[0] ?? assert.fail(), { bytes })
+  const log = w.store.create(KEY, LISTENER)
+  for (const entry of entries().slice(0, 6)) log.append(entry)
+  await log.seal(END)
+  w.others.set(OTHER, entries())
+  w.store.roomBytes = bytes - log.bytes - 1
+  assert.equal(await repaired(w), false)
+  w.store.roomBytes++
+  assert.ok(await repaired(w))
+})
+
+test('a file is copied from a busy broker rather than a dead one', () => {
+  const asked: NodeId[] = []
+  const calls = { call: (node: NodeId) => new Promise(() => void asked.push(node)) }
+  const context = { nodeId: OWN, metadata: { state: { nodes: new Map() } } }
+  const copier = new FileCopier(
+    new Scope(manualClock()),
+    context as unknown as RangeContext,
+    calls as unknown as PeerCalls,
+    (node) => node !== THIRD,
+  )
+  for (let i = 0; i < 2; i++) {
+    const copy = { key: KEY, invalid: new Map(), isNeeded: () => true } as FileCopy
+    void copier.copy(copy, { replicas: [OTHER, THIRD, OWN] } as unknown as Segment)
+  }
+  assert.deepEqual(asked, [OTHER, OTHER])
 })

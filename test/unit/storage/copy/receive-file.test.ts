@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Entry } from '../../../../src/model/segment/entry.ts'
 import { segmentRefOf } from '../../../../src/model/segment/key.ts'
+import type { DiskError } from '../../../../src/ports/disk.ts'
 import { type SimDisk, simDisk } from '../../../../src/sim/ports/disk.ts'
 import { simDigestWorker, simWorker } from '../../../../src/sim/ports/worker.ts'
 import { buildBlock } from '../../../../src/storage/segment/block.ts'
@@ -245,5 +246,53 @@ test('a copy with entries in the WAL or in a pack is neither sent nor replaced a
     assert.equal(store.canReceiveFile(KEY, END), false)
     assert.equal(store.find(KEY)?.wholeFileBytes(END), undefined)
     await store.flush()
+  }
+})
+
+test('if a full disk interrupts the replacement of a copy, its file never counts as absent', async () => {
+  for (const copy of ['an incomplete', 'a damaged'] as const) {
+    for (const operation of ['rename', 'write'] as const) {
+      for (let spared = 0; ; spared++) {
+        const disk = simDisk()
+        const store = await storeWith(disk, copy)
+        disk.fail({ operation, fault: 'full', spared })
+        const received = await store
+          .receiveFile(KEY, transferOf())
+          .catch((error: DiskError) => assert.equal(error.fault, 'full'))
+        if (received !== undefined) break
+        const { end, damage } = store.find(KEY) ?? assert.fail()
+        assert.ok(end > 0 || damage !== undefined, `${copy} copy, ${operation} ${spared}`)
+        assert.ok(disk.paths().includes(LOG))
+        await assertHolds(await store.receiveFile(KEY, transferOf()), ENTRIES)
+        disk.crash({ keepUnsynced: false })
+        await assertHolds((await open(disk)).find(KEY) ?? assert.fail(), ENTRIES)
+      }
+    }
+  }
+})
+
+test("a replay of the old copy's WAL records leaves a received file whole", async () => {
+  for (const crash of [KILL, CUT, { keepUnsynced: false }]) {
+    const disk = simDisk()
+    const other = { ...KEY, range: KEY.range + 1 }
+    const segments = [
+      { key: KEY, endEntry: END, hasOtherReplicas: true, verifiedBytes: END * 688 },
+      { key: other },
+    ]
+    const setup = { catalog: { topicName: () => 't', segments: () => segments } }
+    const store = await open(disk, setup)
+    // An uncommitted entry is not flushed, so the replay starts at it.
+    store.create(other, LISTENER).append(new Model().makeMany(1, 10, 1)[0] ?? assert.fail())
+    await install(store, 12)
+    await store.flush()
+    await store.receiveFile(KEY, transferOf())
+    assert.equal(filesIn(disk, 'topics/').filter((path) => path.endsWith('.log')).length, 1)
+    for (let start = 0; start < 2; start++) {
+      disk.crash(crash)
+      const again = await open(disk, setup)
+      assert.equal(again.find(other)?.end, 1)
+      await assertHolds(again.find(KEY) ?? assert.fail(), ENTRIES)
+      assert.ok(FILE.equals(disk.bytesOf(LOG)))
+    }
   }
 })
