@@ -229,7 +229,11 @@ async function featureFacts(root: string, release: string): Promise<string[]> {
       facts.push(...Object.keys(methods).map((method) => `route ${method} ${path}`))
     for (const path of HTTP_READS)
       facts.push(...jsonFacts(`json [GET ${path}] `, await (await get(path)).json()))
-    facts.push(...metricFacts(await (await get('/metrics')).text()))
+    const metrics = async (): Promise<string> => (await get('/metrics')).text()
+    await within(60_000, 'a periodic report has the groups', async () =>
+      (await metrics()).includes('{group='),
+    )
+    facts.push(...metricFacts(await metrics()))
     return [...facts, ...(await kafkaFacts(broker.kafkaPort))]
   })
 }
