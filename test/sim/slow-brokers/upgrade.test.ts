@@ -29,9 +29,11 @@ async function install(
   await run.cluster.stop(broker)
   run.settings.set(broker, settings)
   await run.start(broker)
+  // A segment from before the restart may still list the broker.
+  const { rolls } = run
   await run.cluster.until(
     'it is back',
-    () => run.openSegmentsOn(broker) === run.topics.length,
+    () => run.rolls > rolls && run.openSegmentsOn(broker) === run.topics.length,
     20_000,
   )
 }
