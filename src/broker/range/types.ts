@@ -132,7 +132,7 @@ export interface CoordinatorClient {
 /** The moves of sealed segments in the whole cluster, as the brokers last reported them. */
 export interface MoveStatus {
   progress(): MoveProgress
-  /** What repairs may still copy to each live server that is not leaving. Infinite if unknown. */
+  /** The bytes that repairs may copy to each live server that is not leaving. Infinite if unknown. */
   roomByServer(): ReadonlyMap<NodeId, number>
   /** Set if this broker's disk is crowded, and no segment can move off it. */
   reliefObstacle(): string | undefined

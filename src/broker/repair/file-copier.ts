@@ -196,7 +196,7 @@ export class FileCopier {
     for (let position = HEADER_PAGE_BYTES; ; ) {
       for (; ahead.length < CHUNKS_AHEAD && position < fileBytes; position += FILE_CHUNK_BYTES) {
         const response = read(position)
-        // Nobody waits for the requests that follow a failed one.
+        // The requests that follow a failed one are never awaited.
         response.catch(() => {})
         ahead.push(response)
       }

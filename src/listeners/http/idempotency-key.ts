@@ -33,7 +33,7 @@ export function idOfRecord(key: string, index: number): Uint8Array {
   return Buffer.from(`idempotency-key:${key}:${index}`, 'latin1')
 }
 
-/** What a strict topic compares besides the ids. Readers see these, so they are short hashes. */
+/** The scopes of a request's ids on a strict topic. Readers see them, so they are short hashes. */
 export interface RequestScopes {
   /** The first record without an id of its own, which stands for the request; -1 if there is none. */
   readonly first: number

@@ -138,7 +138,7 @@ export function batchBytesAt(bytes: Uint8Array, at: number): number {
   return getU32(bytes, at + 80)
 }
 
-/** What `crc32c` of the entry at `at` gives if its two stored checksums are right. */
+/** The CRC32C of the entry at `at`, if its two stored checksums are right. */
 export function declaredCrc(bytes: Uint8Array, at: number, seed: number): number {
   const headBytes = ENVELOPE_BYTES + BATCH_UNCOVERED_BYTES
   const ofHead = crc32cJoined(crc32cOf(bytes, at, at + 4, seed), getU32(bytes, at), headBytes - 4)

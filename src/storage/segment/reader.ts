@@ -30,7 +30,7 @@ export class BadFile extends Error {
   override readonly name: string = 'BadFile'
 }
 
-/** Verified entries of a partition, as they are stored. Whoever receives them may overwrite them. */
+/** Verified entries of a partition, as they are stored. The caller may overwrite them. */
 export type Pieces = readonly Uint8Array[]
 
 interface Span {

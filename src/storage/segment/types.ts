@@ -74,7 +74,7 @@ export interface OpenSegment {
   readonly verified?: VerifiedSize | undefined
 }
 
-/** What the metadata records of a verified segment. */
+/** The metadata of a verified segment. */
 export interface VerifiedSize {
   readonly endEntry: number
   /** Of the entries with their envelopes. */

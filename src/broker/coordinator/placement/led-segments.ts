@@ -1,4 +1,4 @@
-// What the zone spreader and the disk balancer share: finding a segment, and adding a replica to it.
+// Finds a segment and adds a replica to it, for the zone spreader and the disk balancer.
 
 import { rangeByNumber, segmentByNumber } from '../../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../../core/metadata/types.ts'
