@@ -1,4 +1,4 @@
-// A small checksummed file that is replaced atomically: write a temporary file, sync, rename, and
+// A checksummed file that is replaced atomically: write a temporary file, sync, rename, and
 // sync the directory. Used for range states, snapshots and the damage list.
 //
 //   0  u32  magic
@@ -8,23 +8,35 @@
 //  16  content
 
 import { getU32, putU32 } from '../base/bytes.ts'
-import { crc32c } from '../base/checksum.ts'
+import { crc32c, crc32cJoined } from '../base/checksum.ts'
 import { EastGuardError } from '../base/errors.ts'
 import { type Disk, DiskError, type DiskFile } from '../ports/disk.ts'
 
 const MAGIC = 0x45474346 // EGCF
 const VERSION = 1
-const HEADER_BYTES = 16
+export const HEADER_BYTES = 16
 const TEMPORARY = '.tmp'
+const PIECE_BYTES_MIN = 256 * 1024
+/** Each piece takes a turn of the event loop, so a larger file has larger ones. */
+const PIECES_MAX = 32
+
+/** The size of the pieces in which content of this length is read or written. */
+export function pieceBytes(length: number): number {
+  return Math.max(PIECE_BYTES_MIN, Math.ceil(length / PIECES_MAX))
+}
 
 /** Replaces the file atomically and durably. Its directory must exist. */
 export async function writeChecked(disk: Disk, path: string, content: Uint8Array): Promise<void> {
+  await replaceFile(disk, path, [checkedHeader(content.length, crc32c(content)), content])
+}
+
+export function checkedHeader(length: number, contentChecksum: number): Uint8Array {
   const header = new Uint8Array(HEADER_BYTES)
   putU32(header, 0, MAGIC)
   putU32(header, 8, VERSION)
-  putU32(header, 12, content.length)
-  putU32(header, 4, crc32c(content, crc32c(header.subarray(8))))
-  await replaceFile(disk, path, [header, content])
+  putU32(header, 12, length)
+  putU32(header, 4, crc32cJoined(crc32c(header.subarray(8)), contentChecksum, length))
+  return header
 }
 
 /** Replaces a file atomically, without adding a header or checksum. */
@@ -75,34 +87,90 @@ async function openNew(disk: Disk, path: string): Promise<DiskFile> {
 export async function readChecked(disk: Disk, path: string): Promise<Uint8Array | undefined> {
   const bytes = await readIfExists(disk, path)
   if (bytes === undefined) return undefined
-  if (bytes.length < HEADER_BYTES || getU32(bytes, 0) !== MAGIC) {
-    throw damaged(path, `its header is invalid (${bytes.length} bytes)`)
+  verify(path, bytes, bytes.length, crc32c(bytes.subarray(8)))
+  return bytes.subarray(HEADER_BYTES)
+}
+
+/** The verified content of an open file. */
+export interface CheckedContent {
+  readonly length: number
+  /** Reads a piece, or at least `bytesMin`, unless the content ends. Valid until the next call. */
+  read(position: number, bytesMin?: number): Promise<Uint8Array>
+  close(): Promise<void>
+}
+
+/** Like `readChecked`, but content of several pieces stays in the file, which the caller closes. */
+export async function openChecked(
+  disk: Disk,
+  path: string,
+): Promise<Uint8Array | CheckedContent | undefined> {
+  const file = await disk.open(path, { mode: 'read' }).catch(unlessNotFound)
+  if (file === undefined) return undefined
+  let content: Uint8Array | CheckedContent | undefined
+  try {
+    content = await verifiedContent(file, path)
+    return content
+  } finally {
+    if (content === undefined || content instanceof Uint8Array) await file.close()
+  }
+}
+
+async function verifiedContent(file: DiskFile, path: string): Promise<Uint8Array | CheckedContent> {
+  const size = await file.size()
+  const buffer = new Uint8Array(Math.min(size, pieceBytes(size)))
+  const read = async (at: number, bytesMin = 0): Promise<Uint8Array> => {
+    const left = size - at
+    const into =
+      bytesMin > buffer.length ? new Uint8Array(Math.min(bytesMin, left)) : buffer.subarray(0, left)
+    if ((await file.read(into, at)) < into.length)
+      throw damaged(path, 'it shrank while it was read')
+    return into
+  }
+  const header = (await read(0)).slice(0, HEADER_BYTES)
+  let checksum = crc32c(buffer.subarray(8))
+  for (let at = buffer.length; at < size; at += buffer.length)
+    checksum = crc32c(await read(at), checksum)
+  verify(path, header, size, checksum)
+  if (buffer.length === size) return buffer.subarray(HEADER_BYTES)
+  return {
+    length: size - HEADER_BYTES,
+    read: (position, bytesMin) => read(HEADER_BYTES + position, bytesMin),
+    close: () => file.close(),
+  }
+}
+
+function verify(path: string, header: Uint8Array, fileBytes: number, checksum: number): void {
+  if (fileBytes < HEADER_BYTES || getU32(header, 0) !== MAGIC) {
+    throw damaged(path, `its header is invalid (${fileBytes} bytes)`)
   }
   // Verify the checksum first, so that a corrupt version field is not taken for a newer format.
   // Every format version keeps the checksum at this position.
-  if (crc32c(bytes.subarray(8)) !== getU32(bytes, 4)) {
+  if (checksum !== getU32(header, 4)) {
     throw damaged(path, 'its checksum does not match')
   }
-  if (getU32(bytes, 8) !== VERSION) {
+  if (getU32(header, 8) !== VERSION) {
     throw new EastGuardError(
       'DATA_DIR_NEWER',
-      `${path} has format ${getU32(bytes, 8)}, this version supports ${VERSION}`,
+      `${path} has format ${getU32(header, 8)}, this version supports ${VERSION}`,
     )
   }
-  const length = getU32(bytes, 12)
-  if (HEADER_BYTES + length !== bytes.length) {
-    throw damaged(path, `it has ${bytes.length} bytes, ${HEADER_BYTES + length} were written`)
+  const length = getU32(header, 12)
+  if (HEADER_BYTES + length !== fileBytes) {
+    throw damaged(path, `it has ${fileBytes} bytes, ${HEADER_BYTES + length} were written`)
   }
-  return bytes.subarray(HEADER_BYTES)
 }
 
 export async function readIfExists(disk: Disk, path: string): Promise<Uint8Array | undefined> {
   try {
     return await readWhole(disk, path)
   } catch (error) {
-    if (error instanceof DiskError && error.fault === 'not-found') return undefined
-    throw error
+    return unlessNotFound(error)
   }
+}
+
+function unlessNotFound(error: unknown): undefined {
+  if (error instanceof DiskError && error.fault === 'not-found') return undefined
+  throw error
 }
 
 export async function readWhole(disk: Disk, path: string): Promise<Uint8Array> {

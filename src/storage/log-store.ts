@@ -351,7 +351,11 @@ class Store implements LogStore {
     return listStaged(this.stagedFiles, this.stagedLog)
   }
 
-  loadState(key: SegmentKey, token: string): Promise<Uint8Array | undefined> {
+  draftState(): ReturnType<LogStore['draftState']> {
+    return this.stagedFiles.draft(this.trash.newPath())
+  }
+
+  loadState(key: SegmentKey, token: string): ReturnType<LogStore['loadState']> {
     return this.states.load(key, token)
   }
 

@@ -12,6 +12,7 @@
 import type { TopicId } from '../model/ids.ts'
 import type { Entry } from '../model/segment/entry.ts'
 import type { SegmentKey } from '../model/segment/key.ts'
+import type { CheckedContent } from './checked-file.ts'
 
 export interface SegmentListener {
   /** `segment.durableEnd` has advanced. Called once per group commit, right after the sync. */
@@ -216,7 +217,10 @@ export interface LogStore {
   stageState(key: SegmentKey, token: string, state: Uint8Array): Promise<void>
   /** Durably stores the range state together with the previous segment's tail. */
   stageSnapshot(key: SegmentKey, token: string, staged: StagedPackage): Promise<void>
-  loadState(key: SegmentKey, token: string): Promise<Uint8Array | undefined>
+  /** Begins a large state for `stageSnapshot`. */
+  draftState(): StateDraft
+  /** A large state stays in its file, which the caller must close. */
+  loadState(key: SegmentKey, token: string): Promise<Uint8Array | CheckedContent | undefined>
   /** Keeps the state under `token` and drops the others up to this segment. Tails are kept. */
   keepState(key: SegmentKey, token: string): Promise<void>
   dropState(key: SegmentKey, token: string): Promise<void>
@@ -276,9 +280,19 @@ export interface LogStore {
   close(flushWithinMs?: number): Promise<void>
 }
 
+/** A range state that is written piece by piece. */
+export interface StateDraft {
+  /** The piece must not change until this resolves. A disk error is reported by `install`. */
+  append(piece: Uint8Array): Promise<void>
+  /** For the log store: makes the state durable under this path. */
+  install(path: string): Promise<void>
+  /** Removes the state, unless it has been installed. Never rejects. */
+  discard(): Promise<void>
+}
+
 /** The data that a replica stores before a new segment opens. */
 export interface StagedPackage {
-  readonly state: Uint8Array
+  readonly state: Uint8Array | StateDraft
   /** The previous segment's last entries, possibly empty. Absent if there is no such segment. */
   readonly tail?: { readonly of: SegmentKey; readonly entries: readonly Entry[] }
 }

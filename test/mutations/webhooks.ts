@@ -24,14 +24,14 @@ export const WEBHOOK_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a split drops the ids',
     file: 'src/core/producers/range-state.js',
-    find: 'if (this.ids)',
-    replace: 'if (false)',
+    find: '.within(from, to)',
+    replace: '.within(from, from)',
   },
   {
     name: 'a merge drops the ids of its right range',
     file: 'src/core/producers/range-state.js',
-    find: 'if (side.ids)',
-    replace: 'if (side.ids && side === left)',
+    find: '.mergedWith(shifted)',
+    replace: '.mergedWith(side === left ? shifted : NO_IDS)',
   },
   {
     name: 'the rest of a refused batch follows the later batches',

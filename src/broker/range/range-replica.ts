@@ -175,6 +175,7 @@ export class RangeReplica implements SegmentListener {
       if (log?.damage !== undefined) throw this.markDamaged(log.damage)
       const state = await stagedState(this.context, this)
       if (log !== undefined) await replay(state, log, this.context.clock)
+      if (this.status === 'gone' || this.key !== key) state.idTable?.release()
       if (this.status === 'gone') throw this.removedError()
       // The segment may have rolled during the scan.
       if (this.key !== key) continue
@@ -280,7 +281,10 @@ export class RangeReplica implements SegmentListener {
     if (canContinue) {
       state?.begin(0)
       context.staged.forget(this.key)
-    } else this.state = undefined
+    } else {
+      state?.idTable?.release()
+      this.state = undefined
+    }
     if (this.status === 'broken') this.clearFault()
   }
 
@@ -353,6 +357,7 @@ export class RangeReplica implements SegmentListener {
     const { code, message, redirect } = refusal
     this.pending.clear((sink, slot) => sink.refused(slot, code, message, redirect))
     this.role.onEnded(refusal)
+    if (status === 'gone') this.state?.idTable?.release()
     this.context.watched.delete(this)
     this.watchers.wakeAll()
   }

@@ -12,11 +12,11 @@ export class StagedSnapshots {
   private bytes = 0
 
   /** Registers a snapshot that is durable locally. */
-  stored(key: SegmentKey, token: string, state: Uint8Array): void {
+  stored(key: SegmentKey, token: string, state: Uint8Array | undefined): void {
     const text = keyText(key)
     const tokens = getOrAdd(this.states, text, () => new Map<string, Uint8Array | undefined>())
     if (tokens.has(token)) return
-    const keep = this.bytes + state.length <= CACHE_BYTES_MAX
+    const keep = state !== undefined && this.bytes + state.length <= CACHE_BYTES_MAX
     if (keep) this.bytes += state.length
     tokens.set(token, keep ? state : undefined)
   }

@@ -5,10 +5,11 @@
 // Only a complete, durable snapshot is acknowledged. If the link breaks, the transfer restarts from
 // the beginning. It times out only when it stops getting further than before. Links interleave
 // transfers, so large snapshots do not delay small ones. The receiver discards a partial snapshot
-// on `stage-dropped` or when the link breaks.
+// on `stage-dropped` or when the link breaks. It writes a large state to disk as the parts arrive.
 
 import { assert } from '../../base/assert.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
+import { LazyReader } from '../../base/lazy-bytes.ts'
 import { RANGE_STATE_BYTES_MAX } from '../../core/producers/range-state.ts'
 import { transferAllowanceMs } from '../../core/segment/staging.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -22,6 +23,7 @@ import {
 import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
+import type { StateDraft } from '../../storage/types.ts'
 import { dataFrame } from '../../wire/data/codec.ts'
 import { encodeEntries, entriesBytes, entryBytes, NO_ENTRIES } from '../../wire/data/entries.ts'
 import type { Stage, StageDropped, StageStored } from '../../wire/data/messages.ts'
@@ -32,6 +34,7 @@ import {
   type RangeSnapshot,
   type SnapshotStoreDeps,
   type SnapshotTransport,
+  storeOwnSnapshot,
   storeSnapshot,
 } from './stager.ts'
 
@@ -47,6 +50,8 @@ assert(
 )
 
 const NO_STATE = new Uint8Array(0)
+/** Serves all transfers, because a frame copies its part of the state. */
+const partBuffer = new Uint8Array(PART_BYTES)
 const NO_FRAMES: readonly Uint8Array[] = []
 
 interface Transfer {
@@ -55,7 +60,8 @@ interface Transfer {
   readonly flow: Flow
   readonly onProgress: (bytes: number) => void
   timer: Timer
-  /** This and the next three fields are the send position on the current connection. */
+  /** This and the next four fields are the send position on the current connection. */
+  reader: LazyReader
   stateAt: number
   tailAt: number
   last: boolean
@@ -83,7 +89,7 @@ export class SnapshotSender implements SnapshotTransport {
     snapshot: RangeSnapshot,
     onProgress: (bytes: number) => void,
   ): Promise<void> {
-    if (node === this.context.nodeId) return await storeSnapshot(this.context, snapshot)
+    if (node === this.context.nodeId) return await storeOwnSnapshot(this.context, snapshot)
     const failed = await this.send(node, snapshot, onProgress)
     if (failed !== undefined) throw new EastGuardError('NOT_READY', failed)
   }
@@ -125,6 +131,7 @@ export class SnapshotSender implements SnapshotTransport {
         flow,
         onProgress,
         timer,
+        reader: new LazyReader(snapshot.state),
         stateAt: 0,
         tailAt: 0,
         last: false,
@@ -153,6 +160,7 @@ export class SnapshotSender implements SnapshotTransport {
   onLinkChanged(node: NodeId, up: boolean): void {
     for (const transfer of this.transfers.values()) {
       if (transfer.node !== node) continue
+      transfer.reader = new LazyReader(transfer.snapshot.state)
       transfer.stateAt = 0
       transfer.tailAt = 0
       transfer.last = false
@@ -171,10 +179,7 @@ export class SnapshotSender implements SnapshotTransport {
     if (transfer === undefined || transfer.last) return NO_FRAMES
     const { snapshot, stateAt } = transfer
     const budget = Math.min(budgetBytes, PART_BYTES)
-    const state =
-      stateAt < snapshot.state.length
-        ? snapshot.state.subarray(stateAt, stateAt + budget)
-        : NO_STATE
+    const state = transfer.reader.read(partBuffer.subarray(0, budget))
     transfer.stateAt += state.length
     const entries =
       transfer.stateAt < snapshot.state.length ? [] : nextEntries(transfer, budget - state.length)
@@ -227,11 +232,14 @@ function nextEntries({ snapshot, tailAt, stateAt }: Transfer, budget: number): r
   return snapshot.tail.slice(tailAt, end)
 }
 
+type ReceivedSnapshot = RangeSnapshot<Uint8Array | StateDraft>
+
 interface Assembly {
-  state: Uint8Array
+  state: Uint8Array | StateDraft
+  readonly stateBytes: number
   stateAt: number
   readonly tail: Entry[]
-  /** Memory reserved for the state and the tail. */
+  /** Memory reserved for the tail and the whole state, because the disk may fall behind. */
   bytes: number
   receivedMs: number
 }
@@ -255,7 +263,7 @@ export class SnapshotReceiver {
   }
 
   onLinkChanged(node: NodeId): void {
-    for (const { bytes } of this.peers.get(node)?.values() ?? []) this.reservedBytes -= bytes
+    for (const { state, bytes } of this.peers.get(node)?.values() ?? []) this.release(state, bytes)
     this.peers.delete(node)
   }
 
@@ -272,7 +280,14 @@ export class SnapshotReceiver {
       const known = assemblies.get(order)
       // Ignore the remaining parts of a discarded snapshot.
       if (known === undefined && part.stateOffset > 0) return
-      const assembly = known ?? { state: NO_STATE, stateAt: 0, tail: [], bytes: 0, receivedMs: 0 }
+      const assembly = known ?? {
+        state: NO_STATE,
+        stateBytes: part.stateBytes,
+        stateAt: 0,
+        tail: [],
+        bytes: 0,
+        receivedMs: 0,
+      }
       assemblies.set(order, assembly)
       this.reserve(assembly, part, known === undefined)
       const whole = assemble(assembly, part)
@@ -314,7 +329,9 @@ export class SnapshotReceiver {
       throw memoryLimitReached(this.reservedBytes)
     this.reservedBytes += bytes
     assembly.bytes += bytes
-    if (first) assembly.state = new Uint8Array(stateBytes)
+    if (!first) return
+    assembly.state =
+      stateBytes > PART_BYTES ? this.context.store.draftState() : new Uint8Array(stateBytes)
   }
 
   /** Discards stalled transfers. Their `stage-dropped` message can be lost on a congested link. */
@@ -330,11 +347,17 @@ export class SnapshotReceiver {
   }
 
   private drop(assemblies: Assemblies, order: number): void {
-    this.reservedBytes -= assemblies.get(order)?.bytes ?? 0
+    const assembly = assemblies.get(order)
+    if (assembly !== undefined) this.release(assembly.state, assembly.bytes)
     assemblies.delete(order)
   }
 
-  private async store(snapshot: RangeSnapshot, bytes: number): Promise<void> {
+  private release(state: Uint8Array | StateDraft, bytes: number): void {
+    this.reservedBytes -= bytes
+    if (!(state instanceof Uint8Array)) void state.discard()
+  }
+
+  private async store(snapshot: ReceivedSnapshot, bytes: number): Promise<void> {
     const { key, token } = snapshot
     try {
       // A snapshot may be resent after a reconnect. Concurrent writes of one file would conflict.
@@ -345,17 +368,18 @@ export class SnapshotReceiver {
       this.storing.set(token, stored)
       await stored
     } finally {
-      this.reservedBytes -= bytes
+      this.release(snapshot.state, bytes)
     }
   }
 }
 
 /** Adds a part. Returns the complete snapshot after the last one. */
-function assemble(assembly: Assembly, part: Stage): RangeSnapshot | undefined {
+function assemble(assembly: Assembly, part: Stage): ReceivedSnapshot | undefined {
   const { stateBytes, stateOffset, state, place, entries, tailFrom } = part
-  const known = stateBytes === assembly.state.length
+  const known = stateBytes === assembly.stateBytes
   if (!known || stateOffset !== assembly.stateAt) throw outOfOrder()
-  assembly.state.set(state, stateOffset)
+  if (assembly.state instanceof Uint8Array) assembly.state.set(state, stateOffset)
+  else void assembly.state.append(state)
   assembly.stateAt += state.length
   if (place !== undefined && !sameSegmentRef(place, predecessorRef(part.key))) throw outOfOrder()
   for (const entry of entries) {

@@ -8,13 +8,15 @@
 //
 // Staging has no effect until the roll commits, so it may fail, be cancelled or restart under a new
 // token. The coordinator uses the reported byte count to decide whether to keep waiting. Large
-// states are copied and encoded in steps, while the segment takes no appends.
+// states are copied and encoded in steps, while the segment takes no appends. Their deduplication ids
+// are not copied, but read from the replica's table as they are written and sent.
 
 import { EastGuardError, messageOf } from '../../base/errors.ts'
-import { runStepsYielding, type Steps } from '../../base/steps.ts'
+import { type LazyBytes, LazyReader } from '../../base/lazy-bytes.ts'
+import { runStepsSync, runStepsYielding } from '../../base/steps.ts'
 import { RangeState } from '../../core/producers/range-state.ts'
+import type { StateSnapshot } from '../../core/producers/state-snapshot.ts'
 import { transferAllowanceMs } from '../../core/segment/staging.ts'
-import { isDeduplicated } from '../../model/batch/deduplication.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
@@ -23,14 +25,16 @@ import type { Entry } from '../../model/segment/entry.ts'
 import { keyText, type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import type { ChildTarget } from '../../model/topic/resize.ts'
 import type { Clock } from '../../ports/clock.ts'
+import { pieceBytes } from '../../storage/checked-file.ts'
 import { contentsOf } from '../../storage/segment/digest.ts'
+import type { StateDraft } from '../../storage/types.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
 import type { StageOrder as StageOrderMessage } from '../../wire/peer/segments.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
 import type { RangeContext } from '../range/context.ts'
 import { hashId, pacedByIds } from '../range/deduplication.ts'
 import { RangeLeader } from '../range/leader.ts'
-import { stagedState } from '../range/load.ts'
+import { decodeState, stagedState } from '../range/load.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
 import { sectionTypesOf } from '../range/section-types.ts'
 import { PART_BYTES, SnapshotMemoryBudget } from './snapshot-memory-budget.ts'
@@ -39,16 +43,14 @@ export type SnapshotStoreDeps = Pick<RangeContext, 'metadata' | 'store' | 'stage
 
 type StagerDeps = Pick<RangeContext, 'clock' | 'hooks' | 'log' | 'metadata' | 'nodeId' | 'store'>
 
-const ENTRIES_PER_STEP = 1000
-
 export type StageOrder = Omit<StageOrderMessage, 'kind'>
 
 /** The range state and tail that every replica of a successor segment receives. */
-export interface RangeSnapshot {
+export interface RangeSnapshot<State = Uint8Array | LazyBytes> {
   /** The successor segment. */
   readonly key: SegmentKey
   readonly token: string
-  readonly state: Uint8Array
+  readonly state: State
   /** Number of the predecessor's entry at which `tail` starts. */
   readonly tailFrom: number
   readonly tail: readonly Entry[]
@@ -56,7 +58,7 @@ export interface RangeSnapshot {
 
 /** An encoded range state with the values that the roll commits. */
 interface EncodedState {
-  readonly bytes: Uint8Array
+  readonly bytes: StateSnapshot
   readonly digest: string
   readonly nextOffsets: readonly number[]
 }
@@ -180,8 +182,10 @@ export class Stager {
     const { token, tailFrom } = order
     const { range = order.key.range, segment = order.key.segment + 1 } = order.child ?? {}
     const key = { ...order.key, range, segment }
-    const snapshot = { key, token, state: fold.bytes, tailFrom, tail }
     if (!this.isCurrent(job)) return { failed: [] }
+    const isLazy = fold.bytes.ids.size > 0 && fold.bytes.length > PART_BYTES
+    const state = isLazy ? fold.bytes : runStepsSync(fold.bytes.toBytes())
+    const snapshot = { key, token, state, tailFrom, tail }
     this.onProgress(job, snapshot.state.length + entriesBytes(snapshot.tail))
     const onProgress = (bytes: number): void => this.onProgress(job, bytes)
     const stored = order.replicas.map((node) => this.storedAt(node, snapshot, onProgress))
@@ -248,12 +252,11 @@ export class Stager {
     // More entries committed during encoding. Start again from the new state.
     if (state.digest() !== now.digest) return await this.stateAtEnd(replica, order)
     if (committed === end) return now
+    const entries = await this.entries(key, committed, end)
     const own = await runStepsYielding(
-      RangeState.decoding(now.bytes, state.expiryMs, state.sections.types, hashId),
+      RangeState.deriving(now.bytes, entries, state.expiryMs, state.sections.types, hashId),
       clock,
     )
-    own.begin(committed)
-    await runStepsYielding(foldSteps(own, await this.entries(key, committed, end)), clock)
     return await encoded(own, clock)
   }
 
@@ -300,19 +303,30 @@ function areSiblings({ child: a }: StageOrder, { child: b }: StageOrder): boolea
 async function encoded(state: RangeState, clock: Clock): Promise<EncodedState> {
   const digest = state.digest()
   const nextOffsets = state.committedOffsets()
-  return { digest, nextOffsets, bytes: await runStepsYielding(state.encoding(), clock) }
+  return { digest, nextOffsets, bytes: await runStepsYielding(state.snapshotting(), clock) }
 }
 
-function* foldSteps(state: RangeState, entries: readonly Entry[]): Steps<void> {
-  for (const [i, entry] of entries.entries()) {
-    state.fold(entry)
-    if ((i + 1) % ENTRIES_PER_STEP === 0 || isDeduplicated(entry.batch)) yield
+/** Stores a snapshot that was built here. */
+export async function storeOwnSnapshot(
+  context: SnapshotStoreDeps,
+  snapshot: RangeSnapshot,
+): Promise<void> {
+  const { state } = snapshot
+  if (state instanceof Uint8Array) return await storeSnapshot(context, { ...snapshot, state })
+  const draft = context.store.draftState()
+  try {
+    const reader = new LazyReader(state)
+    const piece = new Uint8Array(pieceBytes(state.length))
+    for (let at = 0; at < state.length; at += piece.length) await draft.append(reader.read(piece))
+    await storeSnapshot(context, { ...snapshot, state: draft })
+  } finally {
+    await draft.discard()
   }
 }
 
 export async function storeSnapshot(
   context: SnapshotStoreDeps,
-  snapshot: RangeSnapshot,
+  snapshot: RangeSnapshot<Uint8Array | StateDraft>,
 ): Promise<void> {
   const { key, token, state, tail: entries } = snapshot
   const of = { ...key, segment: key.segment - 1 }
@@ -321,7 +335,7 @@ export async function storeSnapshot(
     await context.metadata.whileKnown({ topicId: key.topicId }, () =>
       context.store.stageSnapshot(key, token, { state, ...tail }),
     )
-    context.staged.stored(key, token, state)
+    context.staged.stored(key, token, state instanceof Uint8Array ? state : undefined)
   } finally {
     // Even a failed write may leave files for the garbage collector.
     context.stored(key, token)
@@ -334,16 +348,15 @@ export async function storeSnapshot(
  */
 async function childState(
   parent: RangeReplica,
-  encodedState: Uint8Array,
+  atEnd: StateSnapshot,
   child: ChildTarget,
   onOtherParentRead: (stateBytes: number) => void,
 ): Promise<RangeState> {
   const { clock, staged, store, producerIdExpiryMs } = parent.context
   const { topicId, policy } = parent.topic
   const expiryMs = policy.producerIdExpiryMs ?? producerIdExpiryMs
-  const decode = (bytes: Uint8Array): Promise<RangeState> =>
-    runStepsYielding(RangeState.decoding(bytes, expiryMs, sectionTypesOf(parent.topic)), clock)
-  const own = await decode(encodedState)
+  const types = sectionTypesOf(parent.topic)
+  const own = await runStepsYielding(RangeState.deriving(atEnd, [], expiryMs, types, hashId), clock)
   const { range, segment, firstPartition, endPartition, joinToken } = child
   if (joinToken === '')
     return await runStepsYielding(own.slicing(firstPartition, endPartition), clock)
@@ -353,5 +366,6 @@ async function childState(
     throw new EastGuardError('METADATA_CONFLICT', 'the state of the other parent is missing')
   }
   onOtherParentRead(right.length)
-  return await runStepsYielding(RangeState.joining(own, await decode(right)), clock)
+  const other = await decodeState(right, expiryMs, types, clock)
+  return await runStepsYielding(RangeState.joining(own, other), clock)
 }

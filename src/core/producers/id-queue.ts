@@ -8,7 +8,8 @@
 // position, so expiry only advances `first`, and never has to edit the index.
 //
 // Entries lie in pages of one size. Copying them into ever larger arrays would leave garbage, and
-// free blocks that are too small for the allocator to use again.
+// free blocks that are too small for the allocator to use again. An entry never changes until its
+// queue is released, so snapshots share the pages.
 
 import { assert } from '../../base/assert.ts'
 import { concatBytes, getI32, getI64, getU32, putI64 } from '../../base/bytes.ts'
@@ -32,6 +33,12 @@ interface Page {
   readonly older: Int32Array
 }
 
+/**
+ * The full-sized pages of released queues, by the size of an entry. V8 frees them only at its next
+ * full collection, by when the ranges that replace their owner would have allocated as much again.
+ */
+const sparePages = new Map<number, WeakRef<Page[]>>()
+
 /** The first record with an id. */
 export interface FirstRecord {
   readonly offset: number
@@ -45,19 +52,16 @@ export class IdQueue {
   checksum = 0
   /** From the page that has `first`. */
   private pages: Page[] = []
-  private pageBits = PAGE_BITS_MIN
+  private pageBits: number
   /** The position of each bucket's newest entry. */
-  private buckets = new Int32Array(1).fill(-1)
+  private buckets: Int32Array
   private first = 0
   private end = 0
 
-  /** Copies the encoded entries, which must be in the order of their expiry. */
-  constructor(entryBytes: number, encoded?: Uint8Array) {
+  constructor(entryBytes: number, expectedSize: number = 0) {
     this.entryBytes = entryBytes
-    if (encoded === undefined) return
-    this.fill(encoded)
-    this.reindex()
-    for (let at = 0; at < this.end; at++) this.count(at, 1)
+    this.pageBits = pageBitsFor(expectedSize)
+    this.buckets = bucketsFor(expectedSize)
   }
 
   get size(): number {
@@ -89,6 +93,24 @@ export class IdQueue {
     if (valueHash !== undefined) putI64(entries, from + VALUE_HASH_AT, valueHash)
     this.link(this.end)
     this.count(this.end++, 1)
+  }
+
+  /** Copies encoded entries, up to the expected size. They must be in the order of their expiry. */
+  load(encoded: Uint8Array): void {
+    const from = this.end
+    this.copyIn(encoded)
+    for (let at = from; at < this.end; at++) {
+      this.link(at)
+      this.count(at, 1)
+    }
+  }
+
+  /** Lets other queues overwrite the pages. This queue must not be used again. */
+  release(): void {
+    if (this.pageBits < PAGE_BITS_MAX) return
+    const spare = sparePages.get(this.entryBytes)?.deref() ?? []
+    for (const page of this.pages) spare.push(page)
+    sparePages.set(this.entryBytes, new WeakRef(spare))
   }
 
   /** The record with this key, unless its id has expired at `timeMs`. */
@@ -143,9 +165,9 @@ export class IdQueue {
   }
 
   private addPage(): Page {
-    const bytes = this.entryBytes << this.pageBits
-    const buffer = new ArrayBuffer(bytes + (Int32Array.BYTES_PER_ELEMENT << this.pageBits))
-    const page = { entries: new Uint8Array(buffer, 0, bytes), older: new Int32Array(buffer, bytes) }
+    const { entryBytes, pageBits } = this
+    const spare = pageBits === PAGE_BITS_MAX ? sparePages.get(entryBytes)?.deref() : undefined
+    const page = spare?.pop() ?? newPage(entryBytes, pageBits)
     this.pages.push(page)
     return page
   }
@@ -153,12 +175,21 @@ export class IdQueue {
   /** Replaces the pages. */
   private fill(encoded: Uint8Array): void {
     this.first = 0
-    this.end = encoded.length / this.entryBytes
-    this.pageBits = pageBitsFor(this.size)
+    this.end = 0
+    this.pageBits = pageBitsFor(encoded.length / this.entryBytes)
     this.pages = []
-    const bytes = this.entryBytes << this.pageBits
-    for (let at = 0; at < encoded.length; at += bytes)
-      this.addPage().entries.set(encoded.subarray(at, at + bytes))
+    this.copyIn(encoded)
+  }
+
+  private copyIn(encoded: Uint8Array): void {
+    for (let at = 0; at < encoded.length; ) {
+      const from = this.slotOf(this.end) * this.entryBytes
+      const { entries } = from === 0 ? this.addPage() : this.pageOf(this.end)
+      const part = encoded.subarray(at, at + entries.length - from)
+      entries.set(part, from)
+      at += part.length
+      this.end += part.length / this.entryBytes
+    }
   }
 
   /** Fits the buckets and the pages to the size, and counts positions from the first page. */
@@ -167,7 +198,7 @@ export class IdQueue {
     if (pageBitsFor(size) !== this.pageBits) this.fill(concatBytes(this.parts))
     this.first = this.slotOf(this.first)
     this.end = this.first + size
-    this.buckets = new Int32Array(1 << log2(size)).fill(-1)
+    this.buckets = bucketsFor(size)
     for (let at = this.first; at < this.end; at++) this.link(at)
   }
 
@@ -187,11 +218,31 @@ export class IdQueue {
   private count(position: number, sign: number): void {
     const { entries } = this.pageOf(position)
     const from = this.slotOf(position) * this.entryBytes
-    let hash = 0
-    for (let at = from + 8; at < from + this.entryBytes; at += 4)
-      hash = Math.imul(hash ^ getI32(entries, at), 0x9e3779b1)
-    this.checksum = (this.checksum + sign * hash) | 0
+    this.checksum = (this.checksum + sign * entryChecksum(entries, from, this.entryBytes)) | 0
   }
+}
+
+export function entryChecksum(entries: Uint8Array, from: number, entryBytes: number): number {
+  let hash = 0
+  for (let at = from + 8; at < from + entryBytes; at += 4)
+    hash = Math.imul(hash ^ getI32(entries, at), 0x9e3779b1)
+  return hash
+}
+
+/** Whether the entry belongs to a partition in [from, to). */
+export function isWithin(entries: Uint8Array, at: number, from: number, to: number): boolean {
+  const partition = getU32(entries, at + ID_HASH_BYTES)
+  return partition >= from && partition < to
+}
+
+function newPage(entryBytes: number, pageBits: number): Page {
+  const bytes = entryBytes << pageBits
+  const buffer = new ArrayBuffer(bytes + (Int32Array.BYTES_PER_ELEMENT << pageBits))
+  return { entries: new Uint8Array(buffer, 0, bytes), older: new Int32Array(buffer, bytes) }
+}
+
+function bucketsFor(size: number): Int32Array {
+  return new Int32Array(1 << log2(size)).fill(-1)
 }
 
 /** Rounded down, and 0 for 0. */

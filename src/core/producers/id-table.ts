@@ -2,12 +2,12 @@
 // arrival, so each window has its own queues. It has several, chosen by the hash, so that growing,
 // encoding or decoding one is a short step.
 //
-//   u32 queues, then each, by number: u16 number (window code * 16 + shard), u32 ids, entries
-//
-// Strict ids have longer entries, and queues of their own, whose numbers are 4096 higher.
+// A queue's number is its window code * 16 + its shard. Strict ids have longer entries, and queues
+// of their own, whose numbers are 4096 higher. id-snapshot.ts has the encoding.
 
-import { concatBytes, getI64, getU32, putI64 } from '../../base/bytes.ts'
-import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
+import { getI64 } from '../../base/bytes.ts'
+import { type ByteReader, Truncated } from '../../base/cursor.ts'
+import { EastGuardError } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
 import { RANGE_IDS_MAX, windowMsOf } from '../../model/batch/deduplication.ts'
 import { isStrictKey } from './id-keys.ts'
@@ -15,16 +15,15 @@ import {
   EXPIRY_AT,
   type FirstRecord,
   ID_ENTRY_BYTES,
-  ID_HASH_BYTES,
   IdQueue,
+  isWithin,
   STRICT_ENTRY_BYTES,
 } from './id-queue.ts'
-import { mix } from './producer-table.ts'
+import { IdSnapshot, QUEUE_HEAD_BYTES } from './id-snapshot.ts'
 
 const SHARDS = 16
 const QUEUES_PER_MODE = 256 * SHARDS
 const QUEUES_MAX = 2 * QUEUES_PER_MODE
-const QUEUE_HEAD_BYTES = 6
 /** An estimate, which includes the index. */
 const MEMORY_PER_ENTRY_BYTE = 1.25
 export const ID_TABLE_BYTES_MAX: number =
@@ -40,6 +39,7 @@ export class IdTable {
   /** The codes of the windows in `queues`; usually one. */
   private windows: readonly number[] = []
   private nextExpiryMs = Infinity
+  private isReleased = false
 
   /** A strict key needs a `valueHash`. */
   add(key: string, offset: number, windowCode: number, timeMs: number, valueHash?: number): void {
@@ -71,14 +71,6 @@ export class IdTable {
     this.recount()
   }
 
-  /** Returns `seed` unchanged if there are no ids. */
-  digest(seed: number): number {
-    return this.sorted().reduce(
-      (hash, [number, queue]) => mix(mix(hash, number), queue.checksum >>> 0),
-      seed,
-    )
-  }
-
   get encodedBytes(): number {
     return 4 + this.queues.size * QUEUE_HEAD_BYTES + this.entriesBytes
   }
@@ -91,54 +83,47 @@ export class IdTable {
     return (this.size - this.strictSize) * ID_ENTRY_BYTES + this.strictSize * STRICT_ENTRY_BYTES
   }
 
-  *encode(w: ByteWriter): Steps<void> {
-    w.u32(this.queues.size)
-    for (const [number, queue] of this.sorted()) {
-      w.u16(number).u32(queue.size)
-      for (const part of queue.parts) w.raw(part)
-      yield
+  /** Later changes of the table do not affect it. */
+  snapshot(): IdSnapshot {
+    this.checkNotReleased()
+    return new IdSnapshot(
+      Array.from(this.queues, ([number, { entryBytes, size, checksum, parts }]) => ({
+        number,
+        entryBytes,
+        size,
+        checksum,
+        parts: () => this.copiesOf(parts),
+      })),
+    )
+  }
+
+  /** Gives the memory to other tables. Taking or reading a snapshot then throws NOT_LEADER. */
+  release(): void {
+    this.isReleased = true
+    for (const queue of this.queues.values()) queue.release()
+    this.queues.clear()
+    this.recount()
+  }
+
+  private checkNotReleased(): void {
+    if (this.isReleased) throw new EastGuardError('NOT_LEADER', 'the range state has been closed')
+  }
+
+  /** Readers get copies, because they may edit a part, or still hold it at the release. */
+  private *copiesOf(pages: readonly Uint8Array[]): Generator<Uint8Array, void> {
+    const copy = new Uint8Array(pages.reduce((most, { length }) => Math.max(most, length), 0))
+    for (const page of pages) {
+      this.checkNotReleased()
+      copy.set(page)
+      yield copy.subarray(0, page.length)
     }
   }
 
-  /** Fills an empty table with the ids of the partitions in [from, to). Throws Truncated. */
-  *decode(r: ByteReader, from: number, to: number): Steps<void> {
-    for (let left = r.count(QUEUE_HEAD_BYTES); left > 0; left--) {
-      const number = r.u16()
-      if (number % QUEUES_PER_MODE < SHARDS || number >= QUEUES_MAX || this.queues.has(number))
-        throw new Truncated(`unexpected queue ${number} of deduplication ids`)
-      const entryBytes = entryBytesOf(number)
-      const bytes = r.raw(r.count(entryBytes) * entryBytes)
-      for (let at = 0, previousMs = 0; at < bytes.length; at += entryBytes) {
-        const expiryMs = getI64(bytes, at + EXPIRY_AT)
-        if (!isWithin(bytes, at, from, to) || expiryMs < previousMs)
-          throw new Truncated('a deduplication id is out of order, or of another range')
-        previousMs = expiryMs
-      }
-      this.set(number, new IdQueue(entryBytes, bytes))
-      yield
-    }
-  }
-
-  /** Adds the source's ids of the partitions in [from, to), which expire `shiftMs` later here. */
-  *copyFrom(source: IdTable, from: number, to: number, shiftMs: number): Steps<void> {
-    for (const [number, { parts, entryBytes }] of source.queues) {
-      const bytes = concatBytes(parts)
-      const own = concatBytes(this.queues.get(number)?.parts ?? [])
-      const merged = new Uint8Array(own.length + bytes.length)
-      let [ownAt, end] = [0, 0]
-      for (let at = 0; at < bytes.length; at += entryBytes) {
-        if (!isWithin(bytes, at, from, to)) continue
-        const expiryMs = getI64(bytes, at + EXPIRY_AT) + shiftMs
-        while (ownAt < own.length && getI64(own, ownAt + EXPIRY_AT) <= expiryMs)
-          for (let i = 0; i < entryBytes; i++) merged[end++] = own[ownAt++] as number
-        for (let i = 0; i < entryBytes; i++) merged[end + i] = bytes[at + i] as number
-        putI64(merged, end + EXPIRY_AT, expiryMs)
-        end += entryBytes
-      }
-      merged.set(own.subarray(ownAt), end)
-      this.set(number, new IdQueue(entryBytes, merged.subarray(0, end + own.length - ownAt)))
-      yield
-    }
+  /** Adds a decoded queue. Throws Truncated. */
+  restore(number: number, queue: IdQueue): void {
+    if (number % QUEUES_PER_MODE < SHARDS || number >= QUEUES_MAX || this.queues.has(number))
+      throw new Truncated(`unexpected queue ${number} of deduplication ids`)
+    this.set(number, queue)
   }
 
   private set(number: number, queue: IdQueue): void {
@@ -160,10 +145,65 @@ export class IdTable {
     }
     this.windows = [...windows]
   }
+}
 
-  private sorted(): (readonly [number, IdQueue])[] {
-    return [...this.queues].sort(([a], [b]) => a - b)
+/** Fills an empty table from the pieces of its encoding. Throws Truncated. */
+export class IdDecoder {
+  private readonly table: IdTable
+  private readonly from: number
+  private readonly to: number
+  private queuesLeft: number
+  private current: PartialQueue | undefined
+
+  /** The ids must belong to the partitions in [from, to). */
+  constructor(table: IdTable, queues: number, from: number, to: number) {
+    this.table = table
+    this.queuesLeft = queues
+    this.from = from
+    this.to = to
   }
+
+  /** `laterBytes` follow this piece. The next piece must begin with the bytes that stay unread. */
+  *read(r: ByteReader, laterBytes: number): Steps<void> {
+    for (; this.queuesLeft > 0; this.queuesLeft--) {
+      if (r.left < QUEUE_HEAD_BYTES && laterBytes > 0) return
+      const current = (this.current ??= readQueueHead(r, laterBytes))
+      this.readEntries(r, current)
+      if (current.queue.size < current.size) return
+      this.table.restore(current.number, current.queue)
+      this.current = undefined
+      yield
+    }
+    if (r.left + laterBytes > 0)
+      throw new Truncated('unexpected bytes follow the deduplication ids')
+  }
+
+  private readEntries(r: ByteReader, current: PartialQueue): void {
+    const { queue, size } = current
+    const { entryBytes } = queue
+    const bytes = r.raw(Math.min(size - queue.size, Math.floor(r.left / entryBytes)) * entryBytes)
+    for (let at = 0; at < bytes.length; at += entryBytes) {
+      const expiryMs = getI64(bytes, at + EXPIRY_AT)
+      if (!isWithin(bytes, at, this.from, this.to) || expiryMs < current.lastExpiryMs)
+        throw new Truncated('a deduplication id is out of order, or of another range')
+      current.lastExpiryMs = expiryMs
+    }
+    queue.load(bytes)
+  }
+}
+
+interface PartialQueue {
+  readonly number: number
+  readonly size: number
+  readonly queue: IdQueue
+  lastExpiryMs: number
+}
+
+function readQueueHead(r: ByteReader, laterBytes: number): PartialQueue {
+  const [number, size] = [r.u16(), r.u32()]
+  const [entryBytes, left] = [entryBytesOf(number), r.left + laterBytes]
+  if (size * entryBytes > left) throw new Truncated(`${size} ids declared, ${left} bytes left`)
+  return { number, size, queue: new IdQueue(entryBytes, size), lastExpiryMs: 0 }
 }
 
 function queueNumber(windowCode: number, key: string): number {
@@ -173,9 +213,4 @@ function queueNumber(windowCode: number, key: string): number {
 
 function entryBytesOf(queue: number): number {
   return queue < QUEUES_PER_MODE ? ID_ENTRY_BYTES : STRICT_ENTRY_BYTES
-}
-
-function isWithin(entries: Uint8Array, at: number, from: number, to: number): boolean {
-  const partition = getU32(entries, at + ID_HASH_BYTES)
-  return partition >= from && partition < to
 }

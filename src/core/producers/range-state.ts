@@ -6,7 +6,7 @@
 //     u32 partition, counted from the first, i64 id, u16 epoch, bool wrapped, i64 log time of its last batch, u8 batches, then each:
 //       u32 first sequence, u32 last sequence, i64 base offset
 //   from version 2: the sections (sections.ts)
-//   from version 3, which needs feature level 4: the deduplication ids (id-table.ts)
+//   from version 3, which needs feature level 4: the deduplication ids (id-snapshot.ts)
 //   from version 4, which needs feature level 5: some of those ids are strict
 //
 // A state is written in the lowest version that holds it.
@@ -44,7 +44,8 @@ import {
 import { PARTITIONS_MAX } from '../../model/topic/policy.ts'
 import { Deduplicator } from './deduplicator.ts'
 import type { IdHash } from './id-keys.ts'
-import { ID_TABLE_BYTES_MAX, type IdTable } from './id-table.ts'
+import { type IdSnapshot, NO_IDS } from './id-snapshot.ts'
+import { ID_TABLE_BYTES_MAX, IdDecoder, type IdTable } from './id-table.ts'
 import {
   PARTITION_TRANSACTIONS_SECTION,
   type PartitionTransactions,
@@ -53,6 +54,7 @@ import {
 import { mix, type Producer, ProducerTable, WINDOW_STRIDE } from './producer-table.ts'
 import { Sections } from './sections.ts'
 import { SOURCES_BYTES_MAX, SourceChecker } from './source-positions.ts'
+import { StateSnapshot } from './state-snapshot.ts'
 import type { ProducerStatus, Verdict } from './types.ts'
 
 const VERSION = 1
@@ -73,6 +75,7 @@ export const RANGE_STATE_BYTES_MAX: number =
     SOURCES_BYTES_MAX + TRANSACTIONS_BYTES_MAX + ID_TABLE_BYTES_MAX,
   )
 const PRODUCERS_PER_STEP = 1000
+const ENTRIES_PER_STEP = 1000
 const EPOCH_MAX = 0x7fff
 const SEQUENCE_MAX = 0x7fffffff
 const QUEUE_MIN = 16
@@ -101,6 +104,8 @@ export class RangeState {
   private readonly hashId: IdHash | undefined
   /** Created at the first id, so that other ranges pay nothing for it. */
   private ids: Deduplicator | undefined
+  /** Replaces `ids` in a state that was derived from others, and can only be encoded. */
+  private derivedIds: IdSnapshot | undefined
   private greatestExpired = NO_PRODUCER
   private greatestTime = 0
   /** The greatest log time of a committed entry. */
@@ -139,6 +144,7 @@ export class RangeState {
   }
 
   get deduplicator(): Deduplicator {
+    assert(this.derivedIds === undefined, 'a derived state is decoded before it takes ids')
     return (this.ids ??= new Deduplicator(this.hashId))
   }
 
@@ -333,11 +339,20 @@ export class RangeState {
     let hash = mix(mix(mix(0, this.firstPartition), this.next.length), this.greatestExpired)
     hash = mix(mix(hash, this.committedTime), this.producers.hashSum)
     for (let i = 0; i < this.next.length; i++) hash = mix(hash, this.committed[i] as number)
-    hash = this.ids?.table.digest(hash) ?? hash
+    hash = this.idSnapshot().digest(hash)
     return (this.sections.digest(hash) >>> 0).toString(16).padStart(8, '0')
   }
 
+  private idSnapshot(): IdSnapshot {
+    return this.derivedIds ?? this.ids?.table.snapshot() ?? NO_IDS
+  }
+
   get encodedBytesMax(): number {
+    const ids = this.derivedIds ?? this.ids?.table
+    return this.headBytesMax + (ids === undefined || ids.size === 0 ? 0 : ids.encodedBytes)
+  }
+
+  private get headBytesMax(): number {
     const { next, producers } = this
     return (
       HEAD_BYTES +
@@ -345,7 +360,7 @@ export class RangeState {
       PRODUCER_BYTES_MAX * producers.size +
       this.sections.encodedBytes +
       // With ids, the count of sections is written even if it is 0.
-      (this.ids === undefined ? 0 : 4 + this.ids.table.encodedBytes)
+      (((this.derivedIds ?? this.ids?.table)?.size ?? 0) === 0 ? 0 : 4)
     )
   }
 
@@ -356,9 +371,15 @@ export class RangeState {
 
   /** Encodes in steps. Discard the result if the digest changed meanwhile. */
   *encoding(): Steps<Uint8Array> {
+    return yield* (yield* this.snapshotting()).toBytes()
+  }
+
+  /** Like `encoding`, but without a copy of the ids. */
+  *snapshotting(): Steps<StateSnapshot> {
     // Allocate the maximum size, because growing the buffer would make one step slow.
-    const w = new ByteWriter(this.encodedBytesMax)
-    const version = this.lowestVersion()
+    const w = new ByteWriter(this.headBytesMax)
+    const ids = this.idSnapshot()
+    const version = this.lowestVersion(ids)
     w.u16(version).u32(this.firstPartition).u32(this.next.length)
     w.i64(this.greatestExpired).i64(this.committedTime)
     for (const offset of this.committed) w.i64(offset)
@@ -369,15 +390,12 @@ export class RangeState {
       if (++written % PRODUCERS_PER_STEP === 0) yield
     }
     if (version >= VERSION_WITH_SECTIONS) yield* this.sections.encode(w)
-    if (version >= VERSION_WITH_IDS) yield* this.deduplicator.table.encode(w)
-    return w.finish()
+    return new StateSnapshot(w.finish(), ids)
   }
 
-  private lowestVersion(): number {
-    const table = this.ids?.table
-    if (table === undefined || table.size === 0)
-      return this.sections.isEmpty ? VERSION : VERSION_WITH_SECTIONS
-    return table.strictSize === 0 ? VERSION_WITH_IDS : VERSION_WITH_STRICT_IDS
+  private lowestVersion(ids: IdSnapshot): number {
+    if (ids.size === 0) return this.sections.isEmpty ? VERSION : VERSION_WITH_SECTIONS
+    return ids.hasStrictIds ? VERSION_WITH_STRICT_IDS : VERSION_WITH_IDS
   }
 
   /** Throws Truncated. The next segment's entries are expected from 0 on. */
@@ -396,6 +414,24 @@ export class RangeState {
     hashId?: IdHash,
   ): Steps<RangeState> {
     const r = new ByteReader(bytes)
+    const state = yield* RangeState.decodingHead(r, expiryMs, types, hashId)
+    if (encodesIds(bytes)) yield* state.idDecoder(r).read(r, 0)
+    r.done()
+    return state
+  }
+
+  /** Begins to decode the ids, which follow the head. */
+  idDecoder(r: ByteReader): IdDecoder {
+    return new IdDecoder(this.deduplicator.table, r.u32(), this.firstPartition, this.endPartition)
+  }
+
+  /** Decodes all but the ids. */
+  static *decodingHead(
+    r: ByteReader,
+    expiryMs: number,
+    types: readonly SectionType[],
+    hashId?: IdHash,
+  ): Steps<RangeState> {
     const version = r.u16()
     if (version < VERSION || version > VERSION_WITH_STRICT_IDS)
       throw new Truncated(`unsupported range state version ${version}`)
@@ -417,9 +453,25 @@ export class RangeState {
     if (version >= VERSION_WITH_SECTIONS) {
       yield* state.sections.decode(r, firstPartition, state.endPartition)
     }
-    if (version >= VERSION_WITH_IDS)
-      yield* state.deduplicator.table.decode(r, firstPartition, state.endPartition)
-    r.done()
+    return state
+  }
+
+  /** Derives the state after a snapshot and the entries that follow it. */
+  static *deriving(
+    { head, ids }: StateSnapshot,
+    entries: readonly Entry[],
+    expiryMs: number,
+    types: readonly SectionType[],
+    hashId: IdHash,
+  ): Steps<RangeState> {
+    const state = yield* RangeState.decodingHead(new ByteReader(head), expiryMs, types, hashId)
+    state.begin(entries[0]?.entryNumber)
+    for (const [i, entry] of entries.entries()) {
+      state.fold(entry)
+      if ((i + 1) % ENTRIES_PER_STEP === 0 || isDeduplicated(entry.batch)) yield
+    }
+    const kept = entries.length === 0 ? ids : yield* ids.unexpiredAt(state.committedTime)
+    state.derivedIds = kept.followedBy(state.idSnapshot())
     return state
   }
 
@@ -429,7 +481,7 @@ export class RangeState {
     this.committedTime = timeMs
   }
 
-  /** Copies the state of the partitions in [from, to), for a child of a split. */
+  /** Derives the state of the partitions in [from, to), for a child of a split. */
   *slicing(from: number, to: number): Steps<RangeState> {
     const inside = this.firstPartition <= from && from < to && to <= this.endPartition
     assert(inside, 'a split is inside the range')
@@ -438,7 +490,7 @@ export class RangeState {
     const offsets = this.committedOffsets().slice(first, to - this.firstPartition)
     const part = new RangeState(from, offsets, this.expiryMs, this.sections.types, this.hashId)
     yield* part.sections.copyFrom(this.sections, from, to)
-    if (this.ids) yield* part.deduplicator.table.copyFrom(this.ids.table, from, to, 0)
+    part.derivedIds = yield* this.idSnapshot().within(from, to)
     let visited = 0
     for (const producer of this.producers) {
       const at = producer.partition - first
@@ -457,7 +509,7 @@ export class RangeState {
   static *joining(left: RangeState, right: RangeState): Steps<RangeState> {
     assert(left.endPartition === right.firstPartition, 'joined ranges are neighbours')
     assert(left.waiting + right.waiting === 0, 'ranges are joined at their ends')
-    const ids = left.idsAt(left.committedTime) + right.idsAt(right.committedTime)
+    const ids = left.idSnapshot().size + right.idSnapshot().size
     if (ids > RANGE_IDS_MAX) {
       const message = `the two ranges hold ${ids} deduplication ids, and one has room for ${RANGE_IDS_MAX}`
       throw new EastGuardError('DEDUPLICATION_FULL', message, { detail: { ids } })
@@ -474,8 +526,8 @@ export class RangeState {
     const [from, to] = [left.firstPartition, right.endPartition]
     for (const side of [left, right]) {
       yield* joined.sections.copyFrom(side.sections, from, to)
-      const shiftMs = time - side.committedTime
-      if (side.ids) yield* joined.deduplicator.table.copyFrom(side.ids.table, from, to, shiftMs)
+      const shifted = yield* side.idSnapshot().expiringLater(time - side.committedTime)
+      joined.derivedIds = joined.idSnapshot().mergedWith(shifted)
     }
     let copied = 0
     for (const [side, producer] of RangeState.byIdleTime(left, right)) {
@@ -506,6 +558,11 @@ export class RangeState {
     }
     for (; other !== undefined; other = other.newer) yield [right, other]
   }
+}
+
+/** Whether the encoded state that begins with these bytes has deduplication ids. */
+export function encodesIds(start: Uint8Array): boolean {
+  return new ByteReader(start).u16() >= VERSION_WITH_IDS
 }
 
 function newPending(): Pending {

@@ -12,7 +12,8 @@ import type { Disk } from '../../ports/disk.ts'
 import { directoryOf, readChecked, writeChecked } from '../checked-file.ts'
 import type { DurableDirs } from '../durable-dirs.ts'
 import { rangeDir, segmentBase } from '../segment/paths.ts'
-import type { Catalog } from '../types.ts'
+import type { Catalog, StateDraft } from '../types.ts'
+import { DraftFile } from './draft.ts'
 
 /** Maximum concurrent writes and removals. */
 const JOBS_MAX = 4
@@ -24,6 +25,8 @@ export class StagedFiles {
   /** Writes in flight, by topic. */
   private readonly writing = new Map<TopicId, Set<Promise<void>>>()
   private readonly semaphore = new PrioritySemaphore(JOBS_MAX)
+  /** Separate, because received pieces would pile up in memory while they waited for syncs. */
+  private readonly draftWrites = new PrioritySemaphore(JOBS_MAX)
   /** Names of the files that may exist, by topic and range. Complete once `isListed` is set. */
   private readonly names = new Map<TopicId, Map<number, Set<string>>>()
   isListed = false
@@ -79,8 +82,12 @@ export class StagedFiles {
     await this.disk.remove(path)
   }
 
+  draft(temporaryPath: string): StateDraft {
+    return new DraftFile(this.disk, temporaryPath, this.draftWrites)
+  }
+
   /** Durable when it resolves. */
-  async write(key: SegmentKey, path: string, content: Uint8Array): Promise<void> {
+  async write(key: SegmentKey, path: string, content: Uint8Array | StateDraft): Promise<void> {
     const { topicId } = key
     const written = this.semaphore.run(() => this.writeIn(topicId, path, content))
     const running = this.writing.get(topicId) ?? new Set()
@@ -94,13 +101,18 @@ export class StagedFiles {
     }
   }
 
-  private async writeIn(topicId: TopicId, path: string, content: Uint8Array): Promise<void> {
+  private async writeIn(
+    topicId: TopicId,
+    path: string,
+    content: Uint8Array | StateDraft,
+  ): Promise<void> {
     const dir = directoryOf(path)
     if (!this.durableDirs.has(topicId, dir)) {
       await this.disk.makeDir(dir)
       await this.durableDirs.sync(topicId, dir)
     }
-    await writeChecked(this.disk, path, content)
+    if (content instanceof Uint8Array) await writeChecked(this.disk, path, content)
+    else await content.install(path)
   }
 
   /** Runs a removal at low priority, after any queued writes. */

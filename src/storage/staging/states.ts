@@ -4,9 +4,11 @@
 //   topics/<name>-<id>/range-<n>/<20-digit segment>.<token>.state
 
 import type { SegmentKey } from '../../model/segment/key.ts'
+import { type CheckedContent, openChecked } from '../checked-file.ts'
 import { listIfExists } from '../recovery/on-disk.ts'
 import { parseSegmentFile } from '../segment/paths.ts'
 import { syncAfterRemoval } from '../trash.ts'
+import type { StateDraft } from '../types.ts'
 import { type StagedFiles, stagedPath } from './files.ts'
 import type { StagedLog } from './log.ts'
 
@@ -25,16 +27,17 @@ export class StagedStates {
     this.log = log
   }
 
-  async stage(key: SegmentKey, token: string, state: Uint8Array): Promise<void> {
+  async stage(key: SegmentKey, token: string, state: Uint8Array | StateDraft): Promise<void> {
     const path = this.files.path(key, token, STATE_EXTENSION)
-    if (this.log.accepts(state.length)) await this.log.put({ kind: 'state', key, token }, state)
+    if (state instanceof Uint8Array && this.log.accepts(state.length))
+      await this.log.put({ kind: 'state', key, token }, state)
     else await this.files.write(key, path, state)
   }
 
   /** Rejects with DAMAGED if the file is corrupt. */
-  async load(key: SegmentKey, token: string): Promise<Uint8Array | undefined> {
+  async load(key: SegmentKey, token: string): Promise<Uint8Array | CheckedContent | undefined> {
     const logged = this.log.get({ kind: 'state', key, token })
-    return logged ?? this.files.read(this.files.path(key, token, STATE_EXTENSION))
+    return logged ?? openChecked(this.files.disk, this.files.path(key, token, STATE_EXTENSION))
   }
 
   /**

@@ -13,6 +13,8 @@ import {
   type Reply,
 } from './messages.ts'
 
+/** Room for all but the state in a `stage` frame, whose buffer would otherwise grow twice. */
+const STAGE_FIELDS_BYTES = 256
 const { variantOf } = s.union('kind', DATA_HEADERS)
 const APPEND = DATA_HEADERS.append.tag
 /** Up to this size, a copy is cheaper than another buffer in the write. */
@@ -23,7 +25,8 @@ export function dataFrame(
   entries: EncodedEntries = NO_ENTRIES,
 ): readonly Uint8Array[] {
   const { tag } = DATA_HEADERS[header.kind]
-  return frameOf(tag, (w) => variantOf(tag).write(w, header), entries)
+  const capacity = header.kind === 'stage' ? STAGE_FIELDS_BYTES + header.state.length : undefined
+  return frameOf(tag, (w) => variantOf(tag).write(w, header), entries, capacity)
 }
 
 export function controlFrame(message: DataControlMessage): Uint8Array {

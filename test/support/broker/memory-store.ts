@@ -212,7 +212,7 @@ export class MemoryStore implements LogStore {
   }
 
   async stageSnapshot(key: SegmentKey, token: string, staged: StagedPackage): Promise<void> {
-    await this.stageState(key, token, staged.state)
+    await this.stageState(key, token, staged.state as Uint8Array)
     const { tail } = staged
     if (tail !== undefined) this.tails.set(`${keyText(tail.of)}.${token}`, [...tail.entries])
   }
@@ -237,6 +237,10 @@ export class MemoryStore implements LogStore {
 
   canReceiveFile(): boolean {
     return false
+  }
+
+  draftState(): never {
+    throw new Error('a store in memory has no files')
   }
 
   receiveFile(): never {

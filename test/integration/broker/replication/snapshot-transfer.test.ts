@@ -60,7 +60,10 @@ function world(): World {
     metadata: new CompleteMetadata(emptyState()),
     staged: new StagedSnapshots(),
     stored: () => {},
-    store: { stageSnapshot: () => new Promise<void>((resolve) => writes.push(resolve)) },
+    store: {
+      draftState: () => ({ append: async () => {}, discard: async () => {} }),
+      stageSnapshot: () => new Promise<void>((resolve) => writes.push(resolve)),
+    },
   } as unknown as RangeContext
   const links = {
     send: (_to: unknown, word: DataControlMessage) => told.push(word) > 0,

@@ -34,6 +34,12 @@ function store(state: RangeState, partition: number, batch: Uint8Array, logTimeM
 const stateOf = (first: number, offsets: number[]) =>
   new RangeState(first, offsets, Infinity, [], hashId)
 
+function reloaded(state: RangeState): RangeState {
+  const copy = runStepsSync(RangeState.decoding(state.encode(), Infinity, [], hashId))
+  assert.equal(copy.digest(), state.digest())
+  return copy
+}
+
 test('a window is rounded up by at most 6 %, up to the longest that a topic can have', () => {
   for (let ms = POLICY_TABLE.deduplicationWindowMs.max; ms >= 1000; ms = Math.floor(ms * 0.97)) {
     const stored = windowMsOf(windowCode(batchOf('a', ms)))
@@ -61,13 +67,8 @@ test('ids keep their offset and age through snapshots, splits and merges', () =>
       if (rng.below(100) === 0)
         ranges = (
           right ? [RangeState.joining(left, right)] : [left.slicing(0, 1), left.slicing(1, 2)]
-        ).map((steps) => runStepsSync(steps))
-      if (rng.below(100) === 0)
-        ranges = ranges.map((state) => {
-          const copy = runStepsSync(RangeState.decoding(state.encode(), Infinity, [], hashId))
-          assert.equal(copy.digest(), state.digest())
-          return copy
-        })
+        ).map((steps) => reloaded(runStepsSync(steps)))
+      if (rng.below(100) === 0) ranges = ranges.map(reloaded)
       const partition = rng.below(2)
       const state = (ranges[partition] ?? ranges[0]) as RangeState
       const [id, passedMs] = [`${rng.below(300)}`, rng.below(rng.below(300) === 0 ? 5000 : 20)]

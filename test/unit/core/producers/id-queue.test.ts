@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { concatBytes, utf8 } from '../../../../src/base/bytes.ts'
+import { utf8 } from '../../../../src/base/bytes.ts'
 import { prng } from '../../../../src/base/prng.ts'
 import { hashId } from '../../../../src/broker/range/deduplication.ts'
 import {
@@ -39,7 +39,8 @@ test('a queue finds exactly its unexpired ids while it grows, shrinks and is dec
       const expected = n >= first && n < end ? { offset: n, valueHash: 2 * n } : undefined
       assert.deepEqual(queue.find(keyOf(n), 0), expected)
     }
-    const copy = new IdQueue(STRICT_ENTRY_BYTES, concatBytes(queue.parts))
+    const copy = new IdQueue(STRICT_ENTRY_BYTES, queue.size)
+    for (const part of queue.parts) copy.load(part)
     assert.deepEqual([copy.size, copy.checksum], [end - first, queue.checksum])
     if (rng.below(10) === 0) queue = copy
   }
