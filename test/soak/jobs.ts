@@ -28,6 +28,7 @@ export const TORTURE: readonly Job[] = Object.entries({
   metadata: 5,
   grow: 1,
   replicated: 1,
+  workers: 6,
 }).map(([name, rounds]) => [
   compiled('system/torture/main.ts'),
   `--scenario=${name}`,

@@ -1,6 +1,6 @@
-// npm run torture -- --rounds N --seed S [--scenario records|metadata|grow|replicated]
+// npm run torture -- --rounds N --seed S [--scenario records|metadata|grow|replicated|workers]
 //
-// `metadata`, `grow` and `replicated` are described in their folders' scenario.ts. `records`:
+// `metadata`, `grow`, `replicated` and `workers` are described in their folders' scenario.ts. `records`:
 //
 // A real broker under concurrent producers is killed with SIGKILL at random moments, in recovery too, and started
 // again. After each round every acknowledged record must be there, at its offset, once and in order, and nothing may be
@@ -23,6 +23,7 @@ import { Oracle } from './oracle.ts'
 import { FAULTS, type Fault } from './replicated/faults.ts'
 import { tortureReplicated } from './replicated/scenario.ts'
 import { type Ground, PARTITIONS, round, start, TOPIC, verify, Writers } from './round.ts'
+import { tortureWorkers } from './workers/scenario.ts'
 
 const PRODUCERS = 8
 const IN_FLIGHT_EACH = 32
@@ -33,7 +34,7 @@ interface Options {
   readonly rounds: number
   readonly seed: number
   readonly acks: number
-  readonly scenario: 'records' | 'metadata' | 'grow' | 'replicated'
+  readonly scenario: 'records' | 'metadata' | 'grow' | 'replicated' | 'workers'
   readonly fault: Fault | 'all'
   readonly compareEvery: number
   readonly restartEvery: number
@@ -116,9 +117,9 @@ const { shards, ...options } = new Command('torture')
   .addOption(
     new Option(
       '--scenario <name>',
-      'one broker and its records, the metadata of three, three that become five and three again, or records on three',
+      'one broker and its records, the metadata of three, three that become five and three again, records on three, or workers and deduplication on three',
     )
-      .choices(['records', 'metadata', 'grow', 'replicated'])
+      .choices(['records', 'metadata', 'grow', 'replicated', 'workers'])
       .default('records'),
   )
   .option('--shards <n>', 'in metadata: a power of two', wholeNumber(0))
@@ -151,6 +152,8 @@ async function run(): Promise<number> {
       return torture(options)
     case 'metadata':
       return tortureMetadata({ ...options, ...metadata, brief: options.brief === true, print })
+    case 'workers':
+      return tortureWorkers({ ...options, print })
     case 'grow':
       return tortureGrow({ ...options, print })
     case 'replicated':
