@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../src/client/api.ts'
 import { EastGuard, RetryAfter } from '../../src/index.ts'
 import { Deployment, SERVICE } from '../support/deployment.ts'
@@ -107,10 +108,15 @@ test("the current and the previous SDK continue from each other's progress at ea
       const ended = consumer.run({
         nonBlockingRetries: true,
         retry: { attempts: Infinity, backoffMs: 3_600_000 },
-        eachRecord: ({ offset }, { attempt }) => {
-          if (offset > 0) return done.push(offset)
-          attempts.push(attempt)
-          throw new Error('down')
+        concurrency: 2,
+        eachRecord: async ({ offset }, { attempt, signal }) => {
+          if (offset === 0) {
+            attempts.push(attempt)
+            throw new Error('down')
+          }
+          done.push(offset)
+          // The close comes during this wait, and only the current SDK has a grace time.
+          if (sdk === client) await sleep(1000, undefined, { signal })
         },
       })
       await within(

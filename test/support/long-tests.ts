@@ -3,6 +3,8 @@
 
 /** Files in which every test is long, or which share a long set-up. */
 export const LONG_FILES: readonly string[] = [
+  'integration/deduplication/seams.test.ts',
+  'integration/workers/seams.test.ts',
   'system/app/deletion.test.ts',
   'system/app/process-limits.test.ts',
   'system/app/test-cluster.test.ts',

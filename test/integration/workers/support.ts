@@ -8,6 +8,7 @@ import type { RunOptions } from '../../../src/client/run/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import type { LogLine } from '../../../src/sim/ports/log.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
+import { hashes } from '../../support/access.ts'
 import { unsecured } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 
@@ -49,7 +50,9 @@ export function startWorker(
 ): Worker {
   const logs: LogLine[] = []
   const process = shared ?? c.clientProcess(undefined, (line) => logs.push(line))
-  const consumer = c.connect({}, process.ports).consumer({ group: 'g', topic: 't', ...options })
+  const consumer = c
+    .connect({}, { ...process.ports, hashes })
+    .consumer({ group: 'g', topic: 't', ...options })
   const own: Own = {
     sleep: (ms) => sleep(process.ports.clock, ms),
     crash: () => {
