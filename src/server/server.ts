@@ -250,7 +250,7 @@ async function serve(
   // Both start in the same turn, because a peer whose call found no handler would conclude that
   // this broker has no named listeners.
   await Promise.all([listeners.announce(started.broker), started.listenForPeers()])
-  listeners.all.open(started.broker.api)
+  await listeners.all.open(started.broker.api)
   startup.httpApi?.open(started.broker.api)
   discovery.advertiseListeners(listeners.addresses)
   startup.arrival = started.broker.margins.arrival

@@ -33,6 +33,11 @@ async function featureLevelAt({ httpPort }: LocalBroker): Promise<number> {
   return Number(/^eastguard_feature_level(?:\{.*\})? (\d+)/m.exec(text)?.[1])
 }
 
+function isConnectionError(error: unknown, { kafkaPort }: LocalBroker): boolean {
+  const { name, broker } = error as { name?: string; broker?: string }
+  return name === 'KafkaJSConnectionError' && broker === `127.0.0.1:${kafkaPort}`
+}
+
 for (const release of ROLLING_RELEASES)
   test(`a rolling upgrade from ${release.version} with a rollback loses and skips no record`, (t) =>
     upgrade(t, release))
@@ -169,10 +174,14 @@ async function upgrade(
   await load.progress(4000)
 
   assert.equal(await c.end('SIGTERM'), 0)
+  // An earlier release resets connections while it starts, which fails a commit of kafkajs.
+  for (const writer of writers) writer.mayFailToEnd = (error) => isConnectionError(error, c)
   c.program = previous
   await cluster.start(c)
   assert.notEqual(await c.ended(), 0)
   assert.match(c.process?.log() ?? '', REFUSAL)
+  await load.progress(1000)
+  for (const writer of writers) writer.mayFailToEnd = () => false
   c.program = undefined
   await cluster.start(c)
   await c.ready()

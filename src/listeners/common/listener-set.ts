@@ -45,8 +45,8 @@ export class ListenerSet {
     })
   }
 
-  open(broker: BrokerApi): void {
-    for (const listener of this.listeners) listener.open(broker)
+  async open(broker: BrokerApi): Promise<void> {
+    await Promise.all(this.listeners.map(async (listener) => listener.open(broker)))
   }
 
   async awaitClients(withinMs: number): Promise<void> {

@@ -66,7 +66,7 @@ export abstract class TcpListener<
   }
 
   /** Starts serving clients. */
-  abstract open(broker: BrokerApi): void
+  abstract open(broker: BrokerApi): void | Promise<void>
 
   /** Returns undefined to reject the client. */
   protected abstract connect(socket: Connection, onClosed: () => void): Client | undefined
@@ -75,6 +75,12 @@ export abstract class TcpListener<
   async listen(address: Address): Promise<Address> {
     this.listener = await this.ports.streams.listen(address, (socket) => this.accept(socket))
     return this.listener.address
+  }
+
+  protected async releasePort(): Promise<void> {
+    const { listener } = this
+    this.listener = undefined
+    await listener?.close()
   }
 
   private accept(socket: Connection): void {
@@ -120,11 +126,10 @@ export abstract class TcpListener<
    * Safe to call twice or before `listen`.
    */
   async stop(withinMs: number): Promise<void> {
-    const { listener, connections } = this
+    const { connections } = this
     this.stopped = true
-    this.listener = undefined
     if (!this.timesOutWhileDraining) void this.timeoutChecks.stop()
-    await listener?.close()
+    await this.releasePort()
     for (const connection of connections) connection.drain()
     if (connections.size > 0) {
       const deadline = this.ports.clock.after(withinMs, () => {

@@ -1,4 +1,5 @@
-// The Kafka protocol listener. It rejects clients until the broker is ready.
+// The Kafka protocol listener. As in Kafka, its port is closed until the broker is ready: kafkajs
+// retries a refused connection, but a reset by any broker fails its commit.
 
 import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import { sleep } from '../../base/timing.ts'
@@ -19,12 +20,24 @@ export class KafkaListener extends TcpListener<KafkaConnection, Ports, Services[
   private readonly logLimiter = new LogRateLimiter(LOG_EVERY_MS, LOGGED_HOSTS_MAX)
   private services: Services | undefined
   private hasHandedOver = false
+  /** The address to bind again in `open`. */
+  private released: Address | undefined
 
   constructor(ports: Ports, settings: Services['settings']) {
     super('Kafka', ports, settings)
   }
 
-  open(broker: BrokerApi): void {
+  /** Only checks that a given port is free. A port that the system has chosen is kept. */
+  override async listen(address: Address): Promise<Address> {
+    const bound = await super.listen(address)
+    if (address.port !== 0) {
+      this.released = bound
+      await this.releasePort()
+    }
+    return bound
+  }
+
+  async open(broker: BrokerApi): Promise<void> {
     const { ports, settings } = this
     const stopPhase: Services['stopPhase'] = () => {
       if (!this.hasHandedOver) return undefined
@@ -32,6 +45,7 @@ export class KafkaListener extends TcpListener<KafkaConnection, Ports, Services[
     }
     this.services = { broker, ports, settings, dismissals: newDismissals(), stopPhase }
     this.scheduleTimeoutChecks()
+    if (this.released !== undefined) await super.listen(this.released)
   }
 
   /** Gives the clients that were not told of a hand-over time to find the new leaders and coordinators. */

@@ -228,3 +228,14 @@ test('a broker that is still recovering after a full restart is not said to lack
     await cluster.sleep(3000)
     assert.equal(await errorCode(), KAFKA_ERROR.NONE)
   }))
+
+test('a recovering broker refuses Kafka connections instead of resetting them', () =>
+  simulate(withNamed(named), async (cluster) => {
+    await cluster.stop(2)
+    const recovered = cluster.start(2, { settings: named(2), ports: slowRecovery(30_000) })
+    await cluster.sleep(10_000)
+    await assert.rejects(connectKafka(cluster, at(2, NAMED_KAFKA_PORT)), /ECONNREFUSED/)
+    await recovered
+    const kafka = await connectKafka(cluster, at(2, NAMED_KAFKA_PORT))
+    assert.notDeepEqual((await kafka.call(METADATA, { topics: [] })).brokers, [])
+  }))
