@@ -8,7 +8,7 @@ import type { NodeId } from '../../model/ids.ts'
 import type { CommandContext } from '../context.ts'
 import { CLUSTER_STABLE_MS, PROCEDURE_POLL_MS, WAIT_PROGRESS_MS } from '../timings.ts'
 import { ifAvailable, ifSupported, isLive } from './broker-survey.ts'
-import { withProgress } from './moves.ts'
+import { movesIfAvailable, withProgress } from './moves.ts'
 import { type Core, withServers } from './servers.ts'
 
 export interface View {
@@ -31,6 +31,8 @@ export interface Wait {
   readonly stableMs?: number
   /** Whether the progress lines include the bytes left to move. */
   readonly showsMoves?: boolean
+  /** Whether `timeoutS` begins again if segments are still being moved at its end. */
+  readonly outlastsMoves?: boolean
   obstacles(view: View): Promise<readonly string[]>
 }
 
@@ -76,7 +78,7 @@ export class ClusterWatch {
   async until(wait: Wait): Promise<void> {
     const { time, signal, out } = this.context
     const { goal, failure, timeoutS, stableMs = CLUSTER_STABLE_MS } = wait
-    const deadline = time.now() + 1000 * timeoutS
+    let deadline = time.now() + 1000 * timeoutS
     let clearSince: number | undefined
     let shown = { text: '', atMs: time.now() }
     for (;;) {
@@ -85,6 +87,8 @@ export class ClusterWatch {
       clearSince = text === '' ? (clearSince ?? now) : undefined
       if (clearSince !== undefined) {
         if (now - clearSince >= stableMs) return
+      } else if (now >= deadline && wait.outlastsMoves && (await this.isMoving())) {
+        deadline = now + 1000 * timeoutS
       } else if (now >= deadline) {
         throw new EastGuardError('TIMEOUT', `${failure} within ${timeoutS} s: ${text}`, {
           hint: 'start any broker that is down and remove other causes, or allow more time with --timeout',
@@ -96,6 +100,11 @@ export class ClusterWatch {
       }
       await time.sleep(PROCEDURE_POLL_MS, signal)
     }
+  }
+
+  private async isMoving(): Promise<boolean> {
+    const moves = await movesIfAvailable(this.latest.context)
+    return moves !== undefined && moves.bytesPerSecond > 0
   }
 
   private async poll(wait: Wait): Promise<readonly string[]> {

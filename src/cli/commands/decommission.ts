@@ -41,6 +41,8 @@ interface Flags {
   readonly coreOnly?: true
   readonly allowFewerReplicas?: true
   readonly timeout: number
+  /** The default time-out is extended while segments move, because a terabyte takes hours. */
+  readonly hasDefaultTimeout: boolean
 }
 
 export function addDecommissionCommand(program: Command, context: () => CommandContext): void {
@@ -52,7 +54,12 @@ export function addDecommissionCommand(program: Command, context: () => CommandC
     .option('--core-only', CORE_ONLY)
     .option('--allow-fewer-replicas', 'accept that too few servers remain for all replicas')
     .addOption(timeoutOption(3600))
-    .action((broker: string, flags: Flags) => decommission(context(), broker, flags))
+    .action((broker: string, flags: Flags, command: Command) =>
+      decommission(context(), broker, {
+        ...flags,
+        hasDefaultTimeout: command.getOptionValueSource('timeout') === 'default',
+      }),
+    )
 }
 
 async function decommission(context: CommandContext, named: string, flags: Flags): Promise<void> {
@@ -198,6 +205,7 @@ async function drain(watch: ClusterWatch, target: Target, flags: Flags): Promise
     goal: `${subject} is drained`,
     failure: `${subject} was not drained`,
     showsMoves: true,
+    outlastsMoves: flags.hasDefaultTimeout,
     timeoutS: flags.timeout,
     async obstacles(view) {
       const cores = coresIn(view, target)
@@ -252,6 +260,7 @@ async function awaitHandOver(watch: ClusterWatch, leaving: Leaving, flags: Flags
     goal: `the other brokers have taken over from ${leaving.subject}`,
     failure: `the other brokers have not taken over from ${leaving.subject}`,
     showsMoves: true,
+    outlastsMoves: flags.hasDefaultTimeout,
     timeoutS: flags.timeout,
     async obstacles(view) {
       const { info, context, brokers } = view

@@ -125,6 +125,17 @@ test('a decommission is refused until the records fit, and then shows its progre
     assertEnded(await runCli(cluster, 'describe-cluster'), 0, progress)
   }))
 
+test('a decommission outlasts its default time-out while segments move [long]', () =>
+  withHistory('', { repairBytesPerSecond: 35_000 }, async (cluster) => {
+    await cluster.start(3)
+    await untilCaughtUp(cluster)
+    const onNote = (note: string): unknown => note.startsWith('removed') && cluster.stop(2)
+    const [clockRate, startMs] = [150, cluster.now]
+    const ran = await runCli(cluster, 'decommission-broker broker-2 --yes', { clockRate, onNote })
+    assertEnded(ran, 0, /is decommissioned/)
+    assert.ok(clockRate * (cluster.now - startMs) > 2 * 3_600_000)
+  }))
+
 test('a repair that lacks room says so, and continues on a larger disk [long]', () =>
   withHistory(
     '',

@@ -15,6 +15,8 @@ import { contextOf, outputTo } from './rig.ts'
 interface Options extends Partial<Pick<CommandContext, 'runOperatorCommand' | 'signal'>> {
   /** The only seed. Default: the first broker. */
   readonly seed?: number
+  /** How many times faster than the cluster's the command's clock runs. */
+  readonly clockRate?: number
   readonly client?: ClientOptions
   /** Receives each line of standard error. */
   readonly onNote?: (line: string) => void
@@ -27,7 +29,14 @@ export interface Ran {
 }
 
 export async function runCli(cluster: Cluster, line: string, options: Options = {}): Promise<Ran> {
-  const { seed = 0, client, onNote, signal = new AbortController().signal, ...rest } = options
+  const {
+    seed = 0,
+    clockRate = 1,
+    client,
+    onNote,
+    signal = new AbortController().signal,
+    ...rest
+  } = options
   const ran = { code: 0, out: '', err: '' }
   const stream = (name: 'out' | 'err'): PassThrough =>
     Object.assign(new PassThrough(), {
@@ -46,7 +55,10 @@ export async function runCli(cluster: Cluster, line: string, options: Options = 
     client: clients.get(brokerHost(seed)),
     clientAt: (address) => clients.get(address),
     call: { signal, timeoutMs: 5000 },
-    time: { now: () => cluster.now, sleep: (ms, by) => sleep(cluster.world.clock, ms, by) },
+    time: {
+      now: () => clockRate * cluster.now,
+      sleep: (ms, by) => sleep(cluster.world.clock, ms, by),
+    },
   })
   try {
     const program = buildProgram('0', () => context, assert.fail)
