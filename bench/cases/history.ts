@@ -3,6 +3,7 @@
 import { Command, Option } from 'commander'
 import { size, wholeNumber } from '../../src/cli/commands/arguments.ts'
 import { Histories, type HistoryOptions, type Row } from '../history/history.ts'
+import { maintenance } from '../history/maintenance.ts'
 import { drain, reboot, replace, replaceUnderLoad } from '../history/membership.ts'
 import { replay, replayUnderLoad } from '../history/replay.ts'
 import { cleanStart, killWithManyRanges } from '../history/start.ts'
@@ -13,6 +14,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   replay,
   start: cleanStart,
   ranges: killWithManyRanges,
+  maintenance,
   'replay-load': replayUnderLoad,
   replace,
   'replace-load': replaceUnderLoad,

@@ -3,8 +3,9 @@
 import { existsSync, mkdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TopicView } from '../../src/index.ts'
-import { Deployment } from '../../test/support/deployment.ts'
+import { Deployment, loginAs } from '../../test/support/deployment.ts'
 import { type LocalBroker, LocalCluster } from '../../test/support/local-cluster.ts'
+import { runBin } from '../../test/support/programs.ts'
 import { within } from '../../test/support/time.ts'
 import type { Result } from '../report.ts'
 import { ENTRY_BYTES, writeSingleRecords } from './writer.ts'
@@ -159,4 +160,12 @@ export async function saveProfiles(
     await within(PROFILE_MS, `${broker.name} writes its profile`, () => existsSync(file))
     renameSync(file, join(profile, `${name}-${broker.name}.cpuprofile`))
   }
+}
+
+/** Avoids the oldest of several brokers, which the rows stop. */
+export async function runCli({ cluster }: History, ...words: string[]): Promise<void> {
+  const env = { ...process.env, ...loginAs('admin').env }
+  const seeds = cluster.seeds.slice(-2).join()
+  const { code, err } = await runBin('eg-cli', ['--seeds', seeds, ...words], { env })
+  if (code !== 0) throw new Error([`${words[0]} failed: ${err}`, ...cluster.logs(2000)].join('\n'))
 }

@@ -2,11 +2,9 @@
 // always the oldest one, because the next broker joins its zone.
 
 import { rm } from 'node:fs/promises'
-import { loginAs } from '../../test/support/deployment.ts'
 import type { LocalBroker } from '../../test/support/local-cluster.ts'
-import { runBin } from '../../test/support/programs.ts'
 import { pause } from '../../test/support/time.ts'
-import { type Figure, type Histories, type History, saveProfiles } from './history.ts'
+import { type Figure, type Histories, type History, runCli, saveProfiles } from './history.ts'
 import { type Sample, sampled } from './meter.ts'
 import { underLoad } from './services.ts'
 
@@ -89,13 +87,6 @@ async function replaceOldest(history: History, row: string): Promise<readonly Sa
 
 function settle(history: History): Promise<void> {
   return runCli(history, 'describe-cluster', `--wait=${TIMEOUT_SECONDS}`)
-}
-
-async function runCli({ cluster }: History, ...words: string[]): Promise<void> {
-  const env = { ...process.env, ...loginAs('admin').env }
-  const seeds = cluster.seeds.slice(1).join()
-  const { code, err } = await runBin('eg-cli', ['--seeds', seeds, ...words], { env })
-  if (code !== 0) throw new Error([`${words[0]} failed: ${err}`, ...cluster.logs(2000)].join('\n'))
 }
 
 /** The middle of the copy, which is what grows with the history. */
