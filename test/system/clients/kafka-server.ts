@@ -44,7 +44,7 @@ export async function startKafkaServer(
 
 interface KafkaNode {
   readonly address: string
-  /** Has TLS, and takes the SCRAM logins of support/deployment.ts. */
+  /** Has TLS, and takes the logins of support/deployment.ts, by SCRAM or PLAIN. */
   readonly secureAddress: string
   stop(): Promise<void>
   kill(): Promise<void>
@@ -66,6 +66,7 @@ export async function startKafkaCluster(
   const voters = ports.map(({ controller }, index) => `${index + 1}@${HOST}:${controller}`)
   const keystore = join(dir, 'keystore.pem')
   writeFileSync(keystore, brokerKeystore())
+  const passwords = users.map((user) => `user_${user}="${PASSWORD}"`)
   const scram = users.flatMap((user) => [
     '--add-scram',
     `SCRAM-SHA-256=[name=${user},password=${PASSWORD}]`,
@@ -87,7 +88,8 @@ export async function startKafkaCluster(
             'PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT',
           'ssl.keystore.type': 'PEM',
           'ssl.keystore.location': keystore,
-          'sasl.enabled.mechanisms': 'SCRAM-SHA-256',
+          'sasl.enabled.mechanisms': 'SCRAM-SHA-256,PLAIN',
+          'listener.name.sasl_ssl.plain.sasl.jaas.config': `org.apache.kafka.common.security.plain.PlainLoginModule required ${passwords.join(' ')};`,
           'listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config':
             'org.apache.kafka.common.security.scram.ScramLoginModule required;',
           ...overrides,

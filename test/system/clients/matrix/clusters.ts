@@ -23,6 +23,8 @@ export interface Cluster {
   /** The programs' value of bootstrap.servers. */
   readonly bootstrap: string
   readonly brokers: readonly Record<'stop' | 'kill' | 'restart', () => Promise<void>>[]
+  /** The programs' further environment variables, as `NAME=value`. */
+  readonly variables?: readonly string[]
   /** Only EastGuard has it. */
   readonly admin?: Admin
   /** Resolves when another broker may be stopped. */
@@ -75,6 +77,8 @@ export async function startKafka(harness: Harness, users: Users): Promise<Cluste
   return {
     bootstrap: brokers.map(({ secureAddress }) => secureAddress).join(),
     brokers,
+    // Kafka 4 refuses the SCRAM nonce of librdkafka before 2.6.1.
+    variables: ['KCAT_MECHANISM=PLAIN'],
     healthy: () =>
       harness.until('all replicas are in sync', async () =>
         (await partitionsOf(harness, null)).every(({ isrNodes }) => isrNodes.length === REPLICAS),

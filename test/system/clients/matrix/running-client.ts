@@ -56,6 +56,7 @@ export class RunningClient {
     this.program = harness.start(name, [
       'env',
       ...login,
+      ...(cluster.variables ?? []),
       ...command,
       mode,
       cluster.bootstrap,

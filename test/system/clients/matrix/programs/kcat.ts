@@ -17,12 +17,14 @@ import {
 } from './protocol.ts'
 
 const { mode, brokers, topic, name } = programArguments()
+const mechanism = process.env['KCAT_MECHANISM']
+const login = [...inheritedLogin().kcat, ...(mechanism ? [`-Xsasl.mechanism=${mechanism}`] : [])]
 
 let running: ChildProcessWithoutNullStreams | undefined
 process.on('exit', () => running?.kill('SIGKILL')).on('SIGTERM', () => process.exit())
 
 function kcat(...args: string[]): ChildProcessWithoutNullStreams {
-  running = spawn('kcat', ['-b', brokers.join(','), ...inheritedLogin().kcat, ...args])
+  running = spawn('kcat', ['-b', brokers.join(','), ...login, ...args])
   return running
 }
 
