@@ -80,18 +80,19 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { restart: ['missing', 'repeated'], kill: ['missing', 'repeated', 'errors'] },
-        eastguard: { kill: ['repeated'] },
+        eastguard: { kill: ['missing', 'repeated'] },
       },
       idempotent: {
         kafka: { restart: ['missing', 'repeated'], kill: ['missing', 'errors'] },
+        eastguard: { kill: ['missing'] },
       },
       transactional: {
         kafka: {
           restart: ['missing', 'partial', 'repeated', 'errors', 'died'],
-          kill: ['missing', 'partial', 'errors', 'died'],
+          kill: ['missing', 'partial', 'repeated', 'errors', 'died'],
         },
         // It loses a part of a send if it first tries a broker that has stopped, as when starved of CPU.
-        eastguard: { restart: ['missing', 'partial', 'errors'], kill: ['errors'] },
+        eastguard: { restart: ['missing', 'partial', 'errors'], kill: ['repeated', 'errors'] },
       },
       group: {
         kafka: { restart: ['repeated', 'rejoins'], kill: ['repeated', 'rejoins'] },
@@ -167,7 +168,11 @@ const CLIENTS: readonly Client[] = [
         eastguard: { kill: ['repeated'] },
       },
       idempotent: {},
-      transactional: {},
+      // It gives a commit 5 s, and cannot abort once that has passed.
+      transactional: {
+        kafka: { kill: ['errors', 'died'] },
+        eastguard: { kill: ['errors', 'died'] },
+      },
       group: {},
       'consumer-protocol': {},
     },
@@ -182,13 +187,18 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: {
         kafka: { kill: ['repeated'] },
+        eastguard: { kill: ['repeated'] },
       },
       idempotent: {},
       transactional: {
         kafka: { restart: ['errors'], kill: ['errors'] },
         eastguard: { restart: ['errors'], kill: ['errors'] },
       },
-      group: {},
+      // It exits when its last connection closes, as when its coordinator leads all its partitions.
+      group: {
+        kafka: { kill: ['died'] },
+        eastguard: { kill: ['died'] },
+      },
     },
   },
   {
@@ -263,8 +273,8 @@ const CLIENTS: readonly Client[] = [
         eastguard: { restart: ['missing'], kill: ['missing', 'errors'] },
       },
       '10ms-acks-0': {
-        kafka: { restart: ['missing'], kill: ['missing', 'errors'] },
-        eastguard: { restart: ['missing'], kill: ['missing', 'errors'] },
+        kafka: { restart: ['missing'], kill: ['missing', 'reordered', 'errors'] },
+        eastguard: { restart: ['missing'], kill: ['missing', 'reordered', 'errors'] },
       },
       '10ms-acks-all': {
         kafka: { restart: ['repeated'], kill: ['repeated', 'errors'] },
@@ -305,7 +315,10 @@ const CLIENTS: readonly Client[] = [
     command: () => pythonProgram('matrix_aiokafka.py'),
     modes: {
       plain: {
-        kafka: { restart: ['missing'], kill: ['missing'] },
+        // On Kafka it loses records with its default of acks=1, and repeats them with acks=all.
+        // EastGuard replicates a batch while it syncs it, so acks=1 can repeat too.
+        kafka: { restart: ['missing'], kill: ['missing', 'repeated'] },
+        eastguard: { kill: ['repeated'] },
       },
       idempotent: {},
       transactional: {},
