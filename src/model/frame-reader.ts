@@ -8,7 +8,7 @@
 //
 // Borrowing avoids a new buffer per read, which would dominate a broker's garbage collection.
 //
-// A declared length is checked against the limit before allocating. Beyond EAGER_BYTES the buffer
+// A declared length is checked against the limit before allocating. Beyond `eagerBytes` the buffer
 // grows to at most GROWTH times the bytes received, so a peer can neither reserve 72 MiB with four
 // bytes nor cause quadratic copying. A frame that was admitted to a budget is allocated at once.
 
@@ -40,6 +40,7 @@ export type Admit = (length: number) => boolean
 export class FrameReader {
   /** May be raised after HELLO. */
   frameBytesMax: number
+  eagerBytes: number = EAGER_BYTES
   /** Holds a length prefix that is split across chunks. */
   private readonly lengthField: Uint8Array = new Uint8Array(LENGTH_BYTES)
   private lengthHave = 0
@@ -134,7 +135,7 @@ export class FrameReader {
     this.lengthHave = 0
     this.neededBytes = length
     this.have = 0
-    this.gathered = memory(admit === undefined ? Math.min(length, EAGER_BYTES) : length)
+    this.gathered = memory(admit === undefined ? Math.min(length, this.eagerBytes) : length)
     return at
   }
 

@@ -5,6 +5,9 @@
 // This raises the growth factor to 4, the largest that V8 would choose itself. As the heap grows,
 // the factor falls, so that garbage takes only a share of memory_bytes.
 //
+// Buffers that outlive the young generation also start a full collection for every 64 MiB, which
+// took a third of the CPU of a backup. On Node 26, they count towards the heap's threshold instead.
+//
 // V8's memory reducer also collects every few minutes under load, and discards most optimised code.
 // It can only be turned off on Node's command line, which scripts/bundle.mjs arranges.
 
@@ -15,6 +18,11 @@ const FLAG = '--heap-growing-percent'
 const PERCENT_MAX = 300
 const PERCENT_STEP = 25
 const GARBAGE_SHARE = 1 / 8
+/** With this factor, a gigabyte of live buffers adds less garbage than V8's own 64 MiB. */
+const BUFFER_FLAGS = [
+  '--external-memory-accounted-in-global-limit',
+  '--external-memory-max-growing-factor=1.05',
+]
 
 function growingPercent(heapBytes: number, memoryBytes: number): number {
   const steps = Math.floor((100 * GARBAGE_SHARE * memoryBytes) / heapBytes / PERCENT_STEP)
@@ -24,6 +32,8 @@ function growingPercent(heapBytes: number, memoryBytes: number): number {
 /** Sets the factor unless a Node flag already does. V8 reads it at every full collection. */
 export function tuneHeap(nodeFlags: readonly string[], memoryBytes: number): void {
   if (nodeFlags.some((flag) => flag.startsWith(FLAG))) return
+  if (process.versions.node.startsWith('26.'))
+    for (const flag of BUFFER_FLAGS) setFlagsFromString(flag)
   let current = 0
   const update = (): void => {
     const percent = growingPercent(getHeapStatistics().used_heap_size, memoryBytes)

@@ -9,7 +9,6 @@
 // A transfer that cannot be direct moves fewer bytes or none, and the caller does the rest.
 
 import fs from 'node:fs'
-import { promisify } from 'node:util'
 import { ALIGNMENT_BYTES } from '../../ports/disk.ts'
 import { copyBytes } from '../buffer-lists.ts'
 import { alignedBuffers, isAligned, roundDown, roundUp } from './aligned-memory.ts'
@@ -50,7 +49,7 @@ export class DirectIo {
       const isInPlace = first !== undefined && first.length >= ALIGNMENT_BYTES && isAligned(first)
       const bytes = isInPlace ? first : memory.subarray(0, copyBytes(buffers, memory, 0))
       const length = roundDown(bytes.length)
-      return (await promisify(fs.write)(direct, bytes, 0, length, position)).bytesWritten
+      return await resultOf((done) => fs.write(direct, bytes, 0, length, position, done))
     })
   }
 
@@ -60,7 +59,9 @@ export class DirectIo {
       const skipped = position % ALIGNMENT_BYTES
       const end = Math.min(memory.length, skipped + into.length)
       const length = roundUp(end)
-      const { bytesRead } = await promisify(fs.read)(direct, memory, 0, length, position - skipped)
+      const bytesRead = await resultOf((done) =>
+        fs.read(direct, memory, 0, length, position - skipped, done),
+      )
       const wanted = memory.subarray(skipped, Math.min(end, bytesRead))
       into.set(wanted)
       return wanted.length
@@ -107,7 +108,9 @@ export class DirectIo {
     if (idle === undefined || memory === undefined) return undefined
     try {
       // This path names the same file even if it was renamed or removed.
-      const direct = await promisify(fs.open)(`/proc/self/fd/${fd}`, flags | fs.constants.O_DIRECT)
+      const direct = await resultOf((done) =>
+        fs.open(`/proc/self/fd/${fd}`, flags | fs.constants.O_DIRECT, done),
+      )
       const close = (): void => {
         idle.push(memory)
         fs.close(direct, () => {})
@@ -136,4 +139,12 @@ export class DirectIo {
     if (this.isAvailable) this.onUnavailable(reason)
     this.isAvailable = false
   }
+}
+
+function resultOf(
+  call: (done: (error: Error | null, result: number) => void) => void,
+): Promise<number> {
+  return new Promise((resolve, reject) =>
+    call((error, result) => (error ? reject(error) : resolve(result))),
+  )
 }

@@ -96,7 +96,8 @@ export class TcpConnection implements Connection, ScheduledReader {
     this.sink.onChunk = (chunk) => {
       if (this.socket.destroyed) return
       if (chunk.length < BACKLOG_BYTES) return handlers.onData(chunk)
-      onBufferAllocated(chunk.length)
+      // The receiver copies the chunk. With TLS, the chunk itself is a new buffer too.
+      onBufferAllocated(this.tls === undefined ? chunk.length : 2 * chunk.length)
       const startMs = performance.now()
       handlers.onData(chunk)
       reads.onRead(this, performance.now() - startMs)

@@ -83,6 +83,8 @@ function isIntact(
   end: number,
 ): boolean {
   if (end > bytes.length) return false
+  // This comes first, because it brings the bytes into the CPU's cache in order.
+  const actual = crc32cOf(bytes, from, end)
   let offset = firstOffset
   let crc = 0
   let at = from
@@ -96,7 +98,7 @@ function isIntact(
     offset += recordCountAt(bytes, at)
     at += ENVELOPE_BYTES + length
   }
-  return at === end && crc === crc32cOf(bytes, from, end)
+  return at === end && crc === actual
 }
 
 function findFault(

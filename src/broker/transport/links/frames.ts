@@ -9,6 +9,9 @@ import { PEER_HELLO_BYTES_MAX } from '../../../wire/peer/hello.ts'
 import { type LinkFrame, readLinkFrame } from '../../../wire/peer/read-frame.ts'
 import type { Direction, Protocol } from './types.ts'
 
+/** A chunk of a segment's file or a large batch arrives without its buffer having to grow. */
+const EAGER_BYTES = 2 * 1024 * 1024
+
 export type AnyFrame<M> = LinkFrame | { readonly kind: 'messages'; readonly messages: readonly M[] }
 
 export interface DecodedFrames<M> {
@@ -36,6 +39,7 @@ export class FrameDecoder<M> {
   onHandshake(from: NodeId): void {
     this.from = from
     this.reader.frameBytesMax = this.protocol.frameBytesMax
+    this.reader.eagerBytes = EAGER_BYTES
   }
 
   get midFrame(): boolean {
