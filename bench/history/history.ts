@@ -2,7 +2,7 @@
 
 import { existsSync, mkdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
-import type { TopicView } from '../../src/index.ts'
+import type { Admin, TopicView } from '../../src/index.ts'
 import { Deployment, loginAs } from '../../test/support/deployment.ts'
 import { type LocalBroker, LocalCluster } from '../../test/support/local-cluster.ts'
 import { runBin } from '../../test/support/programs.ts'
@@ -128,22 +128,31 @@ async function writeHistory(cluster: LocalCluster, records: number): Promise<Top
   })
   await writeSingleRecords(admin, TOPIC, records / PARTITIONS)
   await admin.alterTopic(TOPIC, { segmentMs: 1000 })
+  await untilVerified(admin, records)
+  // Copying the files costs far less than replicating each record.
+  const replicationFactor = cluster.brokers.length
+  await admin.alterTopic(TOPIC, { replicationFactor })
+  return await untilHeld(admin, TOPIC, replicationFactor * records)
+}
+
+/** Waits until the topic's replicas together hold that many entries. */
+export async function untilHeld(admin: Admin, name: string, count: number): Promise<TopicView> {
+  const isReplicated = async (): Promise<TopicView | false> => {
+    const topic = await admin.describeTopic(name)
+    const views = [...(await admin.describeReplicas(topic)).values()]
+    const copies = views.flatMap(({ ranges }) => ranges.flatMap(({ segments }) => segments))
+    const entries = copies.reduce((sum, { held }) => sum + (held?.entries ?? 0), 0)
+    return entries >= count && topic
+  }
+  return await within(COPY_MS, 'the history is replicated', isReplicated, POLL_MS)
+}
+
+export async function untilVerified(admin: Admin, records: number): Promise<void> {
   await within(SEAL_MS, 'the history is verified', async () => {
     const topic = await admin.describeTopic(TOPIC)
     const verified = topic.ranges.flatMap(({ segments }) => segments).filter(({ digest }) => digest)
     return verified.reduce((sum, { endEntry = 0 }) => sum + endEntry, 0) >= records
   })
-  // Copying the files costs far less than replicating each record.
-  const replicationFactor = cluster.brokers.length
-  await admin.alterTopic(TOPIC, { replicationFactor })
-  const isReplicated = async (): Promise<TopicView | false> => {
-    const topic = await admin.describeTopic(TOPIC)
-    const views = [...(await admin.describeReplicas(topic)).values()]
-    const copies = views.flatMap(({ ranges }) => ranges.flatMap(({ segments }) => segments))
-    const entries = copies.reduce((sum, { held }) => sum + (held?.entries ?? 0), 0)
-    return entries >= replicationFactor * records && topic
-  }
-  return await within(COPY_MS, 'the history is replicated', isReplicated, POLL_MS)
 }
 
 /** With `--profile`, saves each running broker's profile since the last call under that name. */

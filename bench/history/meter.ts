@@ -6,7 +6,7 @@ import type { LocalBroker, LocalCluster } from '../../test/support/local-cluster
 import { pause } from '../../test/support/time.ts'
 import { diskBytes, processorUse } from '../process.ts'
 
-const SAMPLE_MS = 500
+const SAMPLE_MS = 1000
 const COUNTERS = ['cpuSeconds', 'writtenBytes', 'copiedBytes', 'digestedBytes'] as const
 
 type Counters = Record<(typeof COUNTERS)[number], number>

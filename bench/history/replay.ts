@@ -9,7 +9,14 @@ import { Servers } from '../peers/servers.ts'
 import { startKafka } from '../peers/systems/kafka.ts'
 import type { ClientPlan, RunningClients } from '../peers/types.ts'
 import { processorUse } from '../process.ts'
-import { type Figure, type Histories, PARTITIONS, saveProfiles, TOPIC } from './history.ts'
+import {
+  type Figure,
+  type Histories,
+  PARTITIONS,
+  saveProfiles,
+  TOPIC,
+  untilVerified,
+} from './history.ts'
 import { underLoad } from './services.ts'
 import { ENTRY_BYTES, VALUE_BYTES } from './writer.ts'
 
@@ -53,6 +60,7 @@ export async function replay(histories: Histories): Promise<Figure[]> {
     await cluster.start(broker)
     await broker.ready()
     await client.producer().send({ topic: TOPIC, value: '' })
+    await untilVerified(client.admin(), records)
     await saveProfiles({ cluster, options }, 'before-replay')
     const replayed = await measure(brokers, { ...PLAN, replays: records })
     await saveProfiles({ cluster, options }, 'replay')
