@@ -49,6 +49,7 @@ export async function peers(args: readonly string[]): Promise<void> {
     .option('--workloads <list>', 'comma-separated', listOf(WORKLOADS), [...WORKLOADS])
     .addOption(new Option('--brokers <n>', 'nodes and replicas').choices(['1', '3']).default('3'))
     .option('--cores <list>', 'of each EastGuard server', listOf(['1', '2', '4', '8']), ['1'])
+    .option('--secure', 'with TLS and logins; only for the SDK, @platformatic/kafka and franz-go')
     .option('--rounds <n>', 'runs of each system', positive, 3)
     .option('--seconds <n>', 'length of each measurement', positive, 10)
     .option('--warmup <factor>', 'scales the warm-up times', positive, 1)
@@ -59,7 +60,7 @@ export async function peers(args: readonly string[]): Promise<void> {
     .opts<Options>()
   const nodes = Number(options.brokers)
   const columns = options.systems
-    .filter((system) => isAvailable(system, nodes))
+    .filter((system) => isAvailable(system, nodes, options.secure))
     .flatMap((system) =>
       (system.startsWith('eastguard') ? options.cores : ['1']).map((cores) => ({
         system,
@@ -110,10 +111,11 @@ function workloadsOf(system: string, wanted: Run['workloads']): Run['workloads']
   )
 }
 
-function isAvailable(system: string, nodes: number): boolean {
+function isAvailable(system: string, nodes: number, isSecured?: boolean): boolean {
   const [name = ''] = system.split(':')
   try {
     if (name === 'valkey' && nodes > 1) throw new Error('it needs --brokers 1')
+    if (isSecured && /nats|valkey|java|tools/.test(system)) throw new Error('it lacks --secure')
     if (isPeer(name)) install(name)
     else if (system.endsWith(':java')) install('kafka')
     if (system.includes(':go')) execFileSync('go', ['version'])

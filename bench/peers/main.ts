@@ -56,7 +56,13 @@ function syncDisk(): void {
 syncDisk()
 const beganMs = performance.now()
 const elapsed = (): number => (performance.now() - beganMs) / 1000
-const system = await STARTS[name as keyof typeof STARTS](servers, run.nodes, variant, run.cores)
+const system = await STARTS[name as keyof typeof STARTS](
+  servers,
+  run.nodes,
+  variant,
+  run.cores,
+  run.secure,
+)
 await servers.retry(() => system.create('first', 1))
 await servers.retry(() => system.send('first', undefined, randomBytes(100)))
 const first = { 's to first ack': elapsed(), 'MiB resident': servers.residentMiB }
@@ -255,6 +261,8 @@ const workloads: Record<Workload, () => Promise<Figures>> = {
   'transactions-16': () => transactions(16, 100),
   platform,
   services: () => smallClients(CLIENT_WORKLOADS.services()),
+  'services-steady': () => smallClients(CLIENT_WORKLOADS['services-steady']()),
+  'services-triple': () => smallClients(CLIENT_WORKLOADS['services-triple']()),
   requests: () => smallClients(CLIENT_WORKLOADS.requests()),
   'requests-split': () => smallClients(CLIENT_WORKLOADS['requests-split']()),
   wide: () => smallClients(CLIENT_WORKLOADS.wide()),

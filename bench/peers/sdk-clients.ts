@@ -1,7 +1,7 @@
 // Runs small clients with the SDK, in this process.
 
 import { randomBytes } from 'node:crypto'
-import { EastGuard } from '../../src/index.ts'
+import { type ClientOptions, EastGuard } from '../../src/index.ts'
 import { pause } from '../../test/support/time.ts'
 import { latencyHistogram, recordSince } from '../open-loop.ts'
 import { processorUse } from '../process.ts'
@@ -10,13 +10,13 @@ import type { ClientPlan, RunningClients } from './types.ts'
 /** Half of each value is taken from here, so that lz4 halves it. */
 const NOISE = randomBytes(16 * 1024 * 1024)
 
-export function sdkClients(seeds: readonly string[], plans: readonly ClientPlan[]): RunningClients {
+export function sdkClients(options: ClientOptions, plans: readonly ClientPlan[]): RunningClients {
   const acks = latencyHistogram()
   const deliveries = latencyHistogram()
   let isStopped = false
 
   function start(plan: ClientPlan): () => Promise<void> {
-    const client = new EastGuard({ seeds, clientName: plan.name })
+    const client = new EastGuard({ ...options, clientName: plan.name })
     const producer = client.producer({ lingerMs: 0, codec: plan.lz4 ? 'lz4' : 'none' })
     const send = async (dueMs: number): Promise<void> => {
       const topic = plan.writes[randomBelow(plan.writes.length)] as string

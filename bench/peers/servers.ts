@@ -51,9 +51,15 @@ export class Servers {
     return consecutivePorts(count, this.pool)
   }
 
-  launch(program: string, args: readonly string[]): void {
+  launch(program: string, args: readonly string[], variables: NodeJS.ProcessEnv = {}): void {
     const log = openSync(join(this.dir, `${this.children.length}.log`), 'a')
-    this.children.push(spawn(program, args, { cwd: this.dir, stdio: ['ignore', log, log] }))
+    this.children.push(
+      spawn(program, args, {
+        cwd: this.dir,
+        env: { ...process.env, ...variables },
+        stdio: ['ignore', log, log],
+      }),
+    )
   }
 
   kill(): void {

@@ -28,15 +28,15 @@ function names(prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_, i) => `${prefix}-${i}`)
 }
 
-function services(): ClientWorkload {
-  const topics = names('services', 40)
+function services(perSecond: number = 3500): ClientWorkload {
+  const topics = names(`services-${perSecond}`, 40)
   const topicAt = (i: number): string[] => [topics[i % topics.length] as string]
-  const clients = names('service', 80).map((name, i) => ({
+  const clients = names(`service-${perSecond}`, 80).map((name, i) => ({
     ...IDLE,
     name,
     writes: topicAt(i),
     reads: topicAt(i + 1),
-    perSecond: 3500 / 80,
+    perSecond: perSecond / 80,
   }))
   return { topics, partitions: 10, clients, warmupSeconds: 120 }
 }
@@ -88,7 +88,9 @@ function replay(): ClientWorkload {
 }
 
 export const CLIENT_WORKLOADS = {
+  'services-steady': () => services(500),
   services,
+  'services-triple': () => services(10_500),
   requests,
   'requests-split': splitRequests,
   wide,

@@ -18,7 +18,9 @@ export const WORKLOADS = [
   'transactions',
   'transactions-16',
   'platform',
+  'services-steady',
   'services',
+  'services-triple',
   'requests',
   'requests-split',
   'wide',
@@ -40,6 +42,8 @@ export interface Run {
   /** Multiplies every warm-up time. */
   readonly warmup: number
   readonly dir: string
+  /** TLS and SCRAM logins, and encryption between EastGuard's brokers. */
+  readonly secure?: boolean
 }
 
 export type Figures = Readonly<Record<string, number>>
@@ -152,4 +156,5 @@ export type StartSystem = (
   nodes: number,
   variant: string | undefined,
   cores: number,
+  isSecured?: boolean,
 ) => Promise<System>

@@ -6,6 +6,8 @@ import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { EastGuard, type Producer } from '../../../src/index.ts'
+import { metricsOf, statusOf } from '../../../test/support/broker-process.ts'
+import { ADMIN, Deployment, loginAs, SERVICE } from '../../../test/support/deployment.ts'
 import { sdkClients } from '../sdk-clients.ts'
 import { HOST } from '../servers.ts'
 import type { StartSystem, System } from '../types.ts'
@@ -15,7 +17,8 @@ const BIN = fileURLToPath(new URL('../../../bin/', import.meta.url))
 const PORTS_PER_CORE = 5
 const WAL_PARENT = process.env['BENCH_WAL_DIR']
 
-export const startEastGuard: StartSystem = async (servers, nodes, variant, cores) => {
+export const startEastGuard: StartSystem = async (servers, nodes, variant, cores, isSecured) => {
+  const deployment = isSecured ? new Deployment({ topics: ['*'], groups: ['*'] }) : undefined
   const ports: Record<'client' | 'cluster' | 'data' | 'http' | 'kafka', number>[] = []
   while (ports.length < nodes) {
     const at = await servers.portRange(cores * PORTS_PER_CORE)
@@ -24,7 +27,8 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant, cores
   const usesKafka = variant !== undefined && variant !== 'ranges'
   const launch = async ({ kafka, ...own }: (typeof ports)[number]): Promise<void> => {
     const founder = ports[0]?.cluster
-    servers.launch(`${BIN}eastguard.js`, [
+    const index = ports.findIndex(({ client }) => client === own.client)
+    const args = [
       'server',
       `--data-dir=${own.client}`,
       `--host=${HOST}`,
@@ -35,14 +39,18 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant, cores
       ...(WAL_PARENT === undefined ? [] : [`--wal-dir=${servers.extraDir(WAL_PARENT)}`]),
       ...(usesKafka ? [`--kafka-port=${kafka}`] : []),
       ...(own.cluster === founder ? [] : [`--join-seed-nodes=${HOST}:${founder}`]),
-    ])
+      '--backup-interval-ms=0',
+    ]
+    servers.launch(`${BIN}eastguard.js`, args, deployment?.processOptions(index).env)
     await servers.retry(async () => {
-      const response = await fetch(`http://${HOST}:${own.http}/readyz`)
-      if (!response.ok) throw new Error(await response.text())
+      const status = await statusOf(HOST, own.http, '/readyz', deployment?.ca)
+      if (status !== 200) throw new Error(`/readyz has status ${status}`)
     })
   }
   for (const group of [ports.slice(0, 1), ports.slice(1)]) await Promise.all(group.map(launch))
   const seeds = ports.map(({ client }) => `${HOST}:${client}`)
+  await deployment?.addService(seeds)
+  const env = { ...process.env, ...(isSecured && loginAs('admin').env) }
   const wait = [`${BIN}eg-cli.js`, 'describe-cluster', '--wait=120', `--seeds=${seeds.join()}`]
   return {
     ...(usesKafka
@@ -50,18 +58,19 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant, cores
           servers,
           ports.map(({ kafka }) => kafka),
           variant,
+          isSecured,
         )
-      : sdkClient(seeds, variant === 'ranges')),
+      : sdkClient(seeds, variant === 'ranges', isSecured)),
     async createSplit(topic, partitions) {
-      await using client = new EastGuard({ seeds })
+      await using client = new EastGuard({ ...(isSecured && ADMIN), seeds })
       const ranges = Math.min(partitions, nodes * cores)
       const policy = { partitions, replicationFactor: nodes, rangeMode: 'fixed', ranges } as const
       await client.admin().createTopic(topic, { policy })
     },
-    settle: () => promisify(execFile)(process.execPath, wait),
+    settle: () => promisify(execFile)(process.execPath, wait, { env }),
     async brokerTotals() {
       const pages = await Promise.all(
-        ports.map(async ({ http }) => (await fetch(`http://${HOST}:${http}/metrics`)).text()),
+        ports.map(({ http }) => metricsOf(HOST, http, deployment?.ca)),
       )
       const total = (name: string): number => {
         const lines = pages.join('').matchAll(new RegExp(`^eastguard_${name}(?:{.*})? (.*)`, 'gm'))
@@ -84,12 +93,12 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant, cores
   }
 }
 
-function sdkClient(seeds: string[], rangePerPartition: boolean): System {
-  const client = new EastGuard({ seeds })
+function sdkClient(seeds: string[], rangePerPartition: boolean, isSecured?: boolean): System {
+  const client = new EastGuard({ ...(isSecured && ADMIN), seeds })
   const producer = client.producer({ acks: 'all' })
   const transactional: Producer[] = []
   return {
-    startClients: (plans) => sdkClients(seeds, plans),
+    startClients: (plans) => sdkClients({ ...(isSecured && SERVICE), seeds }, plans),
     transaction(number, work) {
       const own = (transactional[number] ??= client.producer({
         transactionalId: `bench-${number}`,

@@ -1,6 +1,7 @@
 // The client for both Apache Kafka and EastGuard's Kafka listener.
 
 import { Admin, Consumer, type MessageToProduce, Producer } from '@platformatic/kafka'
+import { CA, loginAs, SERVICE } from '../../../test/support/deployment.ts'
 import { goClients } from '../go-clients.ts'
 import { javaGenerator } from '../java-generator.ts'
 import { KafkaTools } from '../kafka-tools.ts'
@@ -21,9 +22,11 @@ export function kafkaClient(
   servers: Servers,
   ports: readonly number[],
   variant: string | undefined,
+  isSecured: boolean = false,
 ): System {
   const bootstrapBrokers = ports.map((port) => `${HOST}:${port}`)
   const common = {
+    ...(isSecured && loginAs('admin').platformatic),
     clientId: 'bench',
     bootstrapBrokers,
     timeout: 30_000,
@@ -31,12 +34,18 @@ export function kafkaClient(
     retryDelay: 100,
     metadataMaxAge: 300_000,
   }
+  const login = { ca: CA, ...SERVICE.credentials }
   const admin = new Admin(common)
   const send = batching(new Producer({ ...common, acks: -1 }))
   return {
     ...(variant?.startsWith('java') && { generator: javaGenerator(ports) }),
     ...(variant?.startsWith('go') && {
-      startClients: (plans) => goClients(servers.dir, bootstrapBrokers, plans),
+      startClients: (plans) =>
+        goClients(
+          servers.dir,
+          bootstrapBrokers,
+          plans.map((plan) => (isSecured ? { ...plan, login } : plan)),
+        ),
     }),
     ...(variant?.startsWith('tools') && { tools: new KafkaTools(bootstrapBrokers.join()) }),
     async create(topic, partitions) {

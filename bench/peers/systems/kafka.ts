@@ -2,6 +2,7 @@
 // start script. Variant `sync` flushes every append, `java` uses Kafka's own clients, `tools`
 // its own tools, and `go` franz-go.
 
+import { kafkaLogins } from '../kafka-logins.ts'
 import { prepareKafkaNode } from '../kafka-node.ts'
 import type { StartSystem } from '../types.ts'
 import { kafkaClient } from './kafka-client.ts'
@@ -15,18 +16,26 @@ const JVM = [
   '-XX:MaxInlineLevel=15',
 ]
 
-export const startKafka: StartSystem = async (servers, nodes, variant) => {
-  const ports = await servers.ports(nodes, 'client', 'controller')
-  const launches = ports.map(async (_, id) => {
-    const args = await prepareKafkaNode(servers.dir, id, ports, {
-      'min.insync.replicas': Math.max(1, nodes - 1),
-      'transaction.state.log.replication.factor': nodes,
-      'transaction.state.log.min.isr': Math.max(1, nodes - 1),
-      ...(variant?.endsWith('sync') && { 'log.flush.interval.messages': 1 }),
-    })
+export const startKafka: StartSystem = async (servers, nodes, variant, _cores, isSecured) => {
+  const ports = await servers.ports(nodes, 'client', 'secure', 'controller')
+  const logins = isSecured ? kafkaLogins(servers.dir, ['admin', 'service']) : undefined
+  const launches = ports.map(async (own, id) => {
+    const args = await prepareKafkaNode(
+      servers.dir,
+      id,
+      ports,
+      {
+        'min.insync.replicas': Math.max(1, nodes - 1),
+        'transaction.state.log.replication.factor': nodes,
+        'transaction.state.log.min.isr': Math.max(1, nodes - 1),
+        ...(variant?.endsWith('sync') && { 'log.flush.interval.messages': 1 }),
+        ...logins?.properties(own),
+      },
+      logins?.formatFlags,
+    )
     servers.launch('java', [...JVM, ...args])
   })
   await Promise.all(launches)
-  const clientPorts = ports.map(({ client }) => client)
-  return kafkaClient(servers, clientPorts, variant)
+  const clientPorts = ports.map(({ client, secure }) => (isSecured ? secure : client))
+  return kafkaClient(servers, clientPorts, variant, isSecured)
 }

@@ -1,15 +1,14 @@
 // Apache Kafka on loopback, installed from Maven on first use.
 
-import { mkdtempSync, writeFileSync } from 'node:fs'
+import { mkdtempSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { install } from '../../../bench/peers/install.ts'
+import { kafkaLogins } from '../../../bench/peers/kafka-logins.ts'
 import { type KafkaProperties, prepareKafkaNode } from '../../../bench/peers/kafka-node.ts'
 import { HOST } from '../../../bench/peers/servers.ts'
 import { requestFrame } from '../../../src/sim/workloads/kafka-client.ts'
 import { API_VERSIONS } from '../../../src/wire/kafka/messages/api-versions.ts'
-import { brokerKeystore } from '../../support/deployment.ts'
-import { PASSWORD } from '../../support/secure-config.ts'
 import type { Harness, Program } from './harness.ts'
 import { CHEAP_JVM } from './install.ts'
 
@@ -64,16 +63,10 @@ export async function startKafkaCluster(
   while (ports.length < size)
     ports.push({ client: await harness.ports.take(), controller: await harness.ports.take() })
   const voters = ports.map(({ controller }, index) => `${index + 1}@${HOST}:${controller}`)
-  const keystore = join(dir, 'keystore.pem')
-  writeFileSync(keystore, brokerKeystore())
-  const passwords = users.map((user) => `user_${user}="${PASSWORD}"`)
-  const scram = users.flatMap((user) => [
-    '--add-scram',
-    `SCRAM-SHA-256=[name=${user},password=${PASSWORD}]`,
-  ])
+  const logins = kafkaLogins(dir, users)
   return Promise.all(
     ports.map(async ({ client, controller }, index) => {
-      const secureAddress = `${HOST}:${await harness.ports.take()}`
+      const secure = await harness.ports.take()
       const name = `Apache Kafka ${index + 1}`
       const args = await prepareKafkaNode(
         dir,
@@ -83,18 +76,10 @@ export async function startKafkaCluster(
           'node.id': index + 1,
           'controller.quorum.voters': voters.join(),
           'log.cleaner.dedupe.buffer.size': 2 ** 23,
-          listeners: `PLAINTEXT://${HOST}:${client},SASL_SSL://${secureAddress},CONTROLLER://${HOST}:${controller}`,
-          'listener.security.protocol.map':
-            'PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT',
-          'ssl.keystore.type': 'PEM',
-          'ssl.keystore.location': keystore,
-          'sasl.enabled.mechanisms': 'SCRAM-SHA-256,PLAIN',
-          'listener.name.sasl_ssl.plain.sasl.jaas.config': `org.apache.kafka.common.security.plain.PlainLoginModule required ${passwords.join(' ')};`,
-          'listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config':
-            'org.apache.kafka.common.security.scram.ScramLoginModule required;',
+          ...logins.properties({ client, secure, controller }),
           ...overrides,
         },
-        scram,
+        logins.formatFlags,
       )
       let program: Program
       const restart = (): Promise<void> => {
@@ -104,7 +89,7 @@ export async function startKafkaCluster(
       await restart()
       return {
         address: `${HOST}:${client}`,
-        secureAddress,
+        secureAddress: `${HOST}:${secure}`,
         stop: () => harness.stop(program, 'SIGTERM'),
         kill: () => harness.stop(program, 'SIGKILL'),
         restart,
