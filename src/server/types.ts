@@ -72,6 +72,7 @@ export interface ServerSettings
       | 'transactions'
       | 'metricsNames'
       | 'producerIdExpiryMs'
+      | 'readDelayMsMax'
     > {
   /** An absolute path. Absent or empty: the WAL is in the data directory. */
   readonly walDir?: string

@@ -219,6 +219,7 @@ export function settingsOf(
     requestsInFlightMax: config.requestsInFlightMax,
     connectionBytesMax: config.connectionBytesMax,
     answerBytesMax: config.answerBytesMax,
+    readDelayMsMax: config.readDelayMsMax,
     helloTimeoutMs: config.helloTimeoutMs,
     frameTimeoutMs: config.frameTimeoutMs,
     answerTimeoutMs: config.answerTimeoutMs,

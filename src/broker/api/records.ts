@@ -9,6 +9,7 @@ import type { ProduceRequest } from '../common/sinks.ts'
 import type { EntriesWithAborts, Outcomes } from '../read/committed.ts'
 import type { ReadState } from '../read/file-reads.ts'
 import type { PartitionReader } from '../read/partition-reader.ts'
+import type { ReadPacer } from '../read/read-delay.ts'
 import type { FoundOffset } from '../read/time-search.ts'
 import type { RequestContext } from './request-context.ts'
 
@@ -119,6 +120,8 @@ export interface RecordsApi {
   ): Promise<readonly ProducerStatus[]>
   /** Returns the error instead of throwing it, because it affects only this partition. */
   openReader(context: RequestContext, position: ReadPosition): PartitionReader | EastGuardError
+  /** For a client's reader that yields to writes while the broker is busy. */
+  newReadPacer(): ReadPacer
   /** For a partition that the caller has just read. Undefined if it has had no transaction. */
   transactionBounds(
     topicId: TopicId,

@@ -138,6 +138,10 @@ export class GuardedReader implements PartitionReader {
   get batchBytesMax(): number {
     return this.reader.batchBytesMax
   }
+  get isSystemTopic(): boolean {
+    return this.reader.isSystemTopic
+  }
+
   get isTopicDeleted(): boolean {
     return this.reader.isTopicDeleted
   }

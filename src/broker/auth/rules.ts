@@ -48,6 +48,7 @@ export const RECORD_RULES: Rules<RecordsApi> = {
   transactionBounds: unrestricted,
   findAborts: unrestricted,
   setReadState: unrestricted,
+  newReadPacer: unrestricted,
   observeFetch: unrestricted,
   findOffsets: findOffsetsRule,
   producers: requires(([topicId]) => [onTopic('consume', { topicId })]),

@@ -65,6 +65,8 @@ export interface ReplicationOptions {
   readonly leaseSyncMs: number
   /** A replica redirects readers after this long without a high watermark update. */
   readonly hwStaleMs: number
+  /** Absent: no delay. */
+  readonly readDelayMsMax?: number | undefined
 }
 
 export const REPLICATION_DEFAULTS: ReplicationOptions = {

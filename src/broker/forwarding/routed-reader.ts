@@ -76,6 +76,10 @@ export class RoutedReader implements PartitionReader {
     return this.cursor.batchBytesMax
   }
 
+  get isSystemTopic(): boolean {
+    return this.cursor.isSystemTopic
+  }
+
   get isTopicDeleted(): boolean {
     return this.cursor.isTopicDeleted
   }

@@ -32,6 +32,7 @@ interface MeteredRange {
 }
 
 export class RangeWorkMeter {
+  appendedBytes = 0
   private readonly readBusyMs: (() => number) | undefined
   private readonly ranges = new Map<RangeLeader, MeteredRange>()
   private readonly kafkaConnections = new WeakSet<object>()
@@ -39,6 +40,8 @@ export class RangeWorkMeter {
   private busyMs = 0
   private elapsedMs = 0
   private total = 0
+  /** The price of the responses that the read delay has saved. */
+  private saved = 0
   /** Requests of Kafka clients for partitions that another broker leads. */
   private misdirected = 0
   // The current request. `range` is undefined unless all its parts so far lie in one range.
@@ -77,7 +80,12 @@ export class RangeWorkMeter {
     this.misdirected += price + FORWARD + (continuesRequest ? 0 : REQUEST)
   }
 
+  onResponsesSaved(count: number): void {
+    this.saved += count * REQUEST
+  }
+
   onAppended(bytes: number): void {
+    this.appendedBytes += bytes
     if (this.readBusyMs !== undefined) this.total += APPEND + bytes * APPEND_BYTE
   }
 
@@ -133,15 +141,18 @@ export class RangeWorkMeter {
     this.lastBusyMs = busyMs
     this.elapsedMs = WORK_DECAY * (this.elapsedMs + elapsedMs)
     this.total *= WORK_DECAY
+    this.saved *= WORK_DECAY
     this.misdirected *= WORK_DECAY
     for (const range of this.ranges.values()) this.decay(range)
-    const load = this.busyMs / this.elapsedMs
+    const utilization = this.busyMs / this.elapsedMs
+    const load = Math.min(1, utilization * (1 + this.saved / Math.max(1, this.total)))
     const perPrice = load / Math.max(1, this.total)
     const explained = Math.min(1, (SLOWNESS_MAX * this.total) / Math.max(1, 1000 * this.busyMs))
     const ranges = Array.from(this.ranges.values(), ({ leader: { replica }, partitions }) => {
       return { key: replica.key, topic: replica.topic, partitions }
     })
     return {
+      utilization,
       load,
       misdirected: this.misdirected * perPrice,
       scale: { perPrice, explained },

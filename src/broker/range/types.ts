@@ -68,6 +68,8 @@ export interface Replicas {
 /** Averages over the last few sampling periods. */
 export interface WorkSample {
   /** The fraction of the time in which the event loop was busy. */
+  readonly utilization: number
+  /** An estimate of the same without the read delay, which would otherwise hide a saturation. */
   readonly load: number
   /** The part of `load` that was spent on requests for partitions that other brokers lead. */
   readonly misdirected: number

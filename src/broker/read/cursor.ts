@@ -20,6 +20,7 @@ import { isHole } from '../../model/batch/hole.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { GENERATION_BASE, storageNumber } from '../../model/segment/key.ts'
 import { isLost } from '../../model/segment/lost.ts'
+import { isSystemTopic } from '../../model/topic/name.ts'
 import { isCompacted } from '../../model/topic/policy.ts'
 import { redirectError } from '../../model/topic/redirect.ts'
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
@@ -98,6 +99,10 @@ export class Cursor implements PartitionReader {
 
   get batchBytesMax(): number {
     return batchBytesMax(this.runtime.topic.policy)
+  }
+
+  get isSystemTopic(): boolean {
+    return isSystemTopic(this.runtime.topic.name)
   }
 
   get isTopicDeleted(): boolean {

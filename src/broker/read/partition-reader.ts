@@ -12,6 +12,7 @@ export interface PartitionReader {
   /** The topic's batch size limit, by which `next` may exceed `maxBytes`. */
   readonly batchBytesMax: number
   readonly isTopicDeleted: boolean
+  readonly isSystemTopic: boolean
   /** Whether `offset` is before the partition's open segment. */
   readonly isInSealedSegment: boolean
   /** The high watermark known to this broker; a promise while the range is loading. */

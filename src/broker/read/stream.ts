@@ -12,10 +12,12 @@
 import { assert } from '../../base/assert.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import type { Entry } from '../../model/segment/entry.ts'
+import type { Timer } from '../../ports/clock.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { Watcher } from '../common/sinks.ts'
 import type { Charge } from '../memory/pool.ts'
 import type { PartitionReader } from './partition-reader.ts'
+import type { ReadPacer } from './read-delay.ts'
 import { bytesToWaitFor, coveredEntries } from './response-memory.ts'
 
 /** Bytes that one partition may push per round. */
@@ -73,13 +75,19 @@ export class ConsumeStream {
   private awaitsMemory = false
   private pumping = false
   private closed = false
+  private readonly pacer: ReadPacer | undefined
+  private delay: Timer | undefined
+  /** The pushes since the stream was last at the end of all its partitions. */
+  private readonly pushed = { batches: 0, bytes: 0 }
 
   constructor(
     cursors: readonly PartitionReader[],
     credit: number,
     span: KeySpan | undefined,
     sink: StreamSink,
+    pacer?: ReadPacer,
   ) {
+    this.pacer = pacer
     this.partitions = cursors.map((cursor, index) => new StreamPartition(this, index, cursor))
     this.credit = credit
     this.span = span
@@ -105,6 +113,7 @@ export class ConsumeStream {
 
   close(): void {
     this.closed = true
+    this.delay?.cancel()
     this.queue = []
     this.sink.memory.release()
     for (const partition of this.partitions) {
@@ -122,11 +131,16 @@ export class ConsumeStream {
       return
     }
     this.queue.push(partition)
-    this.pump()
+    const waitMs = this.pacer?.waitMs ?? 0
+    if (waitMs === 0) return this.pump()
+    this.delay = this.pacer?.wait(waitMs, () => {
+      this.delay = undefined
+      this.pump()
+    })
   }
 
   private get isPaused(): boolean {
-    return this.closed || this.awaitsMemory || this.sink.isBlocked
+    return this.closed || this.awaitsMemory || this.sink.isBlocked || this.delay !== undefined
   }
 
   private pump(): void {
@@ -139,6 +153,11 @@ export class ConsumeStream {
     }
     if (this.reads === 0 && !this.awaitsMemory) this.sink.memory.release()
     this.pumping = false
+    const { pushed } = this
+    if (pushed.batches === 0 || this.reads + this.queue.length > 0) return
+    this.pacer?.onResponse(pushed.batches, pushed.bytes)
+    pushed.batches = 0
+    pushed.bytes = 0
   }
 
   private readPartition(partition: StreamPartition): void {
@@ -192,7 +211,11 @@ export class ConsumeStream {
     const matching =
       this.span === undefined ? entries : entries.filter((entry) => this.matches(entry))
     cursor.advance(entries)
-    for (const entry of matching) this.credit -= entry.batch.length
+    let bytes = 0
+    for (const { batch } of matching) bytes += batch.length
+    this.credit -= bytes
+    this.pushed.bytes += bytes
+    this.pushed.batches += entries.length
     sink.push(index, cursor.committedEnd(), cursor.logStart, cursor.offset, matching)
     sink.memory.set(0)
     if (this.closed) return

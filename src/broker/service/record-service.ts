@@ -32,12 +32,13 @@ import type { ProduceQueueBudget } from '../range/produce-queue.ts'
 import type { RangeWorkMeter } from '../range/range-work-meter.ts'
 import { endOf, type OutcomeSource, withAborts } from '../read/committed.ts'
 import { FileReads, newReadAccount, type ReadAccount } from '../read/file-reads.ts'
+import { ReadDelay } from '../read/read-delay.ts'
 import type { FoundOffset } from '../read/time-search.ts'
 import type { Uses } from '../rpc/service-parts.ts'
 import type { LocalPartitions } from './local-partitions.ts'
 import type { ProducerIds } from './producer-ids.ts'
 
-interface Dependencies extends Uses<'options' | 'metadata' | 'store' | 'runtimes'> {
+interface Dependencies extends Uses<'options' | 'ports' | 'metadata' | 'store' | 'runtimes'> {
   readonly partitions: LocalPartitions
   readonly produceBudget: ProduceQueueBudget
   readonly work: RangeWorkMeter
@@ -55,6 +56,11 @@ export function recordsApi(deps: Dependencies): RecordsApi {
   const connections = new Connections()
   const writes = new OrderedWrites(orderedDeps(deps), connections)
   const reads = new OrderedReads(orderedDeps(deps), connections)
+  const readDelay = new ReadDelay({
+    ...deps.ports,
+    work,
+    limitMs: deps.options.readDelayMsMax ?? 0,
+  })
   const records: RecordsApi = {
     produce(context, request) {
       countBatch(deps, context, request)
@@ -79,6 +85,7 @@ export function recordsApi(deps: Dependencies): RecordsApi {
     commit: () => store.commit(),
     allocateProducerId: () => producerIds.allocate(),
     producers: (_context, topicId, partition) => partitions.producers(topicId, partition),
+    newReadPacer: () => readDelay.newPacer(),
     observeFetch: () => work.endRequest(),
     ...readCalls(deps, connections),
     ...transactionCalls(deps),

@@ -126,6 +126,7 @@ export class KafkaConnection extends ClientConnection {
       cutOff: new CutOffRule(services, socket.remote.host),
       memory: this.memory,
       fetches: new FetchSession({ context, memory: this.memory, ports: services.ports }),
+      pacer: services.broker.records.newReadPacer(),
       responseCharge: this.memory.charge('responses'),
       isPreparingBatches: false,
       client: UNKNOWN_CLIENT,
@@ -135,7 +136,7 @@ export class KafkaConnection extends ClientConnection {
         if (request.isFetch && context.hidesMoves === true) this.forwardableRequestAt = this.now()
         if (this.phase === 'closed') request.cancel()
         else if (this.phase !== 'open') request.finish()
-        else this.makeWayForValidation()
+        else this.makeWayForNext()
       },
       onProduce: (acks, isIdempotent) => {
         if (!isIdempotent || context.hidesMoves === true) this.forwardableRequestAt = this.now()
@@ -215,16 +216,18 @@ export class KafkaConnection extends ClientConnection {
     this.hasDropped ||= chunk !== undefined && this.phase !== 'open'
     this.read(chunk)
     this.advance()
-    this.makeWayForValidation()
+    this.makeWayForNext()
   }
 
   /**
    * Ends a long poll that an OffsetForLeaderEpoch request waits for. Until that is answered, the Java
    * consumer leaves the partition out of its commits, so a rebalance would repeat records.
    */
-  private makeWayForValidation(): void {
+  private makeWayForNext(): void {
     const next = this.backlog.peek()
-    if (next !== undefined && getI16(next, 0) === OFFSET_FOR_LEADER_EPOCH.key) this.finishFetch()
+    if (next === undefined) return
+    if (getI16(next, 0) === OFFSET_FOR_LEADER_EPOCH.key) this.finishFetch()
+    else this.delayed?.onNextRequest?.()
   }
 
   private finishFetch(): void {

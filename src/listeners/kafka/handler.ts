@@ -6,6 +6,7 @@ import type {
   BuildKind,
   Charge,
   ClientMemory,
+  ReadPacer,
   RequestContext,
   RequestCost,
 } from '../../broker/api.ts'
@@ -34,6 +35,8 @@ export interface Services {
 interface DelayedRequest {
   /** A fetch may end early at any time. */
   readonly isFetch?: true
+  /** Another request is waiting behind it. */
+  onNextRequest?(): void
   /** Respond now, normally because the broker is stopping. */
   finish(): void
   /** The client has disconnected. */
@@ -47,6 +50,7 @@ export interface KafkaClientSession extends Services {
   readonly cutOff: CutOffRule
   readonly memory: ClientMemory
   readonly fetches: FetchSession
+  readonly pacer: ReadPacer
   /** Covers the response of the current request. The connection releases it. */
   readonly responseCharge: Charge
   /** Whether the batches of a Produce request that has started have not all reached the broker. */

@@ -114,7 +114,10 @@ export class StreamHandler {
       indexes.push(index)
     }
     const sink = new FrameSink(this.writer, this.context, this.memory, requestId, indexes)
-    const stream = new ConsumeStream(live, opened.credit, request.keySpan, sink)
+    const pacer = live.some(({ isSystemTopic }) => isSystemTopic)
+      ? undefined
+      : this.broker.records.newReadPacer()
+    const stream = new ConsumeStream(live, opened.credit, request.keySpan, sink, pacer)
     opened.stream = stream
     stream.start()
   }

@@ -194,6 +194,7 @@ function brokerOptions(
     segmentTiming: settings.segmentTiming,
     leaseSyncMs: settings.leaseSyncMs,
     hwStaleMs: settings.hwStaleMs,
+    readDelayMsMax: settings.readDelayMsMax,
   }
 }
 

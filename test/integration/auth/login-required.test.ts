@@ -76,6 +76,7 @@ test('every broker API call that accesses a resource requires a login', async ()
     'records.transactionBounds',
     'records.findAborts',
     'records.setReadState',
+    'records.newReadPacer',
     'records.observeFetch',
   ])
 })

@@ -51,6 +51,16 @@ export const CONNECTION_KEYS = {
     raising: 'tolerates bursts to slow clients; takes more memory',
     lowering: 'bounds memory per connection; slow clients are held back sooner',
   },
+  read_delay_ms_max: {
+    kind: 'duration',
+    default: '250ms',
+    least: 0,
+    most: 1000,
+    section: 'Connections',
+    what: "While writes saturate a broker's event loop, a consumer that has reached the end of the log waits up to this long after a response of less than 64 KiB. It then gets more records per response, and writes are acknowledged sooner. A lightly loaded broker adds no delay, and 0 turns it off.",
+    raising: 'leaves a busy broker more time for writes; records reach its consumers later',
+    lowering: 'delivers records sooner on a busy broker; acknowledgements take longer',
+  },
   hello_timeout_ms: {
     kind: 'duration',
     default: '10s',

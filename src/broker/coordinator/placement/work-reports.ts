@@ -30,6 +30,7 @@ export class WorkReports {
   /** Work that is on its way to a broker. It decays as that broker's average comes to include it. */
   private readonly expected = new Map<NodeId, number>()
   private load: number | undefined
+  private utilization = 0
   private samples = 0
   /** At most 1 / WORK_MIN ranges. */
   ranges: BrokerWork['ranges'] = []
@@ -40,7 +41,7 @@ export class WorkReports {
     options.ports.metrics.gauge(
       'eastguard_event_loop_utilization',
       'Fraction of the last few seconds in which the event loop was busy',
-      () => this.load ?? 0,
+      () => this.utilization,
     )
   }
 
@@ -51,7 +52,8 @@ export class WorkReports {
     return this.load + (this.expected.get(nodeId) ?? 0)
   }
 
-  onSample({ load, scale, ranges }: WorkSample): void {
+  onSample({ utilization, load, scale, ranges }: WorkSample): void {
+    this.utilization = utilization
     this.load = load
     this.samples++
     this.ranges = ranges.flatMap(({ key, partitions }) => {

@@ -26,6 +26,7 @@ import { Brokers } from '../brokers.ts'
 import { costOf } from '../costs.ts'
 import { currentEpoch } from '../epochs.ts'
 import type { Failure } from '../errors.ts'
+import { delayFetch } from '../fetch-delay.ts'
 import type { PartitionRead } from '../fetch-partition.ts'
 import { type Planning, planFetch } from '../fetch-plan.ts'
 import { listResponses, readResponse, withoutRecords } from '../fetch-response.ts'
@@ -75,7 +76,11 @@ class FetchCall implements Planning {
     const refused = mayWait ? 0 : fetches.active.filter(({ response }) => response).length
     if (refused < fetches.partitionCount) {
       const waitMsMax = session.client.overlapsFetches ? await this.holdBack() : Infinity
-      const results = await this.poll(mayWait ? Math.min(this.request.maxWaitMs, waitMsMax) : 0)
+      const waitMs = mayWait ? Math.min(this.request.maxWaitMs, waitMsMax) : 0
+      // Only a partition that was read to its end keeps its plan.
+      const mayDelay = planned === undefined && this.request.minBytes > 0
+      const delayed = mayDelay ? delayFetch(session, waitMs) : undefined
+      const results = await this.poll(delayed === undefined ? waitMs : await delayed)
       const aborts = this.needsAborts(results) ? await this.findAborts(results) : undefined
       this.answerAll(results, aborts)
     }
@@ -178,6 +183,7 @@ class FetchCall implements Planning {
     const stale: ReadSpan[] = []
     const spans: ReadSpan[] = []
     let bytes = 0
+    let batches = 0
     let topic: TopicView | Failure | undefined
     for (let i = 0; i < results.length; i++) {
       const read = reads[i] as PartitionRead
@@ -192,11 +198,13 @@ class FetchCall implements Planning {
       if (topic !== read.view || !mayBecomeIdle(read, result)) read.reader = undefined
       if (!fits || size === 0) continue
       bytes += size
+      batches += fetched.entries.length
       const { topicId, partition, offset } = read
       const span = { topicId, partition, offset, endOffset: endOf(fetched.entries) }
       spans.push(span)
       if (hasOldEpoch(read, topic as TopicView)) stale.push(span)
     }
+    session.pacer.onResponse(batches, bytes)
     if (spans.length > 0) session.cutOff.onRecords()
     staleFetchesOf(session).onFetch(stale)
     if (session.client.overlapsFetches) session.broker.records.endFetch(session.context, spans)
