@@ -115,13 +115,37 @@ const SHORT_SHIFTS = new Int32Array(4096)
 const BYTE_SHIFTS = new Int32Array(32)
 for (let k = 0, power = 1 << 23; k < 32; k++, power = multiply(power, power)) BYTE_SHIFTS[k] = power
 
+/** Multiplies by halves (Karatsuba), and reduces the product as four more bytes of a CRC. */
 function multiply(a: number, b: number): number {
-  let product = 0
-  for (let bits = a, term = b; bits !== 0; bits <<= 1) {
-    product ^= term & (bits >> 31)
-    term = (term >>> 1) ^ (POLYNOMIAL & -(term & 1))
-  }
-  return product
+  const low = carryless(a & 0xffff, b & 0xffff)
+  const high = carryless(a >>> 16, b >>> 16)
+  const middle = carryless((a ^ (a >>> 16)) & 0xffff, (b ^ (b >>> 16)) & 0xffff) ^ low ^ high
+  // The product has 63 bits, so one more shift puts the coefficient of x^0 first.
+  const excess = (low << 1) ^ (middle << 17)
+  return (
+    (high << 1) ^
+    (middle >>> 15) ^
+    (T3[excess & 255] as number) ^
+    (T2[(excess >>> 8) & 255] as number) ^
+    (T1[(excess >>> 16) & 255] as number) ^
+    (T0[excess >>> 24] as number)
+  )
+}
+
+/** The product of two 16-bit polynomials. Each part has every third bit, so carries fall into its gaps. */
+function carryless(a: number, b: number): number {
+  const { imul } = Math
+  const a0 = a & 0x9249
+  const a1 = a & 0x2492
+  const a2 = a & 0x4924
+  const b0 = b & 0x9249
+  const b1 = b & 0x2492
+  const b2 = b & 0x4924
+  return (
+    ((imul(a0, b0) ^ imul(a1, b2) ^ imul(a2, b1)) & 0x49249249) |
+    ((imul(a0, b1) ^ imul(a1, b0) ^ imul(a2, b2)) & 0x12492492) |
+    ((imul(a0, b2) ^ imul(a1, b1) ^ imul(a2, b0)) & 0x24924924)
+  )
 }
 
 /** xxh32 with seed 0: the hash of key-span filters. */
