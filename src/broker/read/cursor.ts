@@ -25,6 +25,7 @@ import { isCompacted } from '../../model/topic/policy.ts'
 import { redirectError } from '../../model/topic/redirect.ts'
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import type { Isolation } from '../../model/transaction/types.ts'
+import { READ_AHEAD_BYTES } from '../../storage/segment/reader.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { Watcher } from '../common/sinks.ts'
 import type { RangeContext } from '../range/context.ts'
@@ -61,8 +62,6 @@ export type CursorDeps = Pick<
 > & { readonly offloaded: OffloadedReads }
 
 const NO_ENTRIES: readonly Entry[] = []
-/** The read-ahead size to budget for in a sequential file read. */
-const READ_AHEAD_BYTES = 1024 * 1024
 
 export class Cursor implements PartitionReader {
   readonly isolation: Isolation = 'uncommitted'

@@ -4,6 +4,7 @@
 // Sequential readers get read-ahead, and entries fetched beyond `maxBytes` are kept for the next
 // call. Read-ahead slots are bounded; evicting one only costs another read.
 
+import { totalLength } from '../../base/bytes.ts'
 import { LruMap } from '../../base/collections/lru-map.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import {
@@ -18,8 +19,10 @@ import type { PieceExtent, SegmentIndex } from '../index/segment-index.ts'
 import { pieceFault } from './check.ts'
 import type { LogFile } from './file.ts'
 
-/** Read-ahead size for a sequential reader. */
-const AHEAD_BYTES: number = 1024 * 1024
+/** Allows for the envelopes of small batches. */
+const STORED_FACTOR = 1.125
+/** Read-ahead size for a sequential reader. It covers a default Kafka fetch. */
+export const READ_AHEAD_BYTES: number = STORED_FACTOR * 1024 * 1024
 const AHEAD_SLOTS_MAX = 32
 const PIECES_PER_READ_MAX = 256
 const READ_BYTES_MAX: number = 4 * 1024 * 1024
@@ -176,13 +179,16 @@ export class SegmentReadAhead {
     if (slot.pending !== undefined) await slot.pending
     const { pieces } = slot
     if (slot.offset !== offset || pieces.length === 0)
-      return this.fetch(partition, offset, isSequential ? Math.max(bytes, AHEAD_BYTES) : bytes)
+      return this.fetch(partition, offset, isSequential ? Math.max(bytes, READ_AHEAD_BYTES) : bytes)
     slot.pieces = []
     return pieces
   }
 
-  /** Records that a reader has reached `offset`, and keeps the unused `rest`. */
-  onConsumed(partition: number, offset: number, rest: Pieces, isSequential: boolean): void {
+  /**
+   * Records that a reader has reached `offset`, and keeps the unused `rest`. Reads ahead if that is
+   * less than the `nextBytes` that a sequential reader will ask for.
+   */
+  onConsumed(partition: number, offset: number, rest: Pieces, nextBytes: number): void {
     let slot = this.slots.get(partition)
     if (slot === undefined) {
       const created: ReadAheadSlot = {
@@ -199,15 +205,18 @@ export class SegmentReadAhead {
     }
     slot.offset = offset
     slot.pieces = rest
-    if (isSequential && rest.length === 0 && slot.pending === undefined) this.fill(partition, slot)
+    const neededBytes = Math.min(READ_AHEAD_BYTES, STORED_FACTOR * nextBytes)
+    if (totalLength(rest) < neededBytes && slot.pending === undefined) this.fill(partition, slot)
   }
 
   private fill(partition: number, slot: ReadAheadSlot): void {
-    const { offset } = slot
-    slot.pending = this.fetch(partition, offset, AHEAD_BYTES).then(
+    const { offset, pieces: rest } = slot
+    const last = rest.at(-1)
+    const from = last === undefined ? offset : endOffsetOf(last)
+    slot.pending = this.fetch(partition, from, READ_AHEAD_BYTES - totalLength(rest)).then(
       (pieces) => {
         slot.pending = undefined
-        if (slot.offset === offset) slot.pieces = pieces
+        if (slot.offset === offset && slot.pieces === rest) slot.pieces = [...rest, ...pieces]
       },
       () => {
         // Ignore read-ahead errors. The real read will hit the same error and report it.
@@ -220,6 +229,12 @@ export class SegmentReadAhead {
     for (const slot of this.slots.values()) this.readAhead.delete(slot)
     this.slots.clear()
   }
+}
+
+function endOffsetOf(piece: Uint8Array): number {
+  let last = 0
+  for (let at = 0; at < piece.length; at += ENVELOPE_BYTES + batchBytesAt(piece, at)) last = at
+  return baseOffsetAt(piece, last) + recordCountAt(piece, last)
 }
 
 /** Converts a file or disk error into a DAMAGED error for the reader. */

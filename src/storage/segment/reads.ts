@@ -58,7 +58,7 @@ export class SegmentReads {
         segment.checkServed()
         if (pieces.length > 0) {
           const rest = result.addPieces(pieces, segment.highWatermark)
-          ahead.onConsumed(partition, result.nextOffset, rest, isSequential)
+          ahead.onConsumed(partition, result.nextOffset, rest, isSequential ? maxBytes : 0)
           if (rest.length > 0 || result.bytesLeft <= 0) return result.entries
           continue
         }

@@ -28,6 +28,7 @@ import {
   rig,
   withSegment,
 } from '../../../support/storage/segments.ts'
+import { settle } from '../../../support/virtual-time.ts'
 
 const ZSTD = 4
 const REF = segmentRefOf(KEY)
@@ -113,6 +114,23 @@ test('a reader of 64 partitions in turn does not read ahead what would be evicte
   disk.readBytes = 0
   for (let partition = 0; partition < 64; partition++) await segment.read(partition, 0, 16_000)
   assert.ok(disk.readBytes < 1.4 * 64 * 16_000, `${disk.readBytes} bytes were read`)
+})
+
+test('a sequential reader has its next read prepared, although a rest of the last one remains', async () => {
+  const { segment, disk } = await stored(new Model().makeMany(6000, 800))
+  await segment.read(0, 0, 1)
+  disk.readBytes = 0
+  let offset = 0
+  let entryCount = 0
+  for (let reads = 1; reads <= 3; reads++) {
+    for (const entry of await segment.read(0, offset, 1_000_000)) {
+      assert.equal(entry.entryNumber, entryCount++)
+      offset = entry.baseOffset + entry.recordCount
+    }
+    await settle()
+    const reached = disk.readBytes / (ENVELOPE_BYTES + 800) / (entryCount / reads)
+    assert.equal(Math.floor(reached), reads === 1 ? 1 : reads + 1)
+  }
 })
 
 test('the check of a piece finds every flipped bit, and names its entry', () => {
