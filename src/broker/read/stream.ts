@@ -153,6 +153,11 @@ export class ConsumeStream {
     }
     if (this.reads === 0 && !this.awaitsMemory) this.sink.memory.release()
     this.pumping = false
+    // A commit wakes its partitions one by one, and all of them belong to this response.
+    if (this.pushed.batches > 0) void Promise.resolve().then(this.endResponse)
+  }
+
+  private readonly endResponse = (): void => {
     const { pushed } = this
     if (pushed.batches === 0 || this.reads + this.queue.length > 0) return
     this.pacer?.onResponse(pushed.batches, pushed.bytes)

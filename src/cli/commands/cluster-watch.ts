@@ -31,7 +31,7 @@ export interface Wait {
   readonly stableMs?: number
   /** Whether the progress lines include the bytes left to move. */
   readonly showsMoves?: boolean
-  /** Whether `timeoutS` begins again if segments are still being moved at its end. */
+  /** Whether `timeoutS` begins again if segments are seen to move in its second half. */
   readonly outlastsMoves?: boolean
   obstacles(view: View): Promise<readonly string[]>
 }
@@ -84,11 +84,11 @@ export class ClusterWatch {
     for (;;) {
       const text = [...new Set(await this.poll(wait))].join('; ')
       const now = time.now()
+      const isLate = now >= deadline - 500 * timeoutS
+      if (isLate && wait.outlastsMoves && (await this.isMoving())) deadline = now + 1000 * timeoutS
       clearSince = text === '' ? (clearSince ?? now) : undefined
       if (clearSince !== undefined) {
         if (now - clearSince >= stableMs) return
-      } else if (now >= deadline && wait.outlastsMoves && (await this.isMoving())) {
-        deadline = now + 1000 * timeoutS
       } else if (now >= deadline) {
         throw new EastGuardError('TIMEOUT', `${failure} within ${timeoutS} s: ${text}`, {
           hint: 'start any broker that is down and remove other causes, or allow more time with --timeout',

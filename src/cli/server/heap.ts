@@ -31,9 +31,10 @@ function growingPercent(heapBytes: number, memoryBytes: number): number {
 
 /** Sets the factor unless a Node flag already does. V8 reads it at every full collection. */
 export function tuneHeap(nodeFlags: readonly string[], memoryBytes: number): void {
-  if (nodeFlags.some((flag) => flag.startsWith(FLAG))) return
-  if (process.versions.node.startsWith('26.'))
+  const hasOwn = nodeFlags.some((flag) => flag.includes('external-memory'))
+  if (!hasOwn && process.versions.node.startsWith('26.'))
     for (const flag of BUFFER_FLAGS) setFlagsFromString(flag)
+  if (nodeFlags.some((flag) => flag.startsWith(FLAG))) return
   let current = 0
   const update = (): void => {
     const percent = growingPercent(getHeapStatistics().used_heap_size, memoryBytes)

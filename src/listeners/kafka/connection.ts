@@ -220,8 +220,8 @@ export class KafkaConnection extends ClientConnection {
   }
 
   /**
-   * Ends a long poll that an OffsetForLeaderEpoch request waits for. Until that is answered, the Java
-   * consumer leaves the partition out of its commits, so a rebalance would repeat records.
+   * Any waiting request ends a read delay, and OffsetForLeaderEpoch ends a long poll too. Until that is
+   * answered, the Java consumer leaves the partition out of its commits, so a rebalance would repeat records.
    */
   private makeWayForNext(): void {
     const next = this.backlog.peek()

@@ -1,4 +1,4 @@
-// The Kafka protocol listener. As in Kafka, its port is closed until the broker is ready: kafkajs
+// The Kafka protocol listener. As in Kafka, a fixed port is closed until the broker is ready: kafkajs
 // retries a refused connection, but a reset by any broker fails its commit.
 
 import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'

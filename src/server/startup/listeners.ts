@@ -1,7 +1,8 @@
 // The client protocol listeners. To add a protocol, add an entry to `bindListeners`.
 //
 // Ports are bound before the broker founds or joins a cluster, so that a port conflict leaves no
-// new cluster behind. Clients are served only after recovery.
+// new cluster behind. Clients are served only after recovery. A Kafka port is released until then, so
+// another process can still take it.
 
 import { assert } from '../../base/assert.ts'
 import type { NamedListener } from '../../broker/api.ts'

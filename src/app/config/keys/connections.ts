@@ -57,7 +57,7 @@ export const CONNECTION_KEYS = {
     least: 0,
     most: 1000,
     section: 'Connections',
-    what: "While writes saturate a broker's event loop, a consumer that has reached the end of the log waits up to this long after a response of less than 64 KiB. It then gets more records per response, and writes are acknowledged sooner. A lightly loaded broker adds no delay, and 0 turns it off.",
+    what: 'While a broker takes writes and its event loop is saturated, a consumer that has reached the end of the log waits up to this long after a response of less than 64 KiB. It then gets more records per response, and writes are acknowledged sooner. A lightly loaded broker adds no delay, and 0 turns it off.',
     raising: 'leaves a busy broker more time for writes; records reach its consumers later',
     lowering: 'delivers records sooner on a busy broker; acknowledgements take longer',
   },

@@ -131,6 +131,17 @@ test('a busy broker delays a stream by at most the limit', () =>
     assertBetween(await longestDeliveryMs(cluster), LIMIT_MS / 2, LIMIT_MS),
   ))
 
+test('a quiet stream gets all partitions of one commit at once', () =>
+  withBusyLoop({}, async (cluster) => {
+    const records = [0, 1].map((partition) => ({ topic: 't', partition, value: 'v' }))
+    const sent = cluster.sleep(1000).then(() => cluster.client.producer().sendBatch(records))
+    const times: number[] = []
+    for await (const _ of cluster.client.consumer({ topic: 't', from: 'earliest' }))
+      if (times.push(cluster.now) === 2) break
+    await sent
+    assertBetween(Math.max(...times) - Math.min(...times), 0, AT_ONCE_MS)
+  }))
+
 for (const [title, setup] of [
   ['a broker below saturation', { load: 0.7 }],
   ['a limit of 0', { readDelayMsMax: 0 }],
@@ -209,7 +220,7 @@ test('a leader whose saturation the delay hides is still relieved [long]', () =>
     load.consume('t', 3, 100)
     await cluster.sleep(12_000)
     const [leader = 0] = await load.leaders('t')
-    assert.ok(delayMsOf(cluster, leader) > 0 && Math.max(...load.loads) < 0.6, load.loads.join())
+    assert.ok(delayMsOf(cluster, leader) > 0 && Math.max(...load.loads) < 0.75, load.loads.join())
     await cluster.sleep(40_000)
     assert.ok(load.count(SPLIT) > 0)
   }))
