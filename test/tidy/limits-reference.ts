@@ -253,7 +253,7 @@ const REQUESTS: readonly Row[] = [
   ],
   [
     "partitions in a broker's fetch sessions",
-    `half of the [budget](platforms.md#memory) for consume streams, at ${size(constant('listeners/kafka/fetch-session', 'ITEM_BYTES'))} each`,
+    `half of the [budget](platforms.md#memory) for consume streams, at ${size(constant('listeners/kafka/fetch-session', 'ITEM_BYTES'))} for each partition and topic, and ${constant('listeners/kafka/fetch-session', 'NAME_CHAR_BYTES')} bytes for each character of a name`,
     'the client gets no session, and its fetches cost time for every partition',
   ],
   [

@@ -56,6 +56,8 @@ export class PartitionRead implements ReadPosition, Watcher {
   isIdle = false
   /** The serial of the latest full request that named it. */
   listedIn = 0
+  /** Partitions are read in ascending order of this number. */
+  order = 0
 
   // What the client has asked for.
   fetchOffset = 0

@@ -4,6 +4,9 @@
 // With a fetch session (KIP-227), the client sends only the changes and gets only those back. The
 // requests of other clients are compared with the previous one, and answered in full.
 //
+// As in Kafka's sessions, a partition goes to the back of the order when it is added or gets records,
+// so that a busy one cannot starve the rest.
+//
 // Unlike in Kafka, a session belongs to its connection, and so to one user. A client that does not
 // find its session sends a full request, so one can be evicted at any time.
 
@@ -18,6 +21,8 @@ import { FETCH_SESSION_UNUSED_MS_MAX } from './timings.ts'
 
 /** A partition or a topic, with its reader, its watch and its part of a response. */
 const ITEM_BYTES = 1024
+/** A character of a topic's name takes up to two bytes, and twice three while a response is encoded. */
+const NAME_CHAR_BYTES = 8
 /** Sessions give way to consume streams, which are refused when their shared pool is full. */
 const POOL_SHARE_MAX = 1 / 2
 const INT32_MAX = 0x7fff_ffff
@@ -45,12 +50,17 @@ export class FetchSession implements ReadOwner {
   onActive: ((read: PartitionRead) => void) | undefined
   isolation: Isolation = 'uncommitted'
   partitionCount = 0
-  /** Counts the requests. */
-  serial = 0
   readonly topics: Map<string, FetchedTopic> = new Map()
   private readonly connection: Connection
   private readonly charge: Charge
   private nextEpoch = 0
+  /** Counts the requests. */
+  private serial = 0
+  private lastOrder = 0
+  /** The partition that last got records, if its request was not kept. */
+  private lastServed: { readonly key: string; readonly partition: number } | undefined
+  /** The total length of the topics' names. */
+  private nameChars = 0
   /** Those that got records in the previous response. The client may not have taken them. */
   private delivered: PartitionRead[] = []
   private version = 0
@@ -79,6 +89,7 @@ export class FetchSession implements ReadOwner {
     this.applyOptions(request, version)
     if (isIncremental) this.applyChanges(request)
     else this.replaceAll(request)
+    this.resumeOrder()
     for (const read of this.delivered) read.checkOffset()
     this.delivered = []
     this.isKept = this.reserve() && this.partitionCount > 0
@@ -104,6 +115,17 @@ export class FetchSession implements ReadOwner {
       if (read.isAheadOfClient) this.delivered.push(read)
       read.endRequest()
     }
+  }
+
+  /** The active partitions that the request has not refused, in the order in which to read them. */
+  unansweredInOrder(): PartitionRead[] {
+    return this.active.sort(byOrder).filter(({ response }) => response === undefined)
+  }
+
+  /** Call for each partition that gets records, in the order of the reads. */
+  moveToBack(read: PartitionRead): void {
+    read.order = ++this.lastOrder
+    if (!this.isKept) this.lastServed = { key: this.keyOf(read.topic), partition: read.partition }
   }
 
   activate(read: PartitionRead): void {
@@ -133,6 +155,7 @@ export class FetchSession implements ReadOwner {
     this.onActive = undefined
     this.delivered = []
     this.partitionCount = 0
+    this.nameChars = 0
     this.id = 0
     this.isKept = false
     this.charge.release()
@@ -211,19 +234,31 @@ export class FetchSession implements ReadOwner {
       for (const read of reads) if (!read.isIdle) this.active.push(read)
   }
 
+  /** The order is lost with partitions that are not kept, so reading resumes after the last one served. */
+  private resumeOrder(): void {
+    const { lastServed } = this
+    if (lastServed === undefined) return
+    this.lastServed = undefined
+    const last = this.topics.get(lastServed.key)?.reads.get(lastServed.partition)?.order ?? 0
+    for (const read of this.active) if (read.order <= last) read.order = ++this.lastOrder
+  }
+
   private keyOf({ topic, topicId }: Pick<FetchedTopic, 'topic' | 'topicId'>): string {
     return usesTopicIds(this.version) ? topicId : topic
   }
 
   private topicOf(asked: Pick<FetchedTopic, 'topic' | 'topicId'>): FetchedTopic {
-    const create = (): FetchedTopic => new FetchedTopic(asked, usesTopicIds(this.version))
-    return getOrAdd(this.topics, this.keyOf(asked), create)
+    return getOrAdd(this.topics, this.keyOf(asked), () => {
+      this.nameChars += asked.topic.length
+      return new FetchedTopic(asked, usesTopicIds(this.version))
+    })
   }
 
   private readOf(topic: FetchedTopic, partition: number): PartitionRead {
     let read = topic.reads.get(partition)
     if (read === undefined) {
       read = new PartitionRead(this, topic, partition)
+      read.order = ++this.lastOrder
       topic.reads.set(partition, read)
       this.partitionCount++
       this.active.push(read)
@@ -236,11 +271,14 @@ export class FetchSession implements ReadOwner {
     read.close()
     topic.reads.delete(read.partition)
     this.partitionCount--
-    if (topic.reads.size === 0) this.topics.delete(this.keyOf(topic))
+    if (topic.reads.size > 0) return
+    this.topics.delete(this.keyOf(topic))
+    this.nameChars -= topic.topic.length
   }
 
   private reserve(): boolean {
-    const growth = (this.partitionCount + this.topics.size) * ITEM_BYTES - this.charge.bytes
+    const items = this.partitionCount + this.topics.size
+    const growth = items * ITEM_BYTES + this.nameChars * NAME_CHAR_BYTES - this.charge.bytes
     if (growth > 0) return this.poolHasRoom(growth) && this.charge.tryAdd(growth)
     this.charge.set(this.charge.bytes + growth)
     return true
@@ -254,6 +292,10 @@ export class FetchSession implements ReadOwner {
   private newId(): number {
     return 1 + Math.floor(this.connection.ports.random.float() * (INT32_MAX - 1))
   }
+}
+
+function byOrder(a: PartitionRead, b: PartitionRead): number {
+  return a.order - b.order
 }
 
 function usesTopicIds(version: number): boolean {

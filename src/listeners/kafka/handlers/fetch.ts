@@ -109,10 +109,7 @@ class FetchCall implements Planning {
     const { broker, ports, fetches } = session
     const { minBytes, maxBytes } = this.request
     if (session.memory.isClosed) throw disconnected()
-    this.reads = rotated(
-      fetches.active.filter(({ response }) => response === undefined),
-      fetches.serial - 1,
-    )
+    this.reads = fetches.unansweredInOrder()
     const parts = this.reads.map((read) => this.partOf(read))
     const limits = {
       minBytes: Math.min(minBytes, maxBytes),
@@ -199,6 +196,7 @@ class FetchCall implements Planning {
       if (!fits || size === 0) continue
       bytes += size
       batches += fetched.entries.length
+      fetches.moveToBack(read)
       const { topicId, partition, offset } = read
       const span = { topicId, partition, offset, endOffset: endOf(fetched.entries) }
       spans.push(span)
@@ -227,16 +225,6 @@ class FetchCall implements Planning {
       ? encodeResponse(FETCH, header, { sessionId, responses, nodeEndpoints: brokers.nodes() })
       : encodeFetched(header, sessionId, responses)
   }
-}
-
-/**
- * Each fetch starts at another partition, so that a busy one cannot starve the rest. The extra step
- * after each round keeps a client's own rotation from cancelling this one.
- */
-function rotated(reads: PartitionRead[], fetches: number): PartitionRead[] {
-  if (reads.length <= 1) return reads
-  const start = (fetches + Math.floor(fetches / reads.length)) % reads.length
-  return [...reads.slice(start), ...reads.slice(0, start)]
 }
 
 /** Whether the next fetch would have nothing to report unless the partition's reader wakes it. */

@@ -232,3 +232,27 @@ test('a revoked grant ends the wait of a fetch whose partition is full', (t) =>
     assert.deepEqual(await waiting, { 0: 'TOPIC_AUTHORIZATION_FAILED' })
     assert.ok(reads.mock.callCount() < 10, 'the fetch reads in a loop')
   }))
+
+test('topic names count towards the memory of a session, which bounds its responses', () =>
+  simulate(
+    unsecured(1, { ...SETTINGS, memory: limitsWith({ streams: 1024 * KIB }) }),
+    async (cluster) => {
+      const client = await connectWithTopic(cluster)
+      const consumer = new Consumer(client, 1)
+      await consumer.fetch()
+      const nameOf = (i: number): string => String(i).padEnd(10 * KIB, '€')
+      const adding = (i: number) => ({ topics: [{ topic: nameOf(i), partitions: [{}] }] })
+      for (let i = 1; i <= 30; i++) {
+        const forgottenTopicsData = [{ topic: nameOf(i - 1), partitions: [0] }]
+        assert.equal((await consumer.call({ ...adding(i), forgottenTopicsData })).error, 'NONE')
+      }
+      for (let i = 31; consumer.id !== 0; i++) {
+        const { error, listed } = await consumer.call(adding(i))
+        assert.ok(listed.length * 30 * KIB < 256 * KIB, `a response has ${listed.length} names`)
+        assert.equal(error, consumer.id === 0 ? 'FETCH_SESSION_ID_NOT_FOUND' : 'NONE')
+      }
+      assert.deepEqual(poolsInUse(cluster.broker().memory), [])
+      assert.deepEqual(await consumer.fetch(), { 0: [] })
+      assert.ok(consumer.id > 0)
+    },
+  ))
