@@ -160,7 +160,7 @@ export class Broker {
     })
     this.lifecycle.start()
     const router = new Router(calls, clock, options.contact)
-    const outcomes = new TransactionOutcomes(router, runtimes)
+    const outcomes = new TransactionOutcomes(router, runtimes, parts.metadata)
     const compaction = { ...parts, scope, control: this.control, outcomes, offloaded }
     this.compactor = new Compactor(options, compaction, context, runtimes, calls)
     scope.onStop(metadata.onChange((changed) => this.onTopicsChanged(changed)))

@@ -122,7 +122,10 @@ export interface RecordsApi {
   openReader(context: RequestContext, position: ReadPosition): PartitionReader | EastGuardError
   /** For a client's reader that yields to writes while the broker is busy. */
   newReadPacer(): ReadPacer
-  /** For a partition that the caller has just read. Undefined if it has had no transaction. */
+  /**
+   * For a partition that the caller has just read. Undefined if it has had no transaction. Without a
+   * replica of the open segment, the offsets are -1 and the end of the sealed segments.
+   */
   transactionBounds(
     topicId: TopicId,
     partition: number,

@@ -101,10 +101,9 @@ export class RoutedReader implements PartitionReader {
   }
 
   highWatermark(): number | Promise<number> {
-    const pending = this.opening ?? this.cursor.highWatermark()
-    return pending instanceof Promise
-      ? pending.then(() => this.highWatermark())
-      : this.committedEnd()
+    if (this.opening !== undefined) return this.opening.then(() => this.highWatermark())
+    const local = this.cursor.highWatermark()
+    return local instanceof Promise ? local.then(() => this.committedEnd()) : this.committedEnd()
   }
 
   committedEnd(): number {
@@ -216,9 +215,24 @@ export class RoutedReader implements PartitionReader {
   private async readFrom(node: NodeId, maxBytes: number, timeoutMs: number): Promise<Entries> {
     const { runtime, partition, offset, isolation } = this.cursor
     const request = { topicId: runtime.topic.topicId, partition, offset, isolation, maxBytes }
-    const { end, entries } = await this.remote.router.calls.call(node, READ, request, timeoutMs)
+    const { calls } = this.remote.router
+    if (isolation === 'stable' && !openReplicas(this.cursor).includes(node)) {
+      // That broker would have to ask for the last stable offset, so this one applies it.
+      const stableOffset = this.committedEnd()
+      if (offset < stableOffset) {
+        const all = await calls.call(
+          node,
+          READ,
+          { ...request, isolation: 'uncommitted' },
+          timeoutMs,
+        )
+        return all.entries.filter(({ baseOffset }) => baseOffset < stableOffset)
+      }
+    }
+    const { end, entries } = await calls.call(node, READ, request, timeoutMs)
     // Only the replicas of the open segment know the last stable offset.
     const knowsEnd = isolation === 'uncommitted' || openReplicas(this.cursor).includes(node)
+    if (knowsEnd) this.cursor.onRemoteEnd(end)
     this.remoteEnd = Math.max(this.remoteEnd, knowsEnd ? end : endOf(entries))
     return entries
   }

@@ -11,12 +11,14 @@ import type { RangeState } from '../../core/producers/range-state.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { type Abort, decodeMarker, isMarker } from '../../model/transaction/marker.ts'
 import { toEastGuardError } from '../common/errors.ts'
+import type { MetadataLog } from '../metadata/types.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { OutcomeSource, Outcomes } from '../read/committed.ts'
 import { isStale } from '../read/staleness.ts'
 import { openReplicas, type PartitionRef, partitionName, readersOf } from './locations.ts'
 import { ABORT_INDEX, READ, STABLE_OFFSETS } from './record-methods.ts'
 import type { Router } from './router.ts'
+import { StableOffsets } from './stable-offsets.ts'
 import { OUTCOME_LOOKUP_TIMEOUT_MS } from './timings.ts'
 
 /** About 16 MiB of full pages. */
@@ -25,12 +27,14 @@ const CACHED_PAGES_MAX = 1000
 type Index = s.ValueOf<typeof ABORT_INDEX.response>
 
 export class TransactionOutcomes implements OutcomeSource {
+  readonly stable: StableOffsets
   private readonly router: Router
   private readonly runtimes: TopicRuntimes
   /** Least recently used first. */
   private readonly pages = new LruMap<string, readonly Abort[]>(CACHED_PAGES_MAX)
 
-  constructor(router: Router, runtimes: TopicRuntimes) {
+  constructor(router: Router, runtimes: TopicRuntimes, metadata: MetadataLog) {
+    this.stable = new StableOffsets(router, metadata)
     this.router = router
     this.runtimes = runtimes
     router.calls.register(ABORT_INDEX, async ({ topicId, partition, from, to }) =>

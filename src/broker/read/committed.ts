@@ -24,13 +24,24 @@ export interface EntriesWithAborts {
   readonly aborts: readonly Abort[]
 }
 
+interface PartitionRef {
+  readonly runtime: TopicRuntime
+  readonly partition: number
+}
+
+/** The last stable offsets of the partitions whose range state this broker lacks. */
+export interface StableOffsetSource {
+  /** The greatest that a replica of the open segment has reported. */
+  known(ref: PartitionRef): number
+  raise(ref: PartitionRef, offset: number): void
+  /** Asks a replica whose log reaches `sealedEnd`. Rejects if none answers. */
+  refresh(ref: PartitionRef, sealedEnd: number): Promise<void>
+}
+
 export interface OutcomeSource {
+  readonly stable: StableOffsetSource
   /** For the offsets [from, to). Returns a promise if it must ask another broker or read the log. */
-  find(
-    ref: { readonly runtime: TopicRuntime; readonly partition: number },
-    from: number,
-    to: number,
-  ): Outcomes | Promise<Outcomes>
+  find(ref: PartitionRef, from: number, to: number): Outcomes | Promise<Outcomes>
 }
 
 export function endOf(entries: readonly Entry[]): number {

@@ -157,6 +157,9 @@ export class Cursor implements PartitionReader {
     return this.logEnd()
   }
 
+  /** Takes note of the `committedEnd` that a replica of the open segment has reported. */
+  onRemoteEnd(_end: number): void {}
+
   /** Whether an open transaction keeps this reader from going on. It may ask another broker. */
   isBlocked(): Promise<boolean> {
     return Promise.resolve(false)

@@ -1,5 +1,9 @@
 // A cursor that stops at the last stable offset and can hide aborted records. Its `highWatermark` and
 // `committedEnd` are that offset, so fetches, streams and clients wait there as at the end of the log.
+//
+// A broker that holds only sealed segments lacks that offset. With the isolation `stable`, it asks
+// for it before it reads, because Kafka's responses state it. With `committed`, it asks only when it
+// meets a transactional batch, so other records stay readable while the open segment is unavailable.
 
 import { outcomesKnownFrom } from '../../core/metadata/recovery/losses.ts'
 import { isTransactional } from '../../model/batch/header.ts'
@@ -36,10 +40,29 @@ export class IsolatedCursor extends Cursor {
     this.outcomes = outcomes
   }
 
+  override highWatermark(): number | Promise<number> {
+    const end = super.highWatermark()
+    // A range that is loading calls this method again.
+    if (typeof end !== 'number' || !this.needsRemoteEnd || end >= this.logEnd()) return end
+    return this.outcomes.stable.refresh(this, this.logEnd()).then(() => this.committedEnd())
+  }
+
+  override onRemoteEnd(end: number): void {
+    if (this.needsRemoteEnd) this.outcomes.stable.raise(this, end)
+  }
+
+  private get needsRemoteEnd(): boolean {
+    return (
+      this.isolation === 'stable' && this.runtime.replicaOf(this.partition)?.state === undefined
+    )
+  }
+
   override committedEnd(): number {
-    const stable = this.runtime.replicaOf(this.partition)?.state?.stableOffset(this.partition)
+    const stable =
+      this.runtime.replicaOf(this.partition)?.state?.stableOffset(this.partition) ??
+      (this.isolation === 'stable' ? this.outcomes.stable.known(this) : this.blockedAt)
     // Retention and delete-records may have removed the start of an open transaction.
-    return Math.min(this.logEnd(), Math.max(stable ?? this.blockedAt, this.logStart))
+    return Math.min(this.logEnd(), Math.max(stable, this.logStart))
   }
 
   override next(maxBytes: number): Entries | Promise<Entries> {

@@ -71,7 +71,7 @@ export async function offsetByTime(
       const found = await cursor.withReadBudget(0, () =>
         firstInSegment(search, cursor, log, timestamp, isRepeated),
       )
-      const end = cursor.committedEnd()
+      const end = Math.max(known, cursor.committedEnd())
       const isUnstable = found !== undefined && found.offset >= end && end < cursor.logEnd()
       if (found !== undefined) return isUnstable ? { offset: end, timestamp: -1 } : found
     } catch (error) {

@@ -9,7 +9,7 @@ import { isSystemTopic } from '../../model/topic/name.ts'
 import { redirectError, redirectIn } from '../../model/topic/redirect.ts'
 import type { Isolation } from '../../model/transaction/types.ts'
 import { brokerStopping, toEastGuardError } from '../common/errors.ts'
-import { type ProduceRequest } from '../common/sinks.ts'
+import type { ProduceRequest } from '../common/sinks.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import { missingTopic } from '../metadata/topic-lookup.ts'
 import { reachable } from '../monitoring/describe-cluster.ts'
@@ -137,11 +137,13 @@ export class LocalPartitions {
     client: ReadAccount = newReadAccount(),
     fromSegment: number = 0,
     search: TimeSearch = this.timeSearch(),
-    isolation: Isolation = 'stable',
+    isolation: Isolation = 'committed',
   ): Promise<FoundOffset> {
     const { metadata } = this.deps
     if (metadata.watch({ topicId }) === 'unknown') await metadata.load({ topicId })
-    const cursor = this.cursor(topicId, partition, 0, client, isolation, this.seeks)
+    // The log start needs no last stable offset, which only another broker may know.
+    const needed = at === 'earliest' ? 'uncommitted' : isolation
+    const cursor = this.cursor(topicId, partition, 0, client, needed, this.seeks)
     if (cursor instanceof EastGuardError) throw cursor
     try {
       if (at === 'earliest') return await earliestOffset(cursor)

@@ -6,6 +6,7 @@ import { getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Scope } from '../../base/scope.ts'
 import { nextTurn } from '../../base/timing.ts'
+import { segmentAt } from '../../core/metadata/lookup.ts'
 import { isTransactional } from '../../model/batch/header.ts'
 import { ID_BYTES } from '../../model/id-bytes.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -195,8 +196,14 @@ function transactionCalls({
 }: Dependencies): Pick<RecordsApi, 'transactionBounds' | 'findAborts'> {
   return {
     transactionBounds(topicId, partition) {
-      const state = runtimes.get(topicId)?.replicaOf(partition)?.state
-      if (state?.transactionsOf(partition) === undefined) return undefined
+      const runtime = runtimes.get(topicId)
+      if (runtime === undefined) return undefined
+      const state = runtime.replicaOf(partition)?.state
+      if (state === undefined) {
+        const open = segmentAt(runtime.topic, partition, Number.MAX_SAFE_INTEGER)
+        return { stableOffset: -1, highWatermark: open?.firstOffset ?? 0 }
+      }
+      if (state.transactionsOf(partition) === undefined) return undefined
       const highWatermark = state.committedOffset(partition)
       return { stableOffset: state.stableOffset(partition), highWatermark }
     },

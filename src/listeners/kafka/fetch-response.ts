@@ -81,7 +81,8 @@ function withOffsets(
 ): PartitionResponse {
   const bounds = broker.records.transactionBounds(read.topicId, read.partition)
   const isStable = read.isolation === 'stable'
-  const stableOffset = Math.max(logStart, bounds?.stableOffset ?? end)
+  const stableOffset =
+    bounds?.stableOffset === -1 ? -1 : Math.max(logStart, bounds?.stableOffset ?? end)
   return {
     partitionIndex: read.partition,
     errorCode: KAFKA_ERROR.NONE,
