@@ -7,8 +7,9 @@
 
 import type { NodeId } from '../model/ids.ts'
 import type { AccessApi } from './api/access.ts'
-import { type BackupsApi } from './api/backups.ts'
+import type { BackupsApi } from './api/backups.ts'
 import type { ClusterApi } from './api/cluster.ts'
+import type { GroupConfigsApi } from './api/group-configs.ts'
 import type { GroupsApi } from './api/groups.ts'
 import type { KafkaGroupsApi } from './api/kafka-groups.ts'
 import type { LoginApi } from './api/login.ts'
@@ -32,6 +33,7 @@ export interface BrokerApi {
   readonly topics: TopicsApi
   readonly offsets: OffsetsApi
   readonly groups: GroupsApi
+  readonly groupConfigs: GroupConfigsApi
   readonly kafkaGroups: KafkaGroupsApi
   readonly transactions: TransactionsApi
   readonly cluster: ClusterApi

@@ -58,6 +58,7 @@ import { Channels } from './replication/channels.ts'
 import { type Services, secureApi } from './secure-api.ts'
 import { clusterApi } from './service/cluster-service.ts'
 import type { ServiceDeps } from './service/dependencies.ts'
+import { groupConfigsApi } from './service/group-config-service.ts'
 import { LocalPartitions } from './service/local-partitions.ts'
 import { ProducerIds } from './service/producer-ids.ts'
 import { recordsApi } from './service/record-service.ts'
@@ -160,7 +161,7 @@ export class Broker {
     })
     this.lifecycle.start()
     const router = new Router(calls, clock, options.contact)
-    const outcomes = new TransactionOutcomes(router, runtimes, parts.metadata)
+    const outcomes = new TransactionOutcomes(router, runtimes, metadata)
     const compaction = { ...parts, scope, control: this.control, outcomes, offloaded }
     this.compactor = new Compactor(options, compaction, context, runtimes, calls)
     scope.onStop(metadata.onChange((changed) => this.onTopicsChanged(changed)))
@@ -374,6 +375,7 @@ export class Broker {
         context,
       }),
       groups: this.groups.api,
+      groupConfigs: groupConfigsApi(metadata),
       kafkaGroups: kafkaGroupsApi({ systemTopics, calls, clock }, this.kafkaGroups),
       transactions: this.transactions.api,
       cluster: clusterApi(

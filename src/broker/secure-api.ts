@@ -5,7 +5,12 @@ import type { BrokerApi } from './api.ts'
 import { ACCESS_RULES, accessApi } from './auth/access.ts'
 import type { AuditLog } from './auth/audit.ts'
 import { DISABLED_ACCESS, DISABLED_LOGIN } from './auth/disabled.ts'
-import { GROUP_RULES, KAFKA_GROUP_RULES, OFFSET_RULES } from './auth/group-rules.ts'
+import {
+  GROUP_CONFIG_RULES,
+  GROUP_RULES,
+  KAFKA_GROUP_RULES,
+  OFFSET_RULES,
+} from './auth/group-rules.ts'
 import { Guard } from './auth/guard.ts'
 import { loginApi } from './auth/login.ts'
 import type { JwtVerifier } from './auth/oidc/jwt-verifier.ts'
@@ -26,6 +31,7 @@ const RULES: { readonly [Area in keyof Guarded]-?: Rules<Guarded[Area]> } = {
   access: ACCESS_RULES,
   backups: BACKUP_RULES,
   cluster: CLUSTER_RULES,
+  groupConfigs: GROUP_CONFIG_RULES,
   groups: GROUP_RULES,
   kafkaGroups: KAFKA_GROUP_RULES,
   offsets: OFFSET_RULES,

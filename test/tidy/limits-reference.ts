@@ -18,6 +18,7 @@ import {
 } from '../../src/model/batch/deduplication.ts'
 import { CONFIG_ENTRIES_MAX } from '../../src/model/cluster/config.ts'
 import { LOST_BROKERS_MAX } from '../../src/model/cluster/recovery.ts'
+import { CONFIGURED_GROUPS_MAX } from '../../src/model/group/config.ts'
 import {
   GROUP_MEMBERS_MAX,
   GROUP_PARTITIONS_MAX,
@@ -211,6 +212,11 @@ const KAFKA_GROUPS: readonly Row[] = [
     `a classic member's session time-out, which is at least ${KAFKA_SESSION_MS_MIN / 1000} s`,
     `${KAFKA_SESSION_MS_MAX / 60_000} min`,
     '`INVALID_SESSION_TIMEOUT`',
+  ],
+  [
+    'groups with [configs](kafka-configs.md#group-configs)',
+    count(CONFIGURED_GROUPS_MAX),
+    '`INVALID_CONFIG`',
   ],
   [
     'characters of a pattern, and about as many with its repeats written out',

@@ -289,6 +289,7 @@ function kafkaProtocolSettings(
       sessionTimeoutMs: config.kafkaConsumerSessionTimeoutMs,
       heartbeatIntervalMs: config.kafkaConsumerHeartbeatIntervalMs,
     },
+    consumerSessionTimeoutMsMax: config.kafkaConsumerMaxSessionTimeoutMs,
     autoCreateTopics: config.kafkaAutoCreateTopics === 'true',
   }
 }

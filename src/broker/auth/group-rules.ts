@@ -4,6 +4,7 @@ import { JOIN_EPOCH } from '../../model/group/consumer-group.ts'
 import { isProducerGroup } from '../../model/group/name.ts'
 import type { GroupOffsets, TopicPartition } from '../../model/group/offsets.ts'
 import { decodeProgress } from '../../model/group/progress-codec.ts'
+import type { GroupConfigsApi } from '../api/group-configs.ts'
 import type { GroupsApi } from '../api/groups.ts'
 import type { KafkaGroupsApi } from '../api/kafka-groups.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
@@ -19,6 +20,7 @@ import {
   type Rules,
   requires,
   requiresCurrent,
+  unrestricted,
 } from './rule.ts'
 
 export function consuming(group: string, partitions: readonly TopicPartition[]): Permission[] {
@@ -152,6 +154,20 @@ export const GROUP_RULES: Rules<GroupsApi> = {
     ),
   ),
   watch: requires(([{ group }]) => [onGroup('describe', group)]),
+}
+
+export const GROUP_CONFIG_RULES: Rules<GroupConfigsApi> = {
+  local: unrestricted,
+  describe: requires(([group]) => [onGroup('describe', group)]),
+  list: filtered((group) => onGroup('describe', group)),
+  // As in Kafka, a member's grant is not enough. `delete` is the grant that administers a group.
+  alter: inOrder(
+    requiresCurrent(([{ group }]) => [onGroup('delete', group)]),
+    logged(([{ group }]) => [onGroup('delete', group)], {
+      summarise: ([{ changes }]) => changes,
+      when: ([{ validateOnly }]) => !validateOnly,
+    }),
+  ),
 }
 
 export const KAFKA_GROUP_RULES: Rules<KafkaGroupsApi> = {

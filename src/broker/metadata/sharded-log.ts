@@ -1,7 +1,7 @@
 // Presents all shards as one metadata log: routes each command to its topic's shard and merges the
 // applied states.
 
-import { EastGuardError } from '../../base/errors.ts'
+import type { EastGuardError } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
 import { decodeCommand, encodeCommand, requirementOf } from '../../core/metadata/command-codec.ts'
 import type { Command, CommandKind, Result, ResultOf } from '../../core/metadata/commands.ts'
@@ -68,6 +68,7 @@ const OPERATOR_CHANGES: ReadonlySet<Command['kind']> = new Set([
   'AddPartitionsAt',
   'AlterAccess',
   'AlterConfig',
+  'AlterGroupConfig',
   'AlterTopic',
   'DeleteTopic',
   'SetLogStart',
@@ -129,6 +130,9 @@ export class ShardedLog implements MetadataLog {
       },
       get cluster() {
         return current().cluster
+      },
+      get groupConfigs() {
+        return current().groupConfigs
       },
       get access() {
         return current().access

@@ -11,6 +11,7 @@ import {
   FEATURE_LEVEL_4,
   FEATURE_LEVEL_5,
 } from '../../model/cluster/versions.ts'
+import { GROUP_CONFIG_CHANGE } from '../../model/group/config.ts'
 import { CLUSTER_ID, NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { UPLOAD } from '../../model/segment/upload.ts'
@@ -384,6 +385,11 @@ export const COMMANDS = {
       changedAtMs: s.u53,
     },
   }),
+  AlterGroupConfig: command({
+    number: 91,
+    level: FEATURE_LEVEL_5,
+    fields: { group: s.text, changes: s.list(GROUP_CONFIG_CHANGE) },
+  }),
   /** Removes and bans brokers, and suspends garbage collection. */
   DeclareLost: command({ number: 83, level: FEATURE_LEVEL_3, fields: { nodes: s.list(NODE_ID) } }),
   ResumeCollection: command({ number: 84, level: FEATURE_LEVEL_3, fields: {} }),
@@ -470,6 +476,7 @@ interface Answers {
   SetVoters: object
   RecordClock: object
   AlterConfig: object
+  AlterGroupConfig: object
   DeclareLost: object
   ResumeCollection: object
   RecoverTopic: object

@@ -20,6 +20,7 @@ import type { Command, CommandOf, Result, Step } from './commands.ts'
 import { abortCompaction, beginCompaction, commitCompaction } from './compaction.ts'
 import { dropEmptySegments } from './empty-segments.ts'
 import { setSupportedLevel } from './features.ts'
+import { alterGroupConfig } from './group-configs.ts'
 import { separatePartitions } from './own-ranges.ts'
 import { mergeRange, splitRange } from './ranges.ts'
 import { declareLost, recoverTopic, resumeCollection } from './recovery/commands.ts'
@@ -62,6 +63,7 @@ export function emptyState(): MetadataState {
     cluster: undefined,
     nodes: new Map(),
     access: emptyAccess(),
+    groupConfigs: new Map(),
     nextNodeNumber: FIRST_NODE_NUMBER,
     appliedIndex: 0,
   }
@@ -108,6 +110,7 @@ function stepOf(state: MetadataState, command: Command): Step {
   if (command.kind === 'SetNodeProfile') return { result: setNodeProfile(state, command) }
   if (command.kind === 'RecordClock') return { result: recordClock(state, command) }
   if (command.kind === 'AlterConfig') return { result: alterConfig(state, command) }
+  if (command.kind === 'AlterGroupConfig') return { result: alterGroupConfig(state, command) }
   if (command.kind === 'DeclareLost') return { result: declareLost(state, command) }
   if (command.kind === 'ResumeCollection') return { result: resumeCollection(state) }
   if (command.kind === 'SetVoters') return { result: setVoters(state, command) }

@@ -1,6 +1,6 @@
 // The metadata snapshot format, used for checkpoints and for lagging Raft members.
 //
-//   u16 version (5 to 10), i64 applied index, i64 next producer id, [from version 8: u32 deleted epoch],
+//   u16 version (5 to 11), i64 applied index, i64 next producer id, [from version 8: u32 deleted epoch],
 //   bool founded, then 16B cluster id, u32 shards, i64 founded at; u32 next node number, u32 nodes, then each:
 //     16B node id, u32 number, u8 role
 //   [from version 5, the cluster and each node end with a u16 feature level; 0: none recorded]
@@ -9,6 +9,7 @@
 //   [from version 9, each node then has NODE_SERVER]
 //   [from version 5: the users, see ACCESS below]
 //   [from version 10: the names of the locked users]
+//   [from version 11: GROUP_CONFIGS]
 //   u32 topics, then each topic:
 //     16B id, text name, policy, i64 created at, i64 version, u32 next range, text creation token,
 //     log start offsets, u32 ranges, then each range:
@@ -30,7 +31,8 @@
 // that level, so a snapshot never outruns the cluster's level, which most shards do not know. The same
 // goes for version 7, which is written once the state refers to the object store, and for version 8,
 // which holds everything of feature level 3. Version 9 is written once a server has several cores,
-// and version 10 once there is a role, a locked user or a user of a named issuer.
+// version 10 once there is a role, a locked user or a user of a named issuer, and version 11 while a
+// group has a config.
 
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
@@ -38,10 +40,12 @@ import { CREDENTIAL, GRANT, QUOTA, TOKEN } from '../../model/access/codec.ts'
 import { userRequirement } from '../../model/access/levels.ts'
 import type { User } from '../../model/access/types.ts'
 import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
+import { GROUP_CONFIGS } from '../../model/group/config.ts'
 import { CLUSTER_ID, NODE_ID } from '../../model/id-bytes.ts'
 import { storedRequirement } from '../../model/topic/stored-policy.ts'
 import { putUser } from './access.ts'
 import { CLOCK_RECORD, NODE_PROFILE, NODE_ROLE, RESERVATION, SERVER_CORE } from './fields.ts'
+import { listGroupConfigs } from './group-configs.ts'
 import { stateFault } from './invariants.ts'
 import { isOffloaded } from './lookup.ts'
 import { emptyState, putTopic } from './machine.ts'
@@ -51,7 +55,8 @@ import type { AccessState, MetadataState, Segment, Topic } from './types.ts'
 
 const VERSION_WITH_SERVERS = 9
 const VERSION_WITH_LOCKS = 10
-const VERSION = VERSION_WITH_LOCKS
+const VERSION_WITH_GROUP_CONFIGS = 11
+const VERSION = VERSION_WITH_GROUP_CONFIGS
 const VERSION_OF_LEVEL_2_POLICY = 6
 const VERSION_OF_BASE_LEVEL = 5
 const VERSION_OLDEST = 2
@@ -97,6 +102,7 @@ export function encodeSnapshot(state: MetadataState): Uint8Array {
       w,
       users.flatMap(({ name, isLocked }) => (isLocked ? name : [])),
     )
+  if (version >= VERSION_WITH_GROUP_CONFIGS) GROUP_CONFIGS.write(w, listGroupConfigs(state))
   w.u32(state.topics.size)
   for (const topic of state.topics.values()) writeTopic(w, topic, version)
   if (state.reservations.size > 0) RESERVATIONS.write(w, [...state.reservations.values()].flat())
@@ -105,6 +111,7 @@ export function encodeSnapshot(state: MetadataState): Uint8Array {
 
 function versionFor(state: MetadataState): number {
   const { cluster, nodes, topics, deletedEpoch, reservations } = state
+  if (state.groupConfigs.size > 0) return VERSION_WITH_GROUP_CONFIGS
   for (const user of state.access.users.values())
     if (userRequirement(user).level > FEATURE_LEVEL_3) return VERSION_WITH_LOCKS
   if ([...nodes.values()].some(({ server }) => server !== undefined)) return VERSION_WITH_SERVERS
@@ -144,6 +151,8 @@ export function decodeSnapshot(bytes: Uint8Array): MetadataState {
   if (version >= VERSION_OF_LEVEL_3) state.deletedEpoch = r.u32()
   readCluster(r, state, version)
   if (version >= 5) readAccess(r, state.access, version)
+  if (version >= VERSION_WITH_GROUP_CONFIGS)
+    for (const { group, config } of GROUP_CONFIGS.read(r)) state.groupConfigs.set(group, config)
   const topics = r.count(TOPIC_BYTES_MIN)
   for (let i = 0; i < topics; i++) putTopic(state, readTopic(r, version))
   if (version >= VERSION_OF_LEVEL_3 && r.left > 0)

@@ -12,6 +12,7 @@ import type { User } from '../../model/access/types.ts'
 import type { BackupJobRef } from '../../model/cluster/backup.ts'
 import type { ClusterConfigEntry } from '../../model/cluster/config.ts'
 import type { ServerCore } from '../../model/cluster/servers.ts'
+import type { GroupConfig } from '../../model/group/config.ts'
 import type { ClusterId, NodeId, TopicId } from '../../model/ids.ts'
 import type { Upload } from '../../model/segment/upload.ts'
 import type { CompactionState } from '../../model/topic/compaction.ts'
@@ -149,6 +150,8 @@ export interface ClusterView {
   readonly cluster: ClusterRecord | undefined
   readonly nodes: ReadonlyMap<NodeId, NodeRecord>
   readonly access: Readonly<AccessState>
+  /** By group. No config is empty. Only shard 0 has any. */
+  readonly groupConfigs: ReadonlyMap<string, GroupConfig>
   /** The log index of the last command applied. */
   readonly appliedIndex: number
 }
@@ -171,6 +174,7 @@ export interface MetadataState extends MetadataView {
   nextProducerId: number
   cluster: ClusterRecord | undefined
   readonly nodes: Map<NodeId, NodeRecord>
+  readonly groupConfigs: Map<string, GroupConfig>
   nextNodeNumber: number
   appliedIndex: number
 }

@@ -87,10 +87,15 @@ export function grantsOf(acl: Creation): { readonly user: string; readonly grant
   const pattern = patternOf(resource, acl)
   const operations = OPERATIONS_OF[resource].filter((each) => covers(acl.operation, each))
   if (operations.length === 0 && !(resource === 'cluster' && IMPLICIT.has(acl.operation))) {
-    const hint = acl.operation === OPERATION.CREATE ? "; allow Create on the topic '*' instead" : ''
-    refuse(`this operation is not supported on a ${resource}${hint}`)
+    refuse(`this operation is not supported on a ${resource}${alternativeTo(acl)}`)
   }
   return { user, grants: operations.map((operation) => ({ operation, resource, ...pattern })) }
+}
+
+function alternativeTo({ operation, resourceType }: Creation): string {
+  if (operation === OPERATION.ALTER_CONFIGS && resourceType === RESOURCE.group)
+    return '; allow Delete, which also allows altering its configs'
+  return operation === OPERATION.CREATE ? "; allow Create on the topic '*' instead" : ''
 }
 
 function patternOf(

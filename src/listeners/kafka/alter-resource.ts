@@ -5,15 +5,17 @@ import { hasCode } from '../../base/has-code.ts'
 import { checkTopicName, isSystemTopic } from '../../model/topic/name.ts'
 import type { StoredPolicy } from '../../model/topic/stored-policy.ts'
 import { type ConfigEdit, changesOf, checkOperations } from './configs/edit.ts'
+import { alterGroup } from './configs/group.ts'
 import { needsOwnRanges, withRetentionScope } from './configs/partition-limit.ts'
-import { type Failure, failureOf } from './errors.ts'
+import { configFailure, type Failure } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 import { distinct, mapInChunks } from './items.ts'
 import { defaultsFor, RESOURCE_TYPE } from './topic-configs.ts'
 
 /** Of the concurrent edits of a topic, one succeeds and the others are computed again. */
 const ATTEMPTS_MAX = 20
-const ONLY_TOPICS = 'only topic configs can be altered; configure brokers in eastguard.yaml'
+const NOT_ALTERABLE =
+  'only topic and group configs can be altered; configure brokers in eastguard.yaml'
 const BROKER_THROTTLES: ReadonlySet<string> = new Set([
   'leader.replication.throttled.rate',
   'follower.replication.throttled.rate',
@@ -33,7 +35,7 @@ interface Resource<Config> extends ResourceId {
 export function alterResources<Config extends { readonly name: string }>(
   session: KafkaClientSession,
   request: { readonly resources: readonly Resource<Config>[]; readonly validateOnly: boolean },
-  editsOf: (configs: readonly Config[]) => readonly ConfigEdit[],
+  editsOf: (configs: readonly Config[], resourceType: number) => readonly ConfigEdit[],
 ): Promise<(ResourceId & Partial<Failure>)[]> {
   const keyOf = (each: ResourceId): string => `${each.resourceType} ${each.resourceName}`
   const counts = new Map<string, number>()
@@ -44,13 +46,16 @@ export function alterResources<Config extends { readonly name: string }>(
         throw invalidRequest('the request names this resource more than once')
       if (distinct(configs, ({ name }) => name).length < configs.length)
         throw invalidRequest('the request names a config more than once')
-      if (resource.resourceType === RESOURCE_TYPE.TOPIC)
-        await alterTopic(session, resource.resourceName, editsOf(configs), request.validateOnly)
-      else if (resource.resourceType === RESOURCE_TYPE.BROKER) checkBrokerEdits(editsOf(configs))
-      else throw invalidRequest(ONLY_TOPICS)
+      const { resourceType: type, resourceName: name } = resource
+      if (type === RESOURCE_TYPE.TOPIC)
+        await alterTopic(session, name, editsOf(configs, type), request.validateOnly)
+      else if (type === RESOURCE_TYPE.GROUP)
+        await alterGroup(session, name, editsOf(configs, type), request.validateOnly)
+      else if (type === RESOURCE_TYPE.BROKER) checkBrokerEdits(editsOf(configs, type))
+      else throw invalidRequest(NOT_ALTERABLE)
       return resource
     } catch (error) {
-      return { ...resource, ...failureOf(error, 'REQUEST_TIMED_OUT') }
+      return { ...resource, ...configFailure(error) }
     }
   })
 }
@@ -58,7 +63,7 @@ export function alterResources<Config extends { readonly name: string }>(
 /** kafka-reassign-partitions.sh deletes the throttles after every reassignment. None is ever set. */
 function checkBrokerEdits(edits: readonly ConfigEdit[]): void {
   if (edits.length === 0 || edits.some(({ name }) => !BROKER_THROTTLES.has(name)))
-    throw invalidRequest(ONLY_TOPICS)
+    throw invalidRequest(NOT_ALTERABLE)
   if (edits.some(({ operation }) => operation !== 'delete'))
     throw invalidRequest('the brokers limit the rate of their own copying; leave out --throttle')
 }

@@ -31,7 +31,7 @@ const NEEDS: Readonly<Record<Resource, readonly (readonly [number, Need])[]>> = 
     [OPERATION.DELETE, 'delete'],
     [OPERATION.DESCRIBE, 'describe'],
     [OPERATION.DESCRIBE_CONFIGS, 'describe'],
-    [OPERATION.ALTER_CONFIGS, 'unrestricted'],
+    [OPERATION.ALTER_CONFIGS, 'delete'],
   ],
   cluster: [
     [OPERATION.CREATE, CREATE_ANY_TOPIC],

@@ -70,3 +70,13 @@ export function failureOf(error: unknown, transient: keyof typeof KAFKA_ERROR): 
   const fallback = failure(isTransient ? transient : 'UNKNOWN_SERVER_ERROR', error.message)
   return { ...fallback, errorCode: CODES[error.code] ?? fallback.errorCode }
 }
+
+/** The failure of a config request about any type of resource. Rethrows like `failureOf`. */
+export function configFailure(error: unknown): Failure {
+  if (!(error instanceof EastGuardError)) throw error
+  const { code, message, detail } = error
+  if (code === 'NOT_AUTHORIZED' && detail['resource'] === 'group')
+    return failure('GROUP_AUTHORIZATION_FAILED', message)
+  if (code === 'INVALID_GROUP_NAME') return failure('INVALID_REQUEST', message)
+  return code === 'INVALID_CONFIG' ? failure(code, message) : failureOf(error, 'REQUEST_TIMED_OUT')
+}

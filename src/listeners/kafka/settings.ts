@@ -14,6 +14,8 @@ export interface KafkaSettings {
   readonly initialRebalanceDelayMs?: number
   /** For members of the consumer group protocol. */
   readonly consumerTiming?: typeof CONSUMER_TIMING
+  /** The longest session time-out in a group's config. */
+  readonly consumerSessionTimeoutMsMax?: number
 }
 
 export const CONSUMER_TIMING = { sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5000 }

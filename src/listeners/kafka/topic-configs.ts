@@ -7,7 +7,7 @@ import { describeTopic } from './configs/describe.ts'
 import { changesOf } from './configs/edit.ts'
 import type { KafkaClientSession } from './handler.ts'
 
-export const RESOURCE_TYPE = { TOPIC: 2, BROKER: 4 } as const
+export const RESOURCE_TYPE = { TOPIC: 2, BROKER: 4, GROUP: 32 } as const
 
 /** The policy that a topic of this shape has when no config is set. */
 export function defaultsFor(

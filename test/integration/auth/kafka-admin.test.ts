@@ -80,7 +80,7 @@ test("authorised operations follow the caller's grants and the topic's tier", ()
     assert.deepEqual(await operations(await loggedIn(cluster, 'admin'), ['t', 'pay']), [
       '3,4,5,6,7,8,10,11',
       '3,5,8,10',
-      '3,6,8,10',
+      '3,6,8,10,11',
       '5,7,8,10,11,12',
     ])
     assert.doesNotMatch(JSON.stringify(cluster.logs), /access\.allows/)

@@ -1,4 +1,4 @@
-// Shorthand for Kafka's config requests about one topic.
+// Shorthand for Kafka's config requests about one topic or group.
 
 import { readFileSync } from 'node:fs'
 import { ALTER_CONFIGS } from '../../../src/wire/kafka/messages/alter-configs.ts'
@@ -10,7 +10,9 @@ import { first } from './partition.ts'
 import type { RawClient } from './raw-client.ts'
 
 export const [SET, DELETE, APPEND, SUBTRACT] = [0, 1, 2, 3] as const
-const TOPIC_SOURCE = 1
+export const GROUP_RESOURCE = 32
+/** The sources of values that are set on a topic and on a group. */
+const OWN_SOURCES = [1, 8]
 
 export type Edit = readonly [operation: number, name: string, value?: string | null]
 type Values = Readonly<Record<string, string | null>>
@@ -21,9 +23,13 @@ export class ConfigClient {
   private readonly client: Pick<RawClient, 'call'>
   private readonly resource: { readonly resourceType: number; readonly resourceName: string }
 
-  constructor(client: Pick<RawClient, 'call'>, topic: string = 't') {
+  constructor(
+    client: Pick<RawClient, 'call'>,
+    resourceName: string = 't',
+    resourceType: number = 2,
+  ) {
     this.client = client
-    this.resource = { resourceType: 2, resourceName: topic }
+    this.resource = { resourceType, resourceName }
   }
 
   async create(values: Values = {}, replicationFactor: number = 3): Promise<Created> {
@@ -54,14 +60,14 @@ export class ConfigClient {
     return first((await this.client.call(DESCRIBE_CONFIGS, request)).results)
   }
 
-  /** The configs that are described as set on the topic. */
+  /** The configs that are described as set on the resource. */
   async explicit(): Promise<Values> {
     return explicitIn((await this.describe()).configs)
   }
 }
 
 export function explicitIn(configs: Created['configs']): Values {
-  const set = (configs ?? []).filter(({ configSource }) => configSource === TOPIC_SOURCE)
+  const set = (configs ?? []).filter(({ configSource }) => OWN_SOURCES.includes(configSource))
   return Object.fromEntries(set.map(({ name, value }) => [name, value]))
 }
 

@@ -39,6 +39,7 @@ export async function tools(harness: Harness): Promise<void> {
 
   await descriptions(harness)
   await consumerProtocol(harness)
+  await groupConfigs(harness)
   await unsupported(harness)
 
   await harness.tool('topics', '--delete --topic orders')
@@ -83,14 +84,18 @@ async function consumerProtocol(harness: Harness): Promise<void> {
   assert.match(await groups('--describe --group audit'), /audit +orders +0 +3 +3 +0 /)
 }
 
+async function groupConfigs(harness: Harness): Promise<void> {
+  const configs = (more: string): Promise<string> =>
+    harness.tool('configs', `--entity-type groups ${more}`)
+  await configs('--alter --entity-name later --add-config consumer.session.timeout.ms=50000')
+  assert.match(await configs('--describe'), /group later are:\s+consumer.session.timeout.ms=50000/)
+  await configs('--alter --entity-name later --delete-config consumer.session.timeout.ms')
+  assert.doesNotMatch(await configs('--describe'), /later/)
+}
+
 async function unsupported(harness: Harness): Promise<void> {
-  const alter =
-    '--alter --entity-type groups --entity-name audit --add-config consumer.session.timeout.ms=50000'
-  const describe = '--describe --entity-type groups --entity-name audit'
   const share = 'org.apache.kafka.tools.consumer.ConsoleShareConsumer'
   for (const [name, command, error] of [
-    ['altering a group', harness.toolCommand('configs', alter), /InvalidRequestException/],
-    ['describing a group', harness.toolCommand('configs', describe), /InvalidRequestException/],
     [
       'a share consumer',
       java(share, '--bootstrap-server', harness.brokers, '--topic', 'orders'),

@@ -60,6 +60,16 @@ export const KAFKA_KEYS = {
       "tolerates longer pauses and restarts of static members; a crashed consumer's partitions wait longer",
     lowering: 'reassigns the partitions of a crashed consumer sooner',
   },
+  kafka_consumer_max_session_timeout_ms: {
+    kind: 'duration',
+    default: '60s',
+    least: 1000,
+    most: 1_800_000,
+    section: 'Kafka',
+    what: "The longest session time-out that a group can have through Kafka's group config consumer.session.timeout.ms. kafka_consumer_session_timeout_ms is always allowed.",
+    raising: "lets a group tolerate longer pauses; its crashed consumers' partitions wait longer",
+    lowering: 'also shortens the sessions of groups that have set a longer time-out',
+  },
   kafka_consumer_heartbeat_interval_ms: {
     kind: 'duration',
     default: '5s',

@@ -10,6 +10,7 @@ import { forEachConcurrently } from '../../../base/concurrently.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { backoffMs } from '../../../base/timing.ts'
 import { featureLevel } from '../../../core/metadata/features.ts'
+import { listGroupConfigs } from '../../../core/metadata/group-configs.ts'
 import { emptyState, putTopic } from '../../../core/metadata/machine.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
 import type { BackupGap } from '../../../model/cluster/backup.ts'
@@ -36,6 +37,7 @@ import {
   pinsPage,
   positionsPage,
   progressPage,
+  SAVED_GROUP_CONFIGS,
   topicsPage,
   USERS,
   VERIFIED,
@@ -346,6 +348,8 @@ class Backup {
     for (const [page, groups] of groupPages.entries()) await this.write(groupsPage(page), groups)
     for (const [page, groups] of cut.progress.entries())
       await this.write(progressPage(page), groups)
+    const groupConfigs = listGroupConfigs(deps.metadata.state)
+    if (groupConfigs.length > 0) await this.write(SAVED_GROUP_CONFIGS, groupConfigs)
     const { access } = deps.metadata.state
     const users = new Map([...access.users].map(([name, user]) => [name, { ...user, tokens: [] }]))
     await this.write(USERS, { ...emptyState(), access: { ...emptyState().access, users } })
@@ -362,6 +366,7 @@ class Backup {
       groups: cut.groups.length,
       groupPages: groupPages.length,
       ...(cut.progress.length > 0 && { progressPages: cut.progress.length }),
+      ...(groupConfigs.length > 0 && { hasGroupConfigs: true }),
       users: users.size,
     }
     await job.retry(() => deps.connection.verify())

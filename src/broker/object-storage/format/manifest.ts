@@ -5,6 +5,7 @@
 //   <n>.positions   the positions of the pipelines that write to them, if the backup is consistent
 //   <n>.groups      committed offsets
 //   <n>.progress    the progress of `run`, if any. Release 0.3.0 restores the backup without it
+//   group-configs   the configs of groups, if any. Release 0.4.0 restores the backup without them
 //   users           a metadata snapshot of the users
 //   verified        the uploads that were read back, with the time of their newest object
 //   <crc>.job       the token and the warnings of its job (backup/rivals.ts). No restore reads it
@@ -22,6 +23,7 @@ import { EastGuardError } from '../../../base/errors.ts'
 import * as s from '../../../base/schema.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../core/metadata/snapshot.ts'
 import type { MetadataState } from '../../../core/metadata/types.ts'
+import { GROUP_CONFIGS, type NamedGroupConfig } from '../../../model/group/config.ts'
 import { RESET_REQUEST } from '../../../model/group/offsets.ts'
 import { PROGRESS_PAGE, type ProgressPage } from '../../../model/group/progress-messages.ts'
 import { ObjectStoreError } from '../../../ports/object-store.ts'
@@ -66,6 +68,7 @@ const MANIFEST_FIELDS = z.object({
   groups: z.int(),
   groupPages: z.int(),
   progressPages: z.int().optional(),
+  hasGroupConfigs: z.boolean().optional(),
   users: z.int(),
 })
 export type Manifest = z.infer<typeof MANIFEST_FIELDS>
@@ -113,6 +116,11 @@ export const VERIFIED: BackupObject<[string, number][]> = jsonObject(
   z.array(z.tuple([z.string(), z.number()])),
 )
 export const USERS: BackupObject<MetadataState> = snapshotObject('users')
+export const SAVED_GROUP_CONFIGS: BackupObject<readonly NamedGroupConfig[]> = {
+  name: 'group-configs',
+  encode: (configs) => encodeBody(GROUP_CONFIGS, configs),
+  decode: (bytes) => decodeBody(GROUP_CONFIGS, bytes),
+}
 
 const JOB_RECORD = z.object({ token: z.string(), warnings: z.array(z.string()).readonly() })
 

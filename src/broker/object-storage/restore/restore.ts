@@ -42,6 +42,7 @@ import type { Coordinators } from '../jobs/coordinators.ts'
 import type { Job } from '../jobs/job.ts'
 import { JobPin, type Pin, readPins } from '../jobs/job-pins.ts'
 import type { StoreConnection } from '../store/store-connection.ts'
+import { restoreGroupConfigs } from './group-configs.ts'
 import { type NewIdOf, stagePositions, withNewInputs } from './pipelines.ts'
 import { SavedProgress } from './progress.ts'
 import { checkRestorable, planRestore, type RestorePlan, restoredTopic } from './restore-plan.ts'
@@ -162,6 +163,9 @@ export class Restore {
     if (topics.length === 0 || topics.some((name) => name.includes('*')))
       for (const why of backup.damage) this.failures.set('a topic', new Error(why))
     if (topics.length > 0) return
+    await this.unlessDamaged('the group configs', async () =>
+      restoreGroupConfigs(deps.metadata, job, await backup.groupConfigs()),
+    )
     job.step = 'restoring the users'
     const isResumed = others.some(({ backupId }) => backupId === job.backupId)
     await this.unlessDamaged('the users', async () =>

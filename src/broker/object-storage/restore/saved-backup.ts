@@ -7,6 +7,7 @@ import { hasCode } from '../../../base/has-code.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
 import type { User } from '../../../model/access/types.ts'
 import { type BackupGap, type RestoreJobRequest, UPLOADS } from '../../../model/cluster/backup.ts'
+import type { NamedGroupConfig } from '../../../model/group/config.ts'
 import type { NamedTopic } from '../../../model/topic/summary.ts'
 import { OWNER_KEY } from '../../../storage/remote/keys.ts'
 import { isNotFound, type ObjectReader } from '../../../storage/remote/remote-segment.ts'
@@ -19,6 +20,7 @@ import {
   positionsPage,
   progressPage,
   readObject,
+  SAVED_GROUP_CONFIGS,
   topicsPage,
   USERS,
 } from '../format/manifest.ts'
@@ -43,8 +45,9 @@ export interface SavedBackup {
   readonly entries: readonly SavedEntry[]
   /** Why topics may be missing from `entries`. */
   readonly damage: readonly string[]
-  /** `groups`, `progress` and `users` reject with DAMAGED if their objects cannot be read. */
+  /** The methods reject with DAMAGED if their objects cannot be read. */
   groups(): Promise<Groups>
+  groupConfigs(): Promise<readonly NamedGroupConfig[]>
   progress(): Promise<SavedProgress>
   users(): Promise<readonly User[]>
 }
@@ -96,6 +99,7 @@ export async function openBackup(
     })),
     damage: uploaded.damaged.map((key) => `the object ${key}, which describes a topic, is damaged`),
     groups: async () => [],
+    groupConfigs: async () => [],
     progress: async () => new SavedProgress(),
     users: async () => [],
   }
@@ -160,6 +164,8 @@ function ofManifest(source: ObjectReader, manifest: Manifest, job: Job): SavedBa
       })
       return all.flat()
     },
+    groupConfigs: async () =>
+      manifest.hasGroupConfigs ? await readObject(source, id, SAVED_GROUP_CONFIGS) : [],
     users: async () => [...(await readObject(source, id, USERS)).access.users.values()],
   }
 }

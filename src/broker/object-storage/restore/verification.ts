@@ -76,6 +76,7 @@ export class Verification {
     })
     job.groups = (await this.unlessDamaged(backup.groups()))?.length ?? 0
     await this.unlessDamaged(backup.progress())
+    await this.unlessDamaged(backup.groupConfigs())
     job.users = (await this.unlessDamaged(backup.users()))?.length ?? 0
     job.step = 'reading'
     await forEachConcurrently(entries, TOPICS_AT_ONCE, async (entry) => {

@@ -8,6 +8,7 @@ import type { KafkaClientSession } from '../handler.ts'
 import { CONSUMER_TIMING } from '../settings.ts'
 import { CONNECTION_IDLE_MS_MAX } from '../timings.ts'
 import { CONFIG_SOURCE, type DescribedConfig, describeDefaults } from './describe.ts'
+import { boundsOf } from './group.ts'
 import { CONFIG_TYPE, INT_MAX } from './values.ts'
 
 /** The Kafka release whose API versions are closest. Some web consoles choose features by it. */
@@ -31,6 +32,8 @@ export function describeBroker(
   const protocol = `${hasSasl ? 'SASL_' : ''}${hasTls ? 'SSL' : 'PLAINTEXT'}`
   const name = context.listener?.name.toUpperCase()
   const listener = (address: Address): string => `${name ?? protocol}://${formatAddress(address)}`
+  const intervalMs = boundsOf(settings, 'heartbeatIntervalMs')
+  const timeoutMs = boundsOf(settings, 'sessionTimeoutMs')
   const rows: readonly Row[] = [
     ['advertised.listeners', LIST, self && listener(self)],
     ['auto.create.topics.enable', BOOLEAN, settings.autoCreateTopics],
@@ -40,6 +43,10 @@ export function describeBroker(
     ['default.replication.factor', INT, defaults.replicationFactor],
     ['delete.topic.enable', BOOLEAN, true],
     ['group.consumer.heartbeat.interval.ms', INT, consumerTiming.heartbeatIntervalMs],
+    ['group.consumer.max.heartbeat.interval.ms', INT, intervalMs.max],
+    ['group.consumer.max.session.timeout.ms', INT, timeoutMs.max],
+    ['group.consumer.min.heartbeat.interval.ms', INT, intervalMs.min],
+    ['group.consumer.min.session.timeout.ms', INT, timeoutMs.min],
     ['group.consumer.session.timeout.ms', INT, consumerTiming.sessionTimeoutMs],
     ['group.initial.rebalance.delay.ms', INT, settings.initialRebalanceDelayMs ?? 0],
     ['group.max.session.timeout.ms', INT, KAFKA_SESSION_MS_MAX],

@@ -4,7 +4,7 @@ import { minInsyncDefault, POLICY_DEFAULTS, type TopicPolicy } from '../../../mo
 import type { StoredPolicy } from '../../../model/topic/stored-policy.ts'
 import { TOPIC_CONFIGS, type TopicConfig } from './table.ts'
 
-export const CONFIG_SOURCE = { TOPIC: 1, STATIC_BROKER: 4, DEFAULT: 5 } as const
+export const CONFIG_SOURCE = { TOPIC: 1, STATIC_BROKER: 4, DEFAULT: 5, GROUP: 8 } as const
 
 interface Synonym {
   readonly name: string

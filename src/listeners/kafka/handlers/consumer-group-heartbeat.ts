@@ -2,12 +2,12 @@ import { sleep } from '../../../base/timing.ts'
 import { ASSIGNORS, JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../../../model/group/consumer-group.ts'
 import { CONSUMER_GROUP_HEARTBEAT } from '../../../wire/kafka/messages/consumer-group-heartbeat.ts'
 import type { RequestOf } from '../../../wire/kafka/schema.ts'
+import { timingOf } from '../configs/group.ts'
 import { unlessStopping } from '../coordinator-redirect.ts'
 import { failure } from '../errors.ts'
 import { groupFailure } from '../groups.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { onTopicsAssigned, unknownSuccessors } from '../recreated-topics.ts'
-import { CONSUMER_TIMING } from '../settings.ts'
 import { WAITING_HEARTBEAT_INTERVAL_MS } from '../timings.ts'
 
 export const consumerGroupHeartbeat: Handler = handler(
@@ -23,7 +23,8 @@ export const consumerGroupHeartbeat: Handler = handler(
         'UNSUPPORTED_ASSIGNOR',
         `the assignors are ${ASSIGNORS.join(' and ')}; change group.remote.assignor`,
       )
-    const { sessionTimeoutMs, heartbeatIntervalMs } = settings.consumerTiming ?? CONSUMER_TIMING
+    const config = broker.groupConfigs.local(request.groupId)
+    const { sessionTimeoutMs, heartbeatIntervalMs } = timingOf(settings, config)
     if (
       session.client.missesRecreation &&
       request.memberEpoch > 0 &&

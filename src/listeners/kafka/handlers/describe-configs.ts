@@ -5,7 +5,8 @@ import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { Brokers } from '../brokers.ts'
 import { describeBroker } from '../configs/broker.ts'
 import { CONFIG_SOURCE, type DescribedConfig, describeTopic } from '../configs/describe.ts'
-import { failureOf } from '../errors.ts'
+import { describeGroup } from '../configs/group.ts'
+import { configFailure } from '../errors.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
 import { defaultsFor, RESOURCE_TYPE } from '../topic-configs.ts'
@@ -20,7 +21,7 @@ export const describeConfigs: Handler = handler(DESCRIBE_CONFIGS, async (request
       const describe = await lookUp(session, resource)
       return (): Result => resultOf(request, resource, describe())
     } catch (error) {
-      const failed = failureOf(error, 'REQUEST_TIMED_OUT')
+      const failed = configFailure(error)
       return (): Result => ({ ...resource, ...failed })
     }
   })
@@ -55,7 +56,7 @@ function resultOf(
       value,
       configSource,
       configType,
-      readOnly: resource.resourceType !== RESOURCE_TYPE.TOPIC,
+      readOnly: resource.resourceType === RESOURCE_TYPE.BROKER,
       isDefault: configSource === CONFIG_SOURCE.DEFAULT,
       synonyms: includeSynonyms ? synonyms : undefined,
       documentation: includeDocumentation ? documentation : null,
@@ -73,8 +74,12 @@ async function lookUp(
     const defaults = defaultsFor(session, policy)
     return () => describeTopic(policy, defaults)
   }
+  if (resourceType === RESOURCE_TYPE.GROUP) {
+    const config = await session.broker.groupConfigs.describe(session.context, name)
+    return () => describeGroup(session.settings, config)
+  }
   if (resourceType !== RESOURCE_TYPE.BROKER)
-    throw new EastGuardError('INVALID_ARGUMENT', 'only topics and brokers have configs')
+    throw new EastGuardError('INVALID_ARGUMENT', 'only topics, groups and brokers have configs')
   // The empty name asks for cluster-wide dynamic configs, of which there are none.
   if (name === '') return () => []
   const brokers = new Brokers(session)

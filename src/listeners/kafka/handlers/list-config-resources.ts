@@ -5,9 +5,9 @@ import { failureOf } from '../errors.ts'
 import { type Handler, handler } from '../handler.ts'
 import { RESOURCE_TYPE } from '../topic-configs.ts'
 
-const { TOPIC, BROKER } = RESOURCE_TYPE
-/** Broker loggers (8), client metrics (16) and groups (32) have no configs here. */
-const KNOWN_TYPES: readonly number[] = [TOPIC, BROKER, 8, 16, 32]
+const { TOPIC, BROKER, GROUP } = RESOURCE_TYPE
+/** Broker loggers (8) and client metrics (16) have no configs here. */
+const KNOWN_TYPES: readonly number[] = [TOPIC, BROKER, GROUP, 8, 16]
 
 export const listConfigResources: Handler = handler(
   LIST_CONFIG_RESOURCES,
@@ -20,10 +20,14 @@ export const listConfigResources: Handler = handler(
     try {
       const brokers = types.includes(BROKER) ? new Brokers(session).nodes() : []
       const topics = types.includes(TOPIC) ? await session.broker.topics.list(session.context) : []
+      const groups = types.includes(GROUP)
+        ? await session.broker.groupConfigs.list(session.context)
+        : []
       return {
         configResources: [
           ...brokers.map(({ nodeId }) => ({ resourceType: BROKER, resourceName: String(nodeId) })),
           ...topics.map(({ name }) => ({ resourceType: TOPIC, resourceName: name })),
+          ...groups.map((resourceName) => ({ resourceType: GROUP, resourceName })),
         ],
       }
     } catch (error) {

@@ -359,6 +359,17 @@ export const ALLOWED: readonly Allowed[] = [
           /listeners|max.connections|socket/.test(String(d.within[0]?.['name'])))),
   },
   {
+    subject: 'group configs',
+    kafka:
+      'also include an assignment interval, and configs for share groups and the Streams protocol',
+    eastguard:
+      'only [the session time-out and the heartbeat interval](kafka-configs.md#group-configs)',
+    matches: (d) =>
+      at(d, /^DescribeConfigs results.configs$/) &&
+      d.eastguard === undefined &&
+      /^(share\.|streams\.|errors\.|consumer\.assign)/.test(String((d.kafka as Struct)['name'])),
+  },
+  {
     subject: 'DescribeQuorum',
     kafka: 'the controllers and their log',
     eastguard: 'the brokers and the log of metadata shard 0',

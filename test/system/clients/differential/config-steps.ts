@@ -5,9 +5,10 @@ import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics
 import { DELETE_TOPICS } from '../../../../src/wire/kafka/messages/delete-topics.ts'
 import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
+import { LIST_CONFIG_RESOURCES } from '../../../../src/wire/kafka/messages/list-config-resources.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { DEFAULTS, VALUES } from '../../../support/kafka/config-answers.ts'
-import { documentedBrokerConfigs } from '../../../support/kafka/config-client.ts'
+import { documentedBrokerConfigs, GROUP_RESOURCE } from '../../../support/kafka/config-client.ts'
 import { batchOfSize } from '../../../support/kafka/partition.ts'
 import { BROKER, type Sequence, TOPIC_RESOURCE } from './sequence.ts'
 
@@ -104,6 +105,33 @@ export async function configs(run: Sequence): Promise<void> {
   }
   await run.ask(DELETE_TOPICS, { topicNames: [name], timeoutMs: 30_000 }, 5)
   await run.settle()
+}
+
+export async function groupConfigs(run: Sequence): Promise<void> {
+  const own = { resourceType: GROUP_RESOURCE, resourceName: 'configured' }
+  // Kafka 4.4 accepts and describes a value with spaces around it, but then does not list its group.
+  const values = [
+    ['consumer.session.timeout.ms', ['45000', '050000', '60000', '44999', '60001']],
+    ['consumer.heartbeat.interval.ms', ['5000', '+7000', '15000', '4999', '15001']],
+  ] as const
+  for (let round = 0; round < 40; round++) {
+    const resource = run.mostly(own, { ...own, resourceName: '' })
+    const edits = run.some(2, () => {
+      const [name, texts] = run.pick(values)
+      return {
+        name: run.mostly(name, 'no.such.config'),
+        value: run.mostly(run.pick(texts), ...TEXTS),
+        configOperation: run.mostly(run.pick([0, 0, 1]), 2, 3),
+      }
+    })
+    const request = { resources: [{ ...resource, configs: edits }], validateOnly: run.chance(0.15) }
+    await (run.chance(0.3)
+      ? run.ask(ALTER_CONFIGS, request)
+      : run.ask(INCREMENTAL_ALTER_CONFIGS, request))
+    await run.settle()
+    await run.ask(DESCRIBE_CONFIGS, { resources: [resource], includeSynonyms: run.chance(0.5) })
+    await run.ask(LIST_CONFIG_RESOURCES, { resourceTypes: [GROUP_RESOURCE] }, 1)
+  }
 }
 
 /** Neither broker has a rack. */

@@ -18,7 +18,7 @@ import type { Harness } from '../harness.ts'
 import { startKafkaServer } from '../kafka-server.ts'
 import { ALLOWED } from './allowed.ts'
 import { Ids } from './compare.ts'
-import { brokerConfigs, configs, largestBatch } from './config-steps.ts'
+import { brokerConfigs, configs, groupConfigs, largestBatch } from './config-steps.ts'
 import { Connections } from './connection.ts'
 import { consumerGroups } from './consumer-steps.ts'
 import { fetchLimits } from './fetch-limits.ts'
@@ -79,7 +79,7 @@ async function compareWith(
     () => shared.eastguard.close(),
   )
   await prepare(shared)
-  for (const step of [brokerConfigs, largestBatch]) await runSequence(shared, 0, step)
+  for (const step of [brokerConfigs, groupConfigs, largestBatch]) await runSequence(shared, 0, step)
   await fetchLimits(shared)
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     await runSequence(shared, seed, mixedSteps)

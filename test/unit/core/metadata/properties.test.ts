@@ -35,6 +35,7 @@ const NOT_GENERATED = [
   'SetVoters',
   'RecordClock',
   'AlterConfig',
+  'AlterGroupConfig',
   'DeclareLost',
   'ResumeCollection',
 ]
