@@ -4,14 +4,25 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import { crc32c } from '../../../../src/base/checksum.ts'
+import { keyHash } from '../../../../src/client/key-hash.ts'
 import { RangeReconciler } from '../../../../src/core/segment/range-reconciler.ts'
 import { batchesIn } from '../../../../src/model/batch/decode.ts'
 import { baseOffset, leaderEpoch } from '../../../../src/model/batch/header.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { batchOfSize, first, locate, poll, send } from '../../../support/kafka/partition.ts'
+import { addUser, topicGrant } from '../../../support/access.ts'
+import { readAll } from '../../../support/client/read.ts'
+import {
+  batchOfSize,
+  first,
+  locate,
+  poll,
+  send,
+  timestampsIn,
+} from '../../../support/kafka/partition.ts'
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
-import { simulate } from '../../../support/simulate.ts'
+import { simulate, timed } from '../../../support/simulate.ts'
+import { loggedIn, securedKafka } from '../../auth/kafka-support.ts'
 
 const SEGMENT_ENTRIES = 20
 const RECORDS = 2 * SEGMENT_ENTRIES + 1
@@ -170,6 +181,63 @@ test('runs from a file leave out aborted records, and end at an open transaction
       assert.deepEqual(read, [1, 2, 4, 5, 6, 7])
     })
   }))
+
+const TIMESTAMPS = Array.from({ length: RECORDS }, (_, i) => i)
+const QUOTA_BYTES = 4 * BATCH_BYTES
+
+/** Every tenth record has the same key. The user `slow` may read four records per second. */
+async function keyedHistory(cluster: Cluster) {
+  await cluster.admin.createTopic('t', { policy: POLICY })
+  const producer = cluster.client.producer({ codec: 'none' })
+  const value = 'v'.repeat(BATCH_BYTES - 100)
+  for (const timestamp of TIMESTAMPS)
+    await producer.send({ topic: 't', key: `k${timestamp % 10}`, value, timestamp })
+  const slow = await addUser(cluster, 'slow', topicGrant('consume', 't'))
+  await cluster.access.setQuota('slow', { consumeBytesPerSecond: QUOTA_BYTES })
+  await cluster.sleep(3000)
+  await restart(cluster)
+  return slow
+}
+
+test('a key span finds its records in files, wherever they would lie in a run', () =>
+  simulate(securedKafka(), async (cluster) => {
+    await keyedHistory(cluster)
+    for (let key = 0; key < 10; key++) {
+      const hash = keyHash(`k${key}`)
+      const read = await readAll(cluster.client, 't', { keySpan: { least: hash, greatest: hash } })
+      assert.deepEqual(
+        read.map(({ timestamp }) => timestamp),
+        TIMESTAMPS.filter((i) => i % 10 === key),
+      )
+    }
+  }))
+
+const FETCHES = {
+  'a stream': undefined,
+  'a Kafka fetch': {},
+  'a Kafka fetch that waits for more': { minBytes: 3 * QUOTA_BYTES },
+  'a Kafka fetch with little room': { maxBytes: 2.5 * BATCH_BYTES },
+}
+for (const [name, limits] of Object.entries(FETCHES)) {
+  test(`${name} reads runs from files at the rate of its quota`, () =>
+    simulate(securedKafka(), async (cluster) => {
+      const slow = await keyedHistory(cluster)
+      const kafka = await loggedIn(cluster, 'slow')
+      const read: number[] = []
+      const ms = await timed(cluster, async () => {
+        if (limits === undefined)
+          read.push(...(await readAll(slow, 't')).map(({ timestamp }) => timestamp))
+        else
+          while (read.length < RECORDS)
+            read.push(
+              ...timestampsIn(await poll(kafka, read.length, { maxWaitMs: 1500, ...limits })),
+            )
+      })
+      assert.deepEqual(read, TIMESTAMPS)
+      const dueMs = (1000 * RECORDS * BATCH_BYTES) / QUOTA_BYTES
+      assert.ok(ms > dueMs - 2000 && ms < dueMs + 1000, `${ms} ms`)
+    }))
+}
 
 test('the work of rolling every range after a kill grows only with their number', (t) =>
   simulate(ALONE, async (cluster) => {
