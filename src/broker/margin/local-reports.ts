@@ -75,7 +75,7 @@ export function serveSurveys(deps: Dependencies): void {
     if (control.isStopping(calls.nodeId))
       throw new EastGuardError('BROKER_STOPPED', 'the broker is shutting down')
     const damaged = Array.from(context.replicaIndex.broken, ({ open }) => open)
-    const all = [...repairs.incomplete(), ...damaged].map(({ replicas }) => replicas.toSorted())
+    const all = [...repairs.incomplete(), ...damaged].map(({ replicas }) => replicas)
     return {
       lacking: [...new Map(all.map((replicas) => [replicas.join(), replicas])).values()],
       isStalled: repairs.pendingCount === 0 || repairs.stalledMs >= REPAIRS_STALLED_MS,

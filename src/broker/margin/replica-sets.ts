@@ -78,9 +78,14 @@ export class ReplicaSets {
 function count(sets: Sets, { policy }: Topic, segment: Segment, sign: 1 | -1): void {
   // These can be read without any replica.
   if (segment.endEntry === 0 || isOffloaded(segment)) return
+  const { replicas } = segment
+  const { replicationFactor } = policy
   add(sets, {
-    replicas: segment.replicas.toSorted(),
-    replicationFactor: policy.replicationFactor,
+    replicas: [
+      ...replicas.slice(0, replicationFactor).sort(),
+      ...replicas.slice(replicationFactor).sort(),
+    ],
+    replicationFactor,
     minInsyncReplicas: segment.state === 'open' ? policy.minInsyncReplicas : 0,
     segments: sign,
     bytes: isHistory(segment) ? sign * (segment.bytes ?? 0) : 0,

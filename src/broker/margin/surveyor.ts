@@ -9,7 +9,7 @@ import type { Survey, SurveyedBroker } from '../../core/margin/survey.ts'
 import { serverOf } from '../../core/metadata/servers.ts'
 import { isCounted } from '../../core/metadata/voters.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
-import { FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_4, FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
 import { CHECK_FAULTS } from '../degradation/fault-monitor.ts'
@@ -64,6 +64,7 @@ export class Surveyor {
   private async gather(): Promise<Survey> {
     const { metadata, placement } = this.deps
     const isCurrent = await ifAnswered(placement.reach(CLUSTER_SHARD).then(() => true))
+    const showsAdded = clusterLevel(metadata) >= FEATURE_LEVEL_5
     const led = await this.ask(this.alive, LED_SHARDS, isCurrent ? metadata.state.appliedIndex : 0)
     const leaders = [...led.values()].filter(({ shards }) => shards.length > 0)
     const reported = leaders.flatMap(({ shards }) => shards).sort((a, b) => a.index - b.index)
@@ -91,6 +92,7 @@ export class Surveyor {
       shards,
       silentShards: metadata.shardCount - shards.length,
       sets: leaders.flatMap(({ sets }) => sets),
+      showsAdded,
     }
   }
 

@@ -7,7 +7,7 @@ import type { NodeRole } from '../../model/topic/metadata.ts'
 
 /** The segments that have the same replicas and policy. */
 export interface ReplicaSet {
-  /** Sorted. */
+  /** In two sorted parts: the first `replicationFactor` replicas, and those that a move has added. */
   readonly replicas: readonly NodeId[]
   readonly replicationFactor: number
   /** 0 for sealed segments, which take no writes. */
@@ -24,7 +24,7 @@ export interface ShardVoters {
 
 /** What a broker says about its own disk. */
 interface CopyReport {
-  /** The replicas of the segments of which its copy is unfinished or damaged. */
+  /** The replicas of the segments of which its copy is unfinished or damaged, in their order. */
   readonly lacking: readonly (readonly NodeId[])[]
   /** Whether none of those copies has advanced for a long time. */
   readonly isStalled: boolean
@@ -54,6 +54,8 @@ export interface Survey {
   /** The number of shards for which no leader answered. */
   readonly silentShards: number
   readonly sets: readonly ReplicaSet[]
+  /** Whether the reports show which replicas a move has added. Release 0.4.0 sorts them all. */
+  readonly showsAdded?: boolean
   /** Absent if the links were not checked. */
   readonly brokenLinks?: readonly BrokenLink[]
 }
@@ -87,8 +89,14 @@ export function liveMembers({ brokers }: Survey): ReadonlyMap<NodeId, string> {
 /**
  * The live replicas that have every segment of the set. A replica may have been added or dropped
  * between two reports, so a gap also counts against the sets that differ in that way.
+ *
+ * New replicas are appended, and a broker reports its gaps after the sets were counted. A gap beyond
+ * the replication factor is therefore in no segment that had the broker among its first replicas.
  */
-export function completeCopies({ brokers }: Survey, set: ReplicaSet): readonly NodeId[] {
+export function completeCopies(
+  { brokers, showsAdded }: Survey,
+  set: ReplicaSet,
+): readonly NodeId[] {
   const { replicas, replicationFactor } = set
   const isAlike = (other: readonly NodeId[]): boolean => {
     // An only replica has nothing to copy, so the gaps of larger sets say nothing about it.
@@ -96,5 +104,10 @@ export function completeCopies({ brokers }: Survey, set: ReplicaSet): readonly N
     const shared = other.filter((node) => replicas.includes(node)).length
     return shared === Math.min(other.length, replicas.length)
   }
-  return replicas.filter((node) => brokers.get(node)?.copies?.lacking.some(isAlike) === false)
+  return replicas.filter((node, position) => {
+    const isOld = showsAdded === true && position < replicationFactor
+    const counts = (gap: readonly NodeId[]): boolean =>
+      isAlike(gap) && !(isOld && gap.indexOf(node) >= replicationFactor)
+    return brokers.get(node)?.copies?.lacking.some(counts) === false
+  })
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { catchUpObstacle } from '../../../../src/core/margin/catch-up.ts'
 import { marginOf } from '../../../../src/core/margin/margin.ts'
-import type { Survey } from '../../../../src/core/margin/survey.ts'
+import { completeCopies, type Survey } from '../../../../src/core/margin/survey.ts'
 import { zoneLimit } from '../../../../src/model/cluster/quorums.ts'
 import { fc } from '../../../support/fast-check.ts'
 import { node } from '../../../support/metadata.ts'
@@ -160,3 +160,17 @@ for (const [situation, given, restartedWaits, newWaits] of [
     assert.deepEqual([waits(false), waits(true)], [restartedWaits, newWaits])
   })
 }
+
+test('an unfinished copy that a move has added counts only against added copies', () => {
+  const isComplete = (set: readonly number[], gap: readonly number[], showsAdded = true) => {
+    const survey = { ...surveyOf({ zones: 'abcd', replicas: gap, copying: [3] }), showsAdded }
+    const [counted = assert.fail()] = surveyOf({ replicas: set }).sets
+    return completeCopies(survey, counted).includes(node(3))
+  }
+  assert.ok(isComplete([0, 1, 3], [0, 1, 2, 3]))
+  assert.ok(isComplete([0, 1, 3, 2], [0, 1, 2, 3]))
+  assert.ok(!isComplete([0, 1, 2, 3], [0, 1, 2, 3]))
+  assert.ok(!isComplete([0, 1, 2, 3], [1, 2, 3]), 'a drop between the reports')
+  assert.ok(!isComplete([0, 1, 3], [0, 1, 3, 2]), 'an addition between the reports')
+  assert.ok(!isComplete([0, 1, 3], [0, 1, 2, 3], false), 'the sorted reports of 0.4.0')
+})
