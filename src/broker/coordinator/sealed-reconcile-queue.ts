@@ -16,7 +16,7 @@ import { keyText, type SegmentKey, storageNumber } from '../../model/segment/key
 import type { Clock } from '../../ports/clock.ts'
 import { rangeChanges, segmentChanges } from '../metadata/changed-segments.ts'
 import type { LedShard } from './led-shard.ts'
-import { ROOM_RETRY_MS, SEALED_RECONCILER_STALL_MS } from './timings.ts'
+import { LOAD_SAMPLE_MS, SEALED_RECONCILER_STALL_MS } from './timings.ts'
 import type { RangeAlert } from './types.ts'
 import { type UnhealthySegment, type WaitingSegment, WaitingSegments } from './waiting-segments.ts'
 
@@ -49,7 +49,7 @@ export interface SealedReconcileQueueOptions {
   candidatesOf(key: SegmentKey, bytes: number): Candidates
   /** Called when a copy is ordered, and on each tick until it is complete. */
   onCopying(key: SegmentKey, node: NodeId, bytes: number): void
-  onMoved(bytes: number): void
+  onMoved(segment: UnhealthySegment): void
   perform(task: SealedTask, effect: SealedEffect): void
 }
 
@@ -79,6 +79,10 @@ export class SealedReconcileQueue {
 
   get bytesLeft(): number {
     return [...this.queues, ...this.running.values()].reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  get hasLargeCopies(): boolean {
+    return this.large.size > 0 || [...this.running.values()].some(({ isLarge }) => isLarge)
   }
 
   get bytesWithoutRoom(): number {
@@ -152,9 +156,10 @@ export class SealedReconcileQueue {
       for (const node of task.reconciler.copying) this.onCopying(task, node)
       const stillMs = this.now - Math.max(task.sinceMs, task.reconciler.progressMs)
       const waiting = task.isLarge ? this.large.size + this.withoutRoom.size : this.small.size
-      if (waiting === 0 || stillMs < SEALED_RECONCILER_STALL_MS) continue
+      if (waiting === 0 || stillMs < SEALED_RECONCILER_STALL_MS || !this.isRunning(task)) continue
       this.forget(task)
-      this.enqueue(task.led, { ...task, rank: STALLED_RANK })
+      const queue = task.isLarge ? this.large : this.small
+      queue.add({ ...task, rank: STALLED_RANK })
     }
     const largeMax = yields ? YIELDING_RUNNING_MAX : LARGE_RUNNING_MAX
     this.fill(this.small, yields ? YIELDING_RUNNING_MAX : RUNNING_MAX, BEGUN_MAX)
@@ -162,7 +167,8 @@ export class SealedReconcileQueue {
     if (!isLargeFirst && (this.large.size > 0 || this.now >= this.roomRetryAtMs)) {
       const { size } = this.withoutRoom
       this.fill(this.withoutRoom, largeMax, Math.min(size, RUNNING_MAX))
-      if (this.withoutRoom.size === size) this.roomRetryAtMs = this.now + ROOM_RETRY_MS
+      // More room shows only in the next reports.
+      if (this.withoutRoom.size === size) this.roomRetryAtMs = this.now + LOAD_SAMPLE_MS
     }
     this.fill(this.large, largeMax, BEGUN_MAX)
   }
@@ -203,13 +209,14 @@ export class SealedReconcileQueue {
   }
 
   /** Returns whether the segment's reconciler is running. */
-  private begin({ led, key, rank, bytes, isLarge }: WaitingSegment): boolean {
+  private begin({ led, key, rank, bytes, isLarge, reconciler: stalled }: WaitingSegment): boolean {
     const text = keyText(key)
     const view = this.viewOf(key)
     const topic = this.options.topic(key.topicId)
     if (view === undefined || topic === undefined) return false
     const nowMs = this.now
-    const reconciler = new SealedSegmentReconciler(view, this.options.timing)
+    stalled?.onMetadataApplied(view)
+    const reconciler = stalled ?? new SealedSegmentReconciler(view, this.options.timing)
     const candidates = this.options.candidatesOf(key, bytes)
     const { name: topicName } = topic
     const task = {
@@ -245,7 +252,7 @@ export class SealedReconcileQueue {
     // They share one rank, so that each is tried in turn.
     if (reconciler.lacksRoom)
       this.withoutRoom.add({ led, key, rank: 0, bytes: reconciler.bytes, isLarge: true })
-    else if (task.hasReassigned) this.options.onMoved(task.bytes)
+    else if (task.hasReassigned) this.options.onMoved(task)
   }
 
   private onCopying({ key, reconciler }: SealedTask, node: NodeId): void {

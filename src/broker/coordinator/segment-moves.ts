@@ -22,7 +22,7 @@ import { DiskBalancer } from './placement/disk-balancer.ts'
 import type { Placer } from './placement/placer.ts'
 import { ZoneSpreader } from './placement/zone-spreader.ts'
 import { SealedReconcileQueue } from './sealed-reconcile-queue.ts'
-import { MOVE_RATE_RESET_MS, MOVE_RATE_SMOOTHING_MS } from './timings.ts'
+import { MOVE_RATE_SMOOTHING_MS } from './timings.ts'
 import type { ControlOptions } from './types.ts'
 
 export class SegmentMoves implements MoveStatus {
@@ -34,8 +34,8 @@ export class SegmentMoves implements MoveStatus {
   private readonly placer: Placer
   private readonly disks: ClusterDisks
   private readonly balancer: DiskBalancer
-  /** Decaying sums of the bytes moved and of the time taken, as of the last busy tick. */
-  private moved = { bytes: 0, ms: 0, atMs: Number.NEGATIVE_INFINITY }
+  /** Decaying sums of the bytes moved and of the time taken. Undefined while nothing moves. */
+  private moved: { bytes: number; ms: number; atMs: number; hasLarge: boolean } | undefined
 
   constructor(
     options: ControlOptions,
@@ -57,8 +57,10 @@ export class SegmentMoves implements MoveStatus {
       topic: (topicId) => ifPresent(metadata.topic(topicId)),
       candidatesOf: (key, bytes) => this.candidatesOf(key, bytes),
       onCopying: (key, node, bytes) => this.disks.onCopying(keyText(key), node, bytes),
-      onMoved: (bytes) => {
+      onMoved: ({ bytes, isLarge }) => {
+        if (this.moved === undefined) return
         this.moved.bytes += bytes
+        this.moved.hasLarge ||= isLarge
       },
       perform: (task, effect) => effects.sealed(task, effect),
     })
@@ -107,13 +109,19 @@ export class SegmentMoves implements MoveStatus {
     if (!isOverloaded) this.balancer.tick(now)
     // Repairs are more urgent than the spread over zones.
     if (!isOverloaded && queue.waitingCount === 0) this.spreader.tick(now)
-    if (!this.isMoving) return
-    const { bytes, ms, atMs } = this.moved
+    const { bytes = 0, ms = 0, atMs = now, hasLarge = false } = this.moved ?? {}
     const kept = Math.exp((atMs - now) / MOVE_RATE_SMOOTHING_MS)
-    this.moved =
-      now - atMs >= MOVE_RATE_RESET_MS
-        ? { bytes: 0, ms: 0, atMs: now }
-        : { bytes: bytes * kept, ms: ms * kept + now - atMs, atMs: now }
+    this.moved = this.isMoving
+      ? { bytes: bytes * kept, ms: ms * kept + now - atMs, atMs: now, hasLarge }
+      : undefined
+  }
+
+  private get bytesPerSecond(): number {
+    const { moved } = this
+    if (moved === undefined || moved.ms < 1) return 0
+    // Tiny segments finish first, and say nothing about the rate of the large ones.
+    if (!moved.hasLarge && this.queue.hasLargeCopies) return 0
+    return Math.round((1000 * moved.bytes) / moved.ms)
   }
 
   /** Undefined below feature level 5. */
@@ -124,8 +132,7 @@ export class SegmentMoves implements MoveStatus {
     const aboveReserve = (bytes: number): number =>
       Math.min(Number.MAX_SAFE_INTEGER, Math.max(0, Math.floor(bytes - reserveBytes)))
     const { bytesLeft, bytesWithoutRoom } = this.queue
-    const { bytes, ms } = this.moved
-    const bytesPerSecond = this.isMoving && ms >= 1 ? Math.round((1000 * bytes) / ms) : 0
+    const { bytesPerSecond } = this
     return {
       kind: 'broker-storage',
       disk: {

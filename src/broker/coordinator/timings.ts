@@ -29,12 +29,8 @@ assert(
 )
 /** A reconciler without progress for this long is requeued if others are waiting. */
 export const SEALED_RECONCILER_STALL_MS = 180_000
-/** How often a few of the segments that wait for disk space are tried again. */
-export const ROOM_RETRY_MS = 1000
 /** The time constant of the average rate of moves. One segment can take a minute. */
 export const MOVE_RATE_SMOOTHING_MS = 120_000
-/** After this long without a move, the next one starts a new average. */
-export const MOVE_RATE_RESET_MS = 30_000
 
 // Placement
 

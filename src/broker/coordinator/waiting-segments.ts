@@ -1,6 +1,7 @@
 // Sealed segments that wait for a reconciler, by rank and then in order of arrival.
 
 import { getOrAdd } from '../../base/collections/maps.ts'
+import type { SealedSegmentReconciler } from '../../core/segment/sealed-segment-reconciler.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { LedShard } from './led-shard.ts'
@@ -17,6 +18,8 @@ export interface UnhealthySegment {
 
 export interface WaitingSegment extends UnhealthySegment {
   readonly led: LedShard
+  /** Kept after a stall, because a new one would have the replicas read their copies again. */
+  readonly reconciler?: SealedSegmentReconciler
 }
 
 export class WaitingSegments {

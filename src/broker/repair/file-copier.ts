@@ -5,6 +5,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { Scope } from '../../base/scope.ts'
 import { deadlineIn, within } from '../../base/timing.ts'
 import type { Segment } from '../../core/metadata/types.ts'
+import { DIGEST_PROOF_MS } from '../../core/segment/timings.ts'
 import { FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
@@ -15,7 +16,7 @@ import { clusterLevel } from '../metadata/feature-level.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { CHECK_FILE, FILE_CHUNK_BYTES, FILE_SIZE, READ_FILE } from './file-transfer.ts'
-import { COPY_PROOF_MS, FAILED_SOURCE_MS, REPAIR_FETCH_TIMEOUT_MS } from './timings.ts'
+import { FAILED_SOURCE_MS, REPAIR_FETCH_TIMEOUT_MS } from './timings.ts'
 
 type CopierDeps = Pick<RangeContext, 'budget' | 'log' | 'metadata' | 'nodeId' | 'store'>
 
@@ -69,7 +70,7 @@ export class FileCopier {
 
   /** Whether the digest that was computed as this file arrived is still a recent proof. */
   isJustCopied(log: SegmentLog): boolean {
-    return this.msSince(this.copiedAtMs.get(log)) < COPY_PROOF_MS
+    return this.msSince(this.copiedAtMs.get(log)) < DIGEST_PROOF_MS
   }
 
   /** Whether another replica is alive, and is neither draining nor removed. */

@@ -12,13 +12,8 @@ assert(
   REPAIR_BUDGET_WAIT_MS_MAX < REPAIR_FETCH_TIMEOUT_MS,
   'a source that paces a copy does not make it time out',
 )
-/** A source that did not answer is asked last for this long, because each attempt may time out. */
-export const FAILED_SOURCE_MS = 300_000
-/**
- * The digest that was computed as a file arrived answers inspections for this long. Coordinators poll a
- * copying replica more often.
- */
-export const COPY_PROOF_MS = 60_000
+/** A source that did not answer is asked last for this long, so that its time-outs cost about 3 %. */
+export const FAILED_SOURCE_MS: number = 30 * REPAIR_FETCH_TIMEOUT_MS
 /** The bounds of the back-off after a failed repair. */
 export const REPAIR_RETRY_MS_MIN = 500
 export const REPAIR_RETRY_MS_MAX = 30_000

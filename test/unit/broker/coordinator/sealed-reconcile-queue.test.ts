@@ -2,16 +2,17 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { LedShard } from '../../../../src/broker/coordinator/led-shard.ts'
 import { SealedReconcileQueue } from '../../../../src/broker/coordinator/sealed-reconcile-queue.ts'
+import { LOAD_SAMPLE_MS } from '../../../../src/broker/coordinator/timings.ts'
 import {
   type ClusterStatus,
   findUnhealthySegments,
 } from '../../../../src/broker/coordinator/unhealthy-ranges.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
 import type { SealedEffect } from '../../../../src/core/segment/sealed-segment-reconciler.ts'
-import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
+import { type InspectAnswer, SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import { manualClock } from '../../../support/storage/ports.ts'
 import { idOf } from '../../core/segment/reconciler-script.ts'
-import { World } from '../../core/segment/sealed-harness.ts'
+import { PART, WHOLE, World } from '../../core/segment/sealed-harness.ts'
 
 test('a sealed segment gives up its reconcile slot when it stalls, but not while it progresses', () => {
   const world = new World('ABC', 'ABC')
@@ -107,7 +108,7 @@ test('segments without room are set aside a few per tick, and move once there is
   while (queue.waitingCount > 0) queue.tick(false)
   assert.deepEqual([begun.size, queue.bytesWithoutRoom], [2, 9998 * 2 ** 20])
   world.withoutRoom = ''
-  clock.advance(1000)
+  clock.advance(LOAD_SAMPLE_MS)
   queue.tick(false)
   assert.equal(begun.size, 9)
 })
@@ -149,7 +150,7 @@ test('a segment that has room for only one of two new replicas is not read while
   const whole = { kind: 'whole', digest: 'd' } as const
   let reads = 0
   for (let i = 0; i < 10; i++) {
-    reads += tickAfter(1000).filter(({ kind }) => kind === 'inspect').length
+    reads += tickAfter(LOAD_SAMPLE_MS).filter(({ kind }) => kind === 'inspect').length
     for (const key of keys)
       queue.notify(key, (reconciler, nowMs) =>
         reconciler.onInspectAnswer(idOf('D'), whole, nowMs, 1),
@@ -157,7 +158,7 @@ test('a segment that has room for only one of two new replicas is not read while
   }
   assert.deepEqual([reads, queue.bytesWithoutRoom], [0, 2 ** 20])
   world.withoutRoom = ''
-  assert.ok(tickAfter(1000).some(({ kind }) => kind === 'reassign'))
+  assert.ok(tickAfter(LOAD_SAMPLE_MS).some(({ kind }) => kind === 'reassign'))
 })
 
 test('a segment that has waited for room gets the slot of a stalled copy', () => {
@@ -167,5 +168,33 @@ test('a segment that has waited for room gets the slot of a stalled copy', () =>
     world.withoutRoom = ''
     const effects = [179_900, 100, 179_900, 100].flatMap(tickAfter)
     assert.ok(effects.some(({ segment, kind }) => segment === 1 && kind === 'reassign'))
+  }
+})
+
+test('the sources of stalled copies are read once, however often those give up their slots', () => {
+  for (const stalled of [1, 12]) {
+    const sets = ['ACD', ...Array<string>(stalled).fill('ACDF')]
+    const { queue, keys, tickAfter } = withFullSpare(sets)
+    const reads: string[] = []
+    const drops = new Set<number>()
+    const run = (seconds: number, copy: InspectAnswer): void => {
+      for (let left = seconds; left > 0; left -= 5) {
+        for (const effect of tickAfter(5000)) {
+          if (effect.kind === 'reassign') drops.add(effect.segment)
+          for (const node of effect.kind === 'inspect' ? effect.to : []) {
+            const answer = node === idOf('F') ? copy : WHOLE
+            if (answer === WHOLE) reads.push(`${effect.segment} ${node}`)
+            queue.notify(keys[effect.segment - 1] ?? assert.fail(), (reconciler, nowMs) =>
+              reconciler.onInspectAnswer(node, answer, nowMs, 1),
+            )
+          }
+        }
+      }
+    }
+    run(1800, PART)
+    assert.deepEqual([reads.splice(0).length, drops.size], [2 * stalled, 0])
+    run(400, WHOLE)
+    // The earlier proofs are too old for a drop.
+    assert.deepEqual([new Set(reads).size, drops.size], [3 * stalled, stalled])
   }
 })
