@@ -266,7 +266,8 @@ async function awaitHandOver(watch: ClusterWatch, leaving: Leaving, flags: Flags
       const { info, context, brokers } = view
       const cores = coresIn(view, leaving)
       hasStopped ||= !cores.some(isLive)
-      const obstacles = [...(await stillHeld(view, cores))]
+      const held = await stillHeld(view, cores)
+      const obstacles = [...held]
       if (!hasStopped) obstacles.push(`${leaving.subject} has not stopped yet`)
       // It may have stopped before it had handed over the only copy of a segment.
       if (info.unavailable > 0) obstacles.push(unavailableRanges(info.unavailable))
@@ -274,7 +275,9 @@ async function awaitHandOver(watch: ClusterWatch, leaving: Leaving, flags: Flags
         obstacles.push(leaderless(info.shards - info.shardsLed, info.shards))
       if (info.underReplicated > 0 && !flags.allowFewerReplicas) {
         const down = brokers.filter((other) => other.role === 'member' && !isLive(other))
-        obstacles.push(tooFewReplicas(info.underReplicated), ...down.map(absence))
+        obstacles.push(tooFewReplicas(info.underReplicated))
+        // The alert of an unfinished drain already names them.
+        if (held.length === 0) obstacles.push(...down.map(absence))
       }
       if (obstacles.length === 0) return await copies.check(info, context)
       copies.reset()

@@ -6,7 +6,7 @@ import type { CommandContext } from '../context.ts'
 import { plural } from '../output.ts'
 import { ifAvailable } from './broker-survey.ts'
 import { marginFields, marginIfSupported, marginLine } from './margin.ts'
-import { movesIfAvailable, shortfallLine } from './moves.ts'
+import { movesIfAvailable, progressLine, shortfallLine } from './moves.ts'
 import { refusedCertificates } from './refused-certificates.ts'
 import { describeBrokers } from './servers.ts'
 import { noteHeldUpgrade } from './upgrade.ts'
@@ -43,7 +43,14 @@ async function health(context: CommandContext): Promise<void> {
       ['alert', 'state', 'severity', 'for', 'details'],
       alerts.map((a) => [a.name, a.state, a.severity, age(a.activeMs), a.message]),
     )
-    for (const hint of new Set(alerts.map((a) => `${a.name}: ${a.hint}`))) out.note(hint)
+    // This alert is pending throughout a drain, which needs no remedy while it advances.
+    const isAdvancing = (moves?.bytesPerSecond ?? 0) > 0
+    const faults = alerts.filter(
+      (a) => !(isAdvancing && a.name === 'DrainStalled' && a.state === 'pending'),
+    )
+    for (const hint of new Set(faults.map((a) => `${a.name}: ${a.hint}`))) out.note(hint)
+    const progress = progressLine(moves)
+    if (progress !== undefined) out.note(progress)
   }
   if (!out.json && margin !== undefined) {
     const brokers = await ifAvailable(describeBrokers(context))

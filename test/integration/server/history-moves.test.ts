@@ -6,7 +6,8 @@ import { membershipOf, SMALL_FILES } from '../../../src/sim/settings.ts'
 import { assertEnded, runCli } from '../../support/cli/simulated.ts'
 import { readAll } from '../../support/client/read.ts'
 import { SLOW_HEARTBEATS } from '../../support/setups.ts'
-import { alertOf, simulate } from '../../support/simulate.ts'
+import { alertOf, simulate, type TestSetup } from '../../support/simulate.ts'
+import { background } from '../broker/repair/support.ts'
 import { untilCaughtUp } from './zones.ts'
 
 const SEGMENTS = 30
@@ -123,6 +124,9 @@ test('a decommission is refused until the records fit, and then shows its progre
     const progress = /iB left to move at \d\d\.\d KiB\/s, about \d\d s/
     assertEnded(await runCli(cluster, line), 1, progress)
     assertEnded(await runCli(cluster, 'describe-cluster'), 0, progress)
+    const health = await runCli(cluster, 'health')
+    assertEnded(health, 0, progress)
+    assert.doesNotMatch(health.err, /--undo/)
   }))
 
 test('a decommission outlasts its default time-out while segments move [long]', () =>
@@ -192,4 +196,58 @@ test('the failure of a broker without any history also ends that wait [long]', (
     cluster.kill(4)
     await cluster.sleep(90_000)
     assert.equal(await heldBy(cluster, 3), SEGMENTS)
+  }))
+
+/** With several shard leaders, all survivors receive copies at the same time. */
+const FOUR_BROKERS: TestSetup = {
+  brokers: 4,
+  warmUpMs: 8000,
+  settings: (broker) => ({
+    ...SMALL_FILES,
+    displayName: `broker-${broker}`,
+    metadataShards: 4,
+    metadataTiming: SLOW_HEARTBEATS,
+    repairBytesPerSecond: 30_000,
+    segmentTiming: { ...SEGMENT_TIMING, repairDelayMs: 15_000 },
+  }),
+}
+
+for (const [when, downMs] of [
+  ['before', 12_000],
+  ['during', 27_000],
+] as const) {
+  test(`a dead broker of four is removed at once ${when} its repair, so few copies are read [long]`, () =>
+    simulate(FOUR_BROKERS, async (cluster) => {
+      const producer = cluster.client.producer({ codec: 'none' })
+      for (const topic of 'abcdefghijkl') {
+        const policy = { partitions: 1, replicationFactor: 3, segmentEntries: 1 }
+        await cluster.admin.createTopic(topic, { policy })
+        for (let i = 0; i < 6; i++) await producer.send({ ...RECORD, topic })
+      }
+      await cluster.sleep(3000)
+      cluster.kill(2)
+      await cluster.sleep(downMs)
+      const total = async (kind: string): Promise<number> => {
+        let sum = 0
+        for (const broker of [0, 1, 3])
+          sum += await background(cluster.machine(broker), 'bytes_total', `kind="${kind}"`)
+        return sum
+      }
+      const before = await total('digest')
+      const ran = await runCli(cluster, 'decommission-broker broker-2 --yes')
+      assertEnded(ran, 0, /is decommissioned/)
+      const share = ((await total('digest')) - before) / (await total('repair'))
+      assert.ok(share < 0.2, `${share}`)
+    }))
+}
+
+test('tiny segments give no estimate of the time that large ones will take', () =>
+  withHistory('', { repairBytesPerSecond: 5000 }, async (cluster) => {
+    await cluster.client.producer().send({ topic: 't', value: 'tiny' })
+    await cluster.start(3)
+    await untilCaughtUp(cluster)
+    await cluster.admin.setBrokerRole(cluster.broker(2).nodeId, 'draining')
+    const rate = async () => (await cluster.admin.describeMoves()).bytesPerSecond
+    await cluster.until(async () => (await rate()) > 0, 200_000)
+    assert.ok((await rate()) > 300, `${await rate()} B/s`)
   }))

@@ -211,11 +211,12 @@ export class Links<M> {
         text: `the connecting broker belongs to cluster ${hello.clusterId}`,
       }
     }
-    if (hello.nodeId === nodeId) {
-      return { reason: 'own-node', text: `both brokers have node id ${nodeId}` }
-    }
+    // This comes first, because a replacement reaches itself at its predecessor's address.
     if (hello.to !== nodeId) {
       return { reason: 'wrong-node', text: `expected node ${hello.to}, but reached ${nodeId}` }
+    }
+    if (hello.nodeId === nodeId) {
+      return { reason: 'own-node', text: `both brokers have node id ${nodeId}` }
     }
     if (this.isOld(hello.nodeId, hello.starts)) {
       const { bootCount } = newestStart(hello.starts)

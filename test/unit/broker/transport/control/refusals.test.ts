@@ -102,6 +102,7 @@ describe('a broker refuses a control connection', () => {
       clusterId: clusterId('d'.repeat(32)),
     }),
     'both brokers have node id': (to) => ({ nodeId: to.id }),
+    'expected node eeee': (to) => ({ nodeId: to.id, to: nodeId('e'.repeat(32)) }),
     ', but reached': () => ({ to: nodeId('e'.repeat(32)) }),
     'unsupported protocol version 1': () => ({ version: 1 }),
     'unsupported protocol version 9': () => ({ version: 9 }),
