@@ -23,6 +23,7 @@ import { handshakeError } from '../tls/errors.ts'
 import { pskClient, pskServer } from '../tls/psk.ts'
 import { TcpConnection } from './connection.ts'
 import { networkError, showAddress } from './errors.ts'
+import { listenOn } from './listening-sockets.ts'
 import {
   acceptWithSharedBuffer,
   type ReadSink,
@@ -30,8 +31,8 @@ import {
   sharedBufferReads,
 } from './receive-buffer.ts'
 
-/** The accept backlog. All clients of a cluster may reconnect within a second. */
-const BACKLOG = 1024
+/** The most connections that a port accepts in one turn. Each may bring a TLS handshake. */
+const LISTENING_SOCKETS = 8
 
 /**
  * TCP keep-alive detects peers that vanish without closing, as in a power loss. After the idle
@@ -86,7 +87,7 @@ function tlsConnection(socket: net.Socket, remote: Address, session: TlsSession)
   return new TcpConnection(readThroughStream(socket, sink), sink, remote, flushLater, session)
 }
 
-function listen(
+async function listen(
   address: Address,
   onConnection: (connection: Connection) => void,
   psk?: PskListenOptions,
@@ -99,9 +100,9 @@ function listen(
       onConnection(tlsConnection(socket, from, session)),
     )
   let openSockets = 0
-  return new Promise((resolve, reject) => {
-    const options = { allowHalfOpen: true, noDelay: true, pauseOnConnect: true, ...KEEP_ALIVE }
-    const server = net.createServer(options, (accepted) => {
+  const options = { allowHalfOpen: true, noDelay: true, pauseOnConnect: true, ...KEEP_ALIVE }
+  const create = (): net.Server =>
+    net.createServer(options, (accepted) => {
       if (acceptor !== undefined) return acceptor.accept(accepted)
       const sink = newReadSink()
       openSockets++
@@ -110,25 +111,19 @@ function listen(
       const remote = { host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 }
       onConnection(new TcpConnection(socket, sink, remote, flushLater))
     })
-    const refuse = (error: Error): void => {
-      reject(networkError(`cannot listen on ${showAddress(address)}`, error))
-    }
-    server.once('error', refuse)
-    server.listen({ host: address.host, port: address.port, backlog: BACKLOG }, () => {
-      server.off('error', refuse)
-      // A failed accept (such as EMFILE) does not stop the listener.
-      server.on('error', () => undefined)
-      const bound = server.address() as net.AddressInfo
-      resolve({
-        address: { host: address.host, port: bound.port },
-        // The port is free at once; waiting for the callback would wait for every open connection.
-        close: async () => {
-          server.close()
-          acceptor?.close()
-        },
-      })
-    })
+  // Only a few brokers connect to a port with a pre-shared key.
+  const count = psk === undefined ? LISTENING_SOCKETS : 1
+  const servers = await listenOn(address, count, create).catch((error: Error) => {
+    throw networkError(`cannot listen on ${showAddress(address)}`, error)
   })
+  return {
+    address: { host: address.host, port: (servers[0].address() as net.AddressInfo).port },
+    // The port is free at once; waiting for the callback would wait for every open connection.
+    close: async () => {
+      for (const server of servers) server.close()
+      acceptor?.close()
+    },
+  }
 }
 
 function connect(
