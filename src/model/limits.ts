@@ -51,3 +51,6 @@ export const CHANGE_STALL_MS: number = 5000
 export const CHANGE_REFUSAL_MS: number = 5000
 /** So a change takes effect within this time or never: the stall, 4 s for a read and 8 s to propose. */
 export const CHANGE_MS_MAX: number = CHANGE_STALL_MS + 12_000
+
+/** The event loop utilization from which a broker delays readers and hands over work. */
+export const SATURATED = 0.75

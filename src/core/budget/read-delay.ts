@@ -3,7 +3,7 @@
 // The delay itself lowers the load. It therefore rises quickly at saturation, but falls slowly until
 // the loop has time to spare. It always falls, or a short peak would leave it on.
 
-import { SATURATED } from '../placement/relief-planner.ts'
+import { SATURATED } from '../../model/limits.ts'
 import { ACTIVITY_MEMORY_MS } from './timings.ts'
 
 const RELAXED = 0.5

@@ -5,6 +5,7 @@
 // under steady load. Moves come first, because they add no ranges and no requests.
 
 import type { NodeId } from '../../model/ids.ts'
+import { SATURATED } from '../../model/limits.ts'
 import {
   type SplitPoint,
   splitTransfers,
@@ -14,7 +15,6 @@ import {
 } from './range-work.ts'
 import { type Located, spreadGain } from './striping.ts'
 
-export const SATURATED = 0.75
 /** Moves stop at this load. Merges and the balancer's other moves add no work beyond it. */
 export const BUSY = 0.6
 /** The least by which a plan must lower the highest load: by small moves, or by one large step. */

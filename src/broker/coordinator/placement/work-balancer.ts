@@ -14,11 +14,11 @@ import {
   type Handover,
   type LedRange,
   planRelief,
-  SATURATED,
 } from '../../../core/placement/relief-planner.ts'
 import type { StripeBroker } from '../../../core/placement/striping.ts'
 import { shardOfTopic } from '../../../model/cluster/shards.ts'
 import type { NodeId } from '../../../model/ids.ts'
+import { SATURATED } from '../../../model/limits.ts'
 import { isSystemTopic } from '../../../model/topic/name.ts'
 import { scalesByLoad, scalingPolicy } from '../../../model/topic/policy.ts'
 import type { SegmentMessage, WorkOffer } from '../../../wire/peer/segments.ts'
