@@ -88,9 +88,9 @@ function replay(): ClientWorkload {
 }
 
 export const CLIENT_WORKLOADS = {
-  'services-steady': () => services(500),
+  'services-steady': (): ClientWorkload => services(500),
   services,
-  'services-triple': () => services(10_500),
+  'services-triple': (): ClientWorkload => services(10_500),
   requests,
   'requests-split': splitRequests,
   wide,
