@@ -48,7 +48,7 @@ export const STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
   {
     name: "skip the check of a piece's CRC",
     file: 'src/storage/segment/check.js',
-    find: 'at === end && crc === crc32cOf(bytes, from, end)',
+    find: 'at === end && crc === actual',
     replace: 'at === end',
   },
   {
