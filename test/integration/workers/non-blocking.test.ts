@@ -32,6 +32,30 @@ test('waiting keys hold up no other, and fail no liveness probe', () =>
     assert.ok(stalledMs > 9000)
   }))
 
+test("the search for a key's next record neither waits for the keys that it passes nor strands them [long]", () =>
+  withTopic({}, async (c) => {
+    // More than one read returns.
+    const count = 1000
+    await send(c, count, (n) => (n % (count - 1) === 0 ? 'k' : `late${n}`), 'v'.repeat(4000))
+    const done = new Finished()
+    const run = delaying(c, done, 60_000)
+    const first = startWorker(c, {
+      ...run,
+      eachRecord: (record, context) => {
+        if (record.offset === 0) throw new RetryAfter(10_000)
+        run.eachRecord?.(record, context)
+      },
+    })
+    await c.sleep(5000)
+    await first.consumer.close()
+    await c.sleep(10_000)
+    startWorker(c, run)
+    await c.sleep(15_000)
+    const early = done.count
+    await c.sleep(60_000)
+    assert.deepEqual([early, done.count, done.wrong], [2, count, []])
+  }))
+
 test('stuckMs ignores a wait in a slot, and counts a handler that hangs', () =>
   withTopic({ records: 2 }, async (c) => {
     const { consumer } = startWorker(c, {

@@ -79,6 +79,11 @@ export class BacklogKey implements UnfinishedKey {
     )
   }
 
+  /** Otherwise `offset` is where its search has got to, which may be a record of another key. */
+  get isAtOwnRecord(): boolean {
+    return this.records.size > 0 || this.isLocated
+  }
+
   /** Infinity once all its records have finished. */
   get offset(): number {
     return this.records.peek()?.offset ?? this.unreadFrom

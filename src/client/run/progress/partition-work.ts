@@ -120,6 +120,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     if (this.host.run.eachBatch !== undefined) return
     owned.position = Math.max(owned.committed, progress.position)
     this.finishedEnd = owned.position
+    let previous: BacklogKey | undefined
     for (const { id, offset, lastOffset, count } of progress.keys) {
       if (lastOffset < owned.committed) continue
       const timestamp = this.tracked.get(offset)?.timestamp ?? progress.oldestTimestamp
@@ -127,6 +128,10 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
       key.unreadFrom = Math.max(offset, owned.committed)
       key.lastOffset = lastOffset
       key.unfinished = offset === lastOffset ? 1 : count || Number.NaN
+      // The keys are in offset order. Of two with the same offset, one was stored during its search.
+      if (previous?.offset === key.offset)
+        for (const each of [previous, key]) each.isLocated = false
+      previous = key
     }
   }
 
@@ -494,10 +499,11 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     if (offset === Infinity) {
       // Reading on discards the topic's prefetched records, so a little room waits for the tick.
       if (this.isFull && backlog.keys.size <= this.fullKeys / 2) this.checkLimit()
-    } else if (!tracked.isDue(offset)) {
+    } else if (key.isAtOwnRecord && !tracked.isDue(offset)) {
       backlog.wait(key, tracked.get(offset)?.dueAtMs ?? 0)
-      tracked.whenDue(offset, () => this.onKeysChanged([key]))
-    } else if (key.records.size === 0) backlog.onMissing(key, tracked.get(offset) !== undefined)
+      tracked.whenDue(offset, key, () => this.onKeysChanged([key]))
+    } else if (key.records.size === 0)
+      backlog.onMissing(key, key.isLocated && tracked.get(offset) !== undefined)
     else {
       key.state = 'queued'
       this.shared.onReady(this, key)

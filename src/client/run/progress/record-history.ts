@@ -79,7 +79,7 @@ export class RecordHistory implements AttemptHistory {
     if (this.delivery.moveToBacklog(this.task)) throw MOVED_TO_BACKLOG
     const freesSlot = record.state === 'suspect' && waitsWithoutSlot(host.run)
     if (freesSlot && host.run.concurrency === 1) this.partition.holdFor(record)
-    const due = new Promise<void>((resolve) => tracked.whenDue(offset, resolve))
+    const due = new Promise<void>((resolve) => tracked.whenDue(offset, this, resolve))
     return freesSlot ? this.task.waitWithoutSlot(due) : this.task.waitForRetry(due)
   }
 

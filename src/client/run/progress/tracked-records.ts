@@ -18,7 +18,8 @@ interface Wait {
   /** The due time on the monotonic clock, so that a step of the wall clock does not move it. */
   readonly dueMs: number
   timer?: Timer
-  onDue?: () => void
+  /** By waiter. A key's stored offset may be that of another key's record, so there can be several. */
+  callbacks?: Map<object, () => void>
 }
 
 const UNTRIED = {
@@ -150,14 +151,15 @@ export class TrackedRecords {
     return !this.waits.has(offset)
   }
 
-  /** For a record that is not due. It replaces an earlier callback. */
-  whenDue(offset: number, onDue: () => void): void {
+  /** For a record that is not due. It replaces the waiter's earlier callback. */
+  whenDue(offset: number, waiter: object, onDue: () => void): void {
     const wait = this.waits.get(offset) as Wait
     const leftMs = Math.max(0, wait.dueMs - this.clock.monotonic())
-    wait.onDue = onDue
+    wait.callbacks ??= new Map()
+    wait.callbacks.set(waiter, onDue)
     wait.timer?.cancel()
     wait.timer = this.clock.after(Math.min(leftMs, TIMER_MS_MAX), () =>
-      leftMs > TIMER_MS_MAX ? this.whenDue(offset, onDue) : this.endWait(offset),
+      leftMs > TIMER_MS_MAX ? this.whenDue(offset, waiter, onDue) : this.endWait(offset),
     )
   }
 
@@ -199,6 +201,6 @@ export class TrackedRecords {
     const wait = this.waits.get(offset)
     this.waits.delete(offset)
     wait?.timer?.cancel()
-    wait?.onDue?.()
+    for (const onDue of wait?.callbacks?.values() ?? []) onDue()
   }
 }
