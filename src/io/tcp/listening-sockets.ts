@@ -11,7 +11,10 @@ const BACKLOG = 1024
 
 type Servers = [net.Server, ...net.Server[]]
 
-/** Returns up to `count` servers. Rejects if any other socket listens on the port. */
+/**
+ * Returns up to `count` servers. Rejects if another socket already listens on the port. The check is not
+ * atomic, so it can miss a process of the same user that makes this call at the same instant.
+ */
 export async function listenOn(
   address: Address,
   count: number,
