@@ -57,7 +57,7 @@ export class FetchSession implements ReadOwner {
   /** Counts the requests. */
   private serial = 0
   private lastOrder = 0
-  /** The partition that last got records, if its request was not kept. */
+  /** The partition that last went to the back, if its request was not kept. */
   private lastServed: { readonly key: string; readonly partition: number } | undefined
   /** The total length of the topics' names. */
   private nameChars = 0
@@ -122,7 +122,7 @@ export class FetchSession implements ReadOwner {
     return this.active.sort(byOrder).filter(({ response }) => response === undefined)
   }
 
-  /** Call for each partition that gets records, in the order of the reads. */
+  /** Call for each partition that has had its turn. */
   moveToBack(read: PartitionRead): void {
     read.order = ++this.lastOrder
     if (!this.isKept) this.lastServed = { key: this.keyOf(read.topic), partition: read.partition }

@@ -181,6 +181,7 @@ class FetchCall implements Planning {
     const spans: ReadSpan[] = []
     let bytes = 0
     let batches = 0
+    let failed: PartitionRead | undefined
     let topic: TopicView | Failure | undefined
     for (let i = 0; i < results.length; i++) {
       const read = reads[i] as PartitionRead
@@ -193,6 +194,7 @@ class FetchCall implements Planning {
       const fits = bytes === 0 || bytes + size <= this.request.maxBytes
       read.response = fits ? response : withoutRecords(response)
       if (topic !== read.view || !mayBecomeIdle(read, result)) read.reader = undefined
+      if (bytes === 0 && response.errorCode !== KAFKA_ERROR.NONE) failed ??= read
       if (!fits || size === 0) continue
       bytes += size
       batches += fetched.entries.length
@@ -202,6 +204,9 @@ class FetchCall implements Planning {
       spans.push(span)
       if (hasOldEpoch(read, topic as TopicView)) stale.push(span)
     }
+    // A failure at the front may have used up the time or the bytes of the partitions behind it.
+    // Those may have failed as a result, so only the first one moves.
+    if (failed !== undefined) fetches.moveToBack(failed)
     session.pacer.onResponse(batches, bytes)
     if (spans.length > 0) session.cutOff.onRecords()
     staleFetchesOf(session).onFetch(stale)

@@ -7,10 +7,12 @@ import { Cursor } from '../../../../src/broker/read/cursor.ts'
 import { batchEndOffset, batchesIn } from '../../../../src/model/batch/decode.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { limitsWith } from '../../../support/broker/memory.ts'
+import { locate, withTopic } from '../../../support/kafka/partition.ts'
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
-import { kafkaListener, unsecured } from '../../../support/setups.ts'
+import { KAFKA_CLUSTER, kafkaListener, unsecured } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
 import { Consumer, connectWithTopic, write } from './session-consumer.ts'
+import { stallCopies } from './support.ts'
 
 const ONE_BROKER = unsecured(1, { kafka: kafkaListener(0), metadataShards: 1 })
 const BUSY = Array.from({ length: 12 }, (_, partition) => partition)
@@ -51,6 +53,32 @@ for (const [how, usesSession, settings] of [
         assert.deepEqual(new Set(served), new Set([...BUSY, QUIET]))
       }
     }))
+
+  test(`fetches ${how} serve every other partition while one is out of range`, () =>
+    simulate(ONE_BROKER, { settings }, async (cluster) => {
+      const { consumer, fetch } = await replay(cluster, usesSession)
+      consumer.offsets.set(0, 100)
+      const served: number[] = []
+      for (let i = 0; i < 4; i++) served.push(...(await fetch()))
+      assert.deepEqual(new Set(served), new Set(BUSY.slice(1)))
+    }))
+
+  test(`fetches ${how} serve the partitions behind those that are read and then refused`, () =>
+    simulate(ONE_BROKER, { settings }, async (cluster) => {
+      const client = await connectWithTopic(cluster)
+      await cluster.client
+        .producer({ codec: 'zstd' })
+        .sendBatch(
+          [0, 1].map((partition) => ({ topic: 't', partition, value: 'v'.repeat(VALUE_BYTES) })),
+        )
+      await write(client, 2, 10)
+      const consumer = new Consumer(client, 3, usesSession)
+      consumer.version = 9
+      const fetch = () => consumer.fetch({ maxBytes: 1 })
+      assert.deepEqual(await fetch(), { 0: 'UNSUPPORTED_COMPRESSION_TYPE', 1: [], 2: [] })
+      await fetch()
+      assert.deepEqual(Object.entries(await fetch()).at(-1), ['2', [10]])
+    }))
 }
 
 for (const usesSession of [true, false]) {
@@ -79,3 +107,25 @@ for (const usesSession of [true, false]) {
       }
     }))
 }
+
+test('a partition whose remote read times out does not starve the remote reads behind it', (t) =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    stallCopies(t)
+    let current = await withTopic(cluster, { replicationFactor: 1, retentionMs: -1 })
+    const firstHolder = cluster.machineAt(current.node.host)
+    for (const partition of [0, 1]) {
+      const { host } = current.node
+      await write(current.leader, partition, 10)
+      await cluster.admin.setBrokerRole(cluster.machineAt(host).nodeId ?? assert.fail(), 'draining')
+      await cluster.until('the move', async () => (await locate(cluster)).node.host !== host)
+      await cluster.sleep(100)
+      current = await locate(cluster)
+    }
+    firstHolder.kill()
+    const consumer = new Consumer(current.leader, 2)
+    assert.deepEqual(await consumer.fetch(), {
+      0: 'NOT_LEADER_OR_FOLLOWER',
+      1: 'NOT_LEADER_OR_FOLLOWER',
+    })
+    assert.deepEqual(await consumer.fetch(), { 0: 'NOT_LEADER_OR_FOLLOWER', 1: [10] })
+  }))

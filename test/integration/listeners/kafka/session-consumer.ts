@@ -18,6 +18,7 @@ export class Consumer {
   epoch: number
   readonly offsets: Map<number, number>
   leaderEpoch = -1
+  version = 12
   private sent = new Map<number, number>()
   private readonly client: RawClient
 
@@ -48,7 +49,7 @@ export class Consumer {
       forgottenTopicsData: isFull ? [] : [{ topic: 't', partitions: forgotten }],
     }
     this.sent = new Map(this.offsets)
-    const response = await this.client.call(FETCH, { ...request, ...options }, 12)
+    const response = await this.client.call(FETCH, { ...request, ...options }, this.version)
     this.id = response.sessionId
     if (this.epoch >= 0) this.epoch = this.id === 0 ? 0 : this.epoch + 1
     return {

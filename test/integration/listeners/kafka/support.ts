@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { QuorumContact } from '../../../../src/broker/metadata/shards/quorum-contact.ts'
+import { RepairClient } from '../../../../src/broker/repair/repair-transfer.ts'
 import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
 import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
@@ -108,4 +109,9 @@ export async function endOfEpoch(
 ) {
   const topics = [{ topic: 't', partitions: [{ leaderEpoch, currentLeaderEpoch }] }]
   return first(first((await client.call(OFFSET_FOR_LEADER_EPOCH, { topics })).topics).partitions)
+}
+
+/** Keeps small sealed segments on a draining broker, as if they took long to copy. */
+export function stallCopies(t: TestContext): void {
+  t.mock.method(RepairClient.prototype, 'fetch', () => new Promise(() => {}))
 }
