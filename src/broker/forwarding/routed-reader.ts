@@ -102,7 +102,9 @@ export class RoutedReader implements PartitionReader {
 
   highWatermark(): number | Promise<number> {
     if (this.opening !== undefined) return this.opening.then(() => this.highWatermark())
-    const local = this.cursor.highWatermark()
+    const { cursor } = this
+    const local =
+      this.isAtStableEnd && !this.endIsCurrent ? cursor.highWatermark() : cursor.localEnd()
     return local instanceof Promise ? local.then(() => this.committedEnd()) : this.committedEnd()
   }
 
@@ -141,7 +143,7 @@ export class RoutedReader implements PartitionReader {
       return
     }
     this.cancelWatch = this.remote.tails.watch(this.cursor, this.committedEnd(), (end) => {
-      this.remoteEnd = Math.max(this.remoteEnd, end)
+      this.raiseEnd(end)
       watcher.wake()
     })
   }
@@ -158,6 +160,20 @@ export class RoutedReader implements PartitionReader {
     this.remote.budget.cancel(this.account, this)
   }
 
+  /** Whether a `stable` reader needs a newer last stable offset before it can go on. */
+  private get isAtStableEnd(): boolean {
+    return this.cursor.isolation === 'stable' && this.offset >= this.committedEnd()
+  }
+
+  private get endIsCurrent(): boolean {
+    return this.endIsFresh || this.remote.tails.isWaiting(this.cursor, this.committedEnd())
+  }
+
+  private raiseEnd(end: number): void {
+    this.remoteEnd = Math.max(this.remoteEnd, end)
+    this.cursor.onRemoteEnd(end)
+  }
+
   /** If the leader is unavailable, reading continues with what the other replicas have. */
   private async loadEnd(leader: NodeId): Promise<void> {
     try {
@@ -172,13 +188,12 @@ export class RoutedReader implements PartitionReader {
   }
 
   private async readRemote(maxBytes: number): Promise<Entries> {
-    const { router, tails, budget, timedOutAt } = this.remote
-    const { cursor, offset } = this
+    const { router, budget, timedOutAt } = this.remote
+    const { cursor, offset, endIsCurrent, isAtStableEnd } = this
     const end = this.committedEnd()
-    const endIsCurrent = this.endIsFresh || tails.isWaiting(cursor, end)
     this.endIsFresh = false
     if (offset === end && endIsCurrent) return []
-    const bytes = Math.max(1, Math.min(maxBytes, READ_BYTES_MAX))
+    const bytes = isAtStableEnd ? 0 : Math.max(1, Math.min(maxBytes, READ_BYTES_MAX))
     const what = `reading offset ${offset} in ${partitionName(cursor)}`
     const lastTimeoutMs = timedOutAt.get(this.account) ?? -Infinity
     if (
@@ -191,7 +206,9 @@ export class RoutedReader implements PartitionReader {
       timeoutMs: ROUTED_READ_TIMEOUT_MS,
       isRead: true,
       candidates: () =>
-        readersOf(cursor, segmentAt(cursor.runtime.topic, cursor.partition, offset)?.segment),
+        isAtStableEnd
+          ? openReplicas(cursor)
+          : readersOf(cursor, segmentAt(cursor.runtime.topic, cursor.partition, offset)?.segment),
       attempt: async (node, timeoutMs) => {
         const entries = await budget.run(this.account, this, bytes + this.batchBytesMax, () =>
           this.readFrom(node, bytes, timeoutMs),
@@ -200,11 +217,12 @@ export class RoutedReader implements PartitionReader {
         throw new EastGuardError('NOT_REPLICA', `the replica on broker ${node} is behind`)
       },
     })
-    return await read.catch((error: unknown) => {
+    const found = await read.catch((error: unknown) => {
       if (toEastGuardError(error).code === 'TIMEOUT')
         timedOutAt.set(this.account, router.clock.monotonic())
       throw error
     })
+    return isAtStableEnd && !this.isAtStableEnd ? await this.next(maxBytes) : found
   }
 
   private async isBlocked(): Promise<boolean> {
@@ -216,24 +234,19 @@ export class RoutedReader implements PartitionReader {
     const { runtime, partition, offset, isolation } = this.cursor
     const request = { topicId: runtime.topic.topicId, partition, offset, isolation, maxBytes }
     const { calls } = this.remote.router
-    if (isolation === 'stable' && !openReplicas(this.cursor).includes(node)) {
-      // That broker would have to ask for the last stable offset, so this one applies it.
+    if (isolation === 'stable' && maxBytes > 0) {
+      // A broker without the range state would have to ask for the last stable offset, and one of
+      // release 0.4.0 would read past it, so this broker applies it.
       const stableOffset = this.committedEnd()
-      if (offset < stableOffset) {
-        const all = await calls.call(
-          node,
-          READ,
-          { ...request, isolation: 'uncommitted' },
-          timeoutMs,
-        )
-        return all.entries.filter(({ baseOffset }) => baseOffset < stableOffset)
-      }
+      const all = await calls.call(node, READ, { ...request, isolation: 'uncommitted' }, timeoutMs)
+      return all.entries.filter(({ baseOffset }) => baseOffset < stableOffset)
     }
     const { end, entries } = await calls.call(node, READ, request, timeoutMs)
-    // Only the replicas of the open segment know the last stable offset.
-    const knowsEnd = isolation === 'uncommitted' || openReplicas(this.cursor).includes(node)
-    if (knowsEnd) this.cursor.onRemoteEnd(end)
-    this.remoteEnd = Math.max(this.remoteEnd, knowsEnd ? end : endOf(entries))
+    // Only the replicas of the open segment know the last stable offset. Other brokers refuse a
+    // read of no bytes.
+    const knowsEnd =
+      maxBytes === 0 || isolation === 'uncommitted' || openReplicas(this.cursor).includes(node)
+    this.raiseEnd(knowsEnd ? end : endOf(entries))
     return entries
   }
 }

@@ -17,8 +17,11 @@ export class StableOffsets implements StableOffsetSource {
   private readonly router: Router
   private readonly metadata: MetadataLog
   private readonly offsets = new WeakMap<TopicRuntime, Map<number, number>>()
-  /** When each topic's latest lookup failed, on the monotonic clock. */
-  private readonly failedAt = new WeakMap<TopicRuntime, number>()
+  /**
+   * When the latest lookup failed, on the monotonic clock, for each set of replicas. Ranges on the
+   * same brokers share an entry, so that a fetch does not wait for each of them in turn.
+   */
+  private readonly failedAt = new WeakMap<TopicRuntime, Map<string, number>>()
 
   constructor(router: Router, metadata: MetadataLog) {
     this.router = router
@@ -43,7 +46,9 @@ export class StableOffsets implements StableOffsetSource {
     const { clock, calls } = this.router
     const { runtime, partition } = ref
     const what = `looking up the last stable offset of ${partitionName(ref)}`
-    if (clock.monotonic() - (this.failedAt.get(runtime) ?? -Infinity) < READ_FAIL_FAST_MS)
+    const failedAt = getOrAdd(this.failedAt, runtime, () => new Map<string, number>())
+    const replicas = openReplicas(ref).toSorted().join()
+    if (clock.monotonic() - (failedAt.get(replicas) ?? -Infinity) < READ_FAIL_FAST_MS)
       throw new EastGuardError('TIMEOUT', `${what} was skipped because another lookup failed`)
     const request = { topicId: runtime.topic.topicId, partition, from: sealedEnd, to: sealedEnd }
     try {
@@ -60,7 +65,7 @@ export class StableOffsets implements StableOffsetSource {
         },
       })
     } catch (error) {
-      this.failedAt.set(runtime, clock.monotonic())
+      failedAt.set(replicas, clock.monotonic())
       throw error
     }
   }

@@ -117,10 +117,15 @@ export class Cursor implements PartitionReader {
   }
 
   highWatermark(): number | Promise<number> {
+    return this.localEnd()
+  }
+
+  /** The `committedEnd` once the range is loaded. It asks no other broker for it. */
+  localEnd(): number | Promise<number> {
     const replica = this.replica()
     const loading = replica?.ensureLoaded()
     if (replica === undefined || loading === undefined) return this.committedEnd()
-    return this.loaded(replica, loading).then(() => this.highWatermark())
+    return this.loaded(replica, loading).then(() => this.localEnd())
   }
 
   /** Ignores the failure if the replica is broken or was replaced: sealed segments stay readable. */

@@ -41,9 +41,9 @@ export class IsolatedCursor extends Cursor {
   }
 
   override highWatermark(): number | Promise<number> {
-    const end = super.highWatermark()
-    // A range that is loading calls this method again.
-    if (typeof end !== 'number' || !this.needsRemoteEnd || end >= this.logEnd()) return end
+    const end = this.localEnd()
+    if (typeof end !== 'number') return end.then(() => this.highWatermark())
+    if (!this.needsRemoteEnd || end >= this.logEnd()) return end
     return this.outcomes.stable.refresh(this, this.logEnd()).then(() => this.committedEnd())
   }
 

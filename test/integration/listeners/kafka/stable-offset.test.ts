@@ -1,17 +1,22 @@
 // The last stable offset while an open transaction begins in a segment that a former leader holds.
 
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
+import { ABORT_INDEX } from '../../../../src/broker/forwarding/record-methods.ts'
+import { StableOffsets } from '../../../../src/broker/forwarding/stable-offsets.ts'
+import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
 import { topicId as asTopicId } from '../../../../src/model/ids.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
+import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import {
   batchAt,
   first,
   locate,
   poll,
   send,
+  splitOrMerge,
   timestampsIn,
   withTopic,
 } from '../../../support/kafka/partition.ts'
@@ -19,8 +24,8 @@ import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.
 import { allVia, RawTransaction } from '../../../support/kafka/raw-transaction.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
-import { connectWithTopic } from './session-consumer.ts'
-import { assertError } from './support.ts'
+import { connectWithTopic, write } from './session-consumer.ts'
+import { assertError, stallCopies } from './support.ts'
 
 const READ_COMMITTED = { isolationLevel: 1 }
 
@@ -43,6 +48,7 @@ async function afterDrain(cluster: Cluster) {
   await send(former, batchAt([10]))
   assert.equal(await transaction.produce(12, 20), 'NONE')
   await send(former, batchAt([30]))
+  await write(former, 1, 10)
   const [range] = (await cluster.admin.describeTopic('t')).ranges
   const { nodeId } = cluster.broker(cluster.indexOf(range?.segments.at(-1)?.replicas[0]))
   await cluster.admin.setBrokerRole(nodeId, 'draining')
@@ -52,7 +58,31 @@ async function afterDrain(cluster: Cluster) {
   )
   await cluster.sleep(100)
   const { leader, node } = await locate(cluster)
-  return { former, leader, leaderHost: node.host, transaction }
+  return { former, formerHost: before.node.host, leader, leaderHost: node.host, transaction }
+}
+
+/** Without the range state, release 0.4.0 takes the end of the sealed segments for the last stable offset. */
+function actAsOldRelease(t: TestContext, cluster: Cluster, host: string): void {
+  const { runtimes } = cluster.machineAt(host).internals
+  const known = Reflect.get(StableOffsets.prototype, 'known')
+  t.mock.method(
+    StableOffsets.prototype,
+    'known',
+    function (this: StableOffsets, ref: Parameters<typeof known>[0]) {
+      return runtimes.get(ref.runtime.topic.topicId) === ref.runtime
+        ? Infinity
+        : known.call(this, ref)
+    },
+  )
+}
+
+async function damageOpenSegment(cluster: Cluster, machine = cluster.machine()) {
+  const { topicId } = await cluster.admin.describeTopic('t')
+  const replica = machine.internals.runtimes.get(asTopicId(topicId))?.replicaOf(0)
+  assert.ok(replica?.log !== undefined)
+  Object.assign(replica.log, { damage: 'a bit has flipped' })
+  replica.state = undefined
+  return replica
 }
 
 async function offsetAt(client: RawClient, timestamp: number): Promise<number> {
@@ -125,11 +155,81 @@ test('a sole replica whose open segment is damaged serves its sealed ones to rea
   simulate(KAFKA_CLUSTER, { brokers: 1 }, async (cluster) => {
     const client = await connectWithTopic(cluster, { segmentEntries: 2 })
     for (const timestamp of [10, 20, 30]) await send(client, batchAt([timestamp]))
-    const { topicId } = await cluster.admin.describeTopic('t')
-    const replica = cluster.machine().internals.runtimes.get(asTopicId(topicId))?.replicaOf(0)
-    assert.ok(replica?.log !== undefined)
-    Object.assign(replica.log, { damage: 'a bit has flipped' })
-    replica.state = undefined
+    const replica = await damageOpenSegment(cluster)
     assert.deepEqual(timestampsIn(await poll(client, 0, READ_COMMITTED)), [10, 20])
     assert.equal(replica.status, 'broken')
+  }))
+
+test('a fetch waits at the open transaction although a broker of 0.4.0 holds the sealed segment', (t) =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    stallCopies(t)
+    const { leader, formerHost, leaderHost, transaction } = await afterDrain(cluster)
+    actAsOldRelease(t, cluster, formerHost)
+    const { brokers } = await leader.call(METADATA, { topics: [] })
+    const third = await connectKafka(
+      cluster,
+      first(brokers.filter(({ host }) => host !== formerHost && host !== leaderHost)),
+    )
+    const fetch = () => poll(third, 1, { ...READ_COMMITTED, maxWaitMs: 3000 })
+    const fetched = await fetch()
+    assert.deepEqual(
+      [fetched.errorCode, fetched.lastStableOffset, timestampsIn(fetched)],
+      [0, 1, []],
+    )
+    assert.equal(await transaction.end('commit', 5), 'NONE')
+    assert.deepEqual(timestampsIn(await fetch()), [20, 30])
+  }))
+
+test('a fetch that waits for the open transaction is refused when a leader of 0.4.0 loses its range state', (t) =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    stallCopies(t)
+    const { former, leader, leaderHost } = await afterDrain(cluster)
+    await send(leader, batchAt([40]))
+    actAsOldRelease(t, cluster, leaderHost)
+    const waiting = poll(former, 2, { ...READ_COMMITTED, maxWaitMs: 3000 })
+    await cluster.sleep(100)
+    await damageOpenSegment(cluster, cluster.machineAt(leaderHost))
+    const fetched = await waiting
+    assert.deepEqual([fetched.lastStableOffset, timestampsIn(fetched)], [-1, []])
+  }))
+
+test('a former leader does not look up a last stable offset that it has just learnt or is polling for', (t) =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { former } = await afterDrain(cluster)
+    const { mock } = t.mock.method(PeerCalls.prototype, 'call')
+    for (const offset of [0, 1, 1, 1])
+      assert.equal(
+        (await poll(former, offset, { ...READ_COMMITTED, maxWaitMs: 100 })).lastStableOffset,
+        1,
+      )
+    assert.equal(
+      mock.calls.filter((call) => call.arguments[1]?.name === ABORT_INDEX.name).length,
+      0,
+    )
+  }))
+
+test('a former leader serves the records before the open transaction without the new leader', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { former, leaderHost } = await afterDrain(cluster)
+    await poll(former, 0, READ_COMMITTED)
+    cluster.machineAt(leaderHost).kill()
+    const fetched = await poll(former, 0, READ_COMMITTED)
+    assert.deepEqual([fetched.lastStableOffset, timestampsIn(fetched)], [1, [10]])
+  }))
+
+test('a failed lookup of the last stable offset does not affect a range on other brokers', (t) =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    stallCopies(t)
+    const { former } = await afterDrain(cluster)
+    await splitOrMerge(cluster)
+    await cluster.sleep(100)
+    const { ranges } = await cluster.admin.describeTopic('t')
+    const [left, right] = ranges
+      .filter(({ state }) => state === 'active')
+      .map(({ segments }) => cluster.indexOf(segments.at(-1)?.replicas[0]))
+    assert.notEqual(left, right)
+    cluster.machine(right).kill()
+    const topics = [{ topic: 't', partitions: [{ partition: 1, partitionMaxBytes: 1000 }] }]
+    assertError(await poll(former, 0, { ...READ_COMMITTED, topics }), 'NOT_LEADER_OR_FOLLOWER')
+    assert.ok((await timed(cluster, async () => assert.equal(await offsetAt(former, 10), 0))) < 100)
   }))
