@@ -66,6 +66,8 @@ test('every broker API call that accesses a resource requires a login', async ()
     'cluster.isStale',
     // Kafka's ApiVersions reports them before the login.
     'cluster.featureLevels',
+    // It takes no caller, and gives the timing for a heartbeat that is authorised separately.
+    'groupConfigs.local',
     'records.keepOrder',
     'records.beginFetch',
     'records.endFetch',
