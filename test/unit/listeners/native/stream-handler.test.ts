@@ -37,7 +37,9 @@ test('a batch with gaps ends its frame, so that SDK 0.0.1 gets its end offset', 
     advance: () => {},
   }
   const parts: Uint8Array[] = []
-  const broker = { records: { openReader: () => reader } } as unknown as BrokerApi
+  const broker = {
+    records: { openReader: () => reader, newReadPacer() {} },
+  } as unknown as BrokerApi
   const writer = {
     push: (part: Uint8Array) => parts.push(part),
     waitingBytes: 0,
@@ -60,7 +62,9 @@ test('a batch with gaps ends its frame, so that SDK 0.0.1 gets its end offset', 
 
 test('streamed partitions are limited per connection, and closing streams frees capacity [long]', async () => {
   const unknown = new EastGuardError('UNKNOWN_TOPIC', 'there is no such topic')
-  const broker = { records: { openReader: () => unknown } } as unknown as BrokerApi
+  const broker = {
+    records: { openReader: () => unknown, newReadPacer() {} },
+  } as unknown as BrokerApi
   const outbox = { push: () => {}, blocked: false } as unknown as ResponseWriter
   const streams = new StreamHandler(broker, outbox, requestContext(), clientMemory())
   const one = { topicId: topicId('ab'.repeat(16)), partition: 0, offset: 0 }
