@@ -32,7 +32,7 @@ export async function openWindow({
   config,
   wallClocks,
 }: ServiceDeps): Promise<UndoWindow | undefined> {
-  if (featureLevel(metadata.state) >= FEATURE_LEVEL_5) await metadata.readBarrier(IN_CLUSTER_SHARD)
+  await metadata.readBarrier(IN_CLUSTER_SHARD)
   const windowMs = config.undoWindowMs
   if (windowMs === 0) return undefined
   requireFeatureLevel(metadata, UNDO_WINDOW_LEVEL)

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { featureLevel } from '../../../src/core/metadata/features.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { DELETE_RECORDS } from '../../../src/wire/kafka/messages/delete-records.ts'
@@ -320,6 +321,34 @@ test('the window waits for the last broker of a rolling upgrade [long]', () =>
     await c.admin.deleteTopic(topic)
     await c.admin.undoRemoval(topic)
     assert.deepEqual(await valuesOf(c.client, topic), values)
+  }))
+
+test('a broker that has missed the end of an upgrade deletes nothing without the window [long]', () =>
+  simulate(unsecured(0), async (c) => {
+    await c.startAll(5, { settings: atLevel(4) })
+    for (const broker of [0, 1, 2, 3]) await c.start(broker)
+    const names = Array.from({ length: 12 }, (_, i) => `t${i}`)
+    for (const name of names) await c.admin.createTopic(name, { policy: { partitions: 1 } })
+    const { host } = c.machine(3)
+    const others = [0, 1, 2, 4]
+    const { network } = c.world
+    for (const other of others) network.cut(c.machine(other).host, host)
+    await c.start(4)
+    await c.sleep(10_000)
+    await c.admin.alterConfig({ undo_window_ms: '1d' })
+    // Broker 3 now reaches the leaders of other shards, but not that of the settings.
+    const leader = c.indexOf(c.broker(1).shards.leaderOf(0)?.node)
+    for (const other of others) if (other !== leader) network.heal(c.machine(other).host, host)
+    const admin = c.connect({ seeds: [host] }).admin()
+    const deletions = Promise.all(names.map((name) => admin.deleteTopic(name)))
+    await c.sleep(3000)
+    assert.equal(featureLevel(c.broker(3).shards.stateMachineOf(0).state), 4)
+    network.calm()
+    await deletions
+    assert.deepEqual(
+      (await pending(c)).map((each) => each.topic),
+      names.toSorted(),
+    )
   }))
 
 test("ten weeks' worth of hourly segments survive both mistakes and a restart [long]", () =>
