@@ -116,7 +116,7 @@ export const ERRORS = {
     number: 21,
     retriable: false,
     meaning: 'no topic has this name or id',
-    hint: 'create it first, or check the name',
+    hint: 'check the name; if the topic is new, create it first',
   },
   INVALID_TOPIC_NAME: {
     number: 22,
@@ -158,7 +158,7 @@ export const ERRORS = {
     number: 34,
     retriable: false,
     meaning: 'the topic has no deletion or change of policy that can be undone or purged',
-    hint: "'eg-cli list-removals' shows what is kept; only a backup has what was removed",
+    hint: "check the name with 'eg-cli list-removals'; after a purge or a deadline, restore a backup",
   },
   METADATA_CONFLICT: {
     number: 27,

@@ -16,6 +16,7 @@ import { isShardCount } from '../../model/cluster/shards.ts'
 import { HOST_BYTES_MAX, NAME_BYTES_MAX } from '../../model/cluster/swim.ts'
 import { minInsyncDefault, POLICY_DEFAULTS, type TopicPolicy } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
+import { undoWindowWarnings } from '../../model/topic/removal.ts'
 import { authFaults } from './auth.ts'
 import { readClusterKeys } from './cluster-key.ts'
 import {
@@ -168,6 +169,7 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
       ...memoryWarnings(lastCore, availableBytes / cores).map(perCore),
       ...clusterSizeWarnings(config),
       ...objectStorageWarnings(config),
+      ...undoWindowWarnings(config.undoWindowMs),
     ],
   }
 }

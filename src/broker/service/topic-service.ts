@@ -294,7 +294,7 @@ async function compact(
   if (!isCompacted(policyInEffect(topic))) {
     const message = `the topic ${name} is not compacted while the change of its cleanup policy can be undone`
     throw new EastGuardError('INVALID_POLICY', message, {
-      hint: `to end that now, run: eg-cli purge ${name}`,
+      hint: `'eg-cli undo ${name}' reverts the change, and 'eg-cli purge ${name}' makes it final`,
     })
   }
   if (requested.length > policy.partitions) {

@@ -7,6 +7,7 @@ import {
   type ConfigEntry,
   checkConfigChanges,
 } from '../../model/cluster/config.ts'
+import { undoWindowWarnings } from '../../model/topic/removal.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { type Output, showBytesCount, showDuration } from '../output.ts'
@@ -47,6 +48,7 @@ async function alter(context: CommandContext, given: readonly ConfigChange[]): P
   )
   const values = Object.fromEntries(changes.map(({ key, value }) => [key, value ?? null]))
   await client.admin().alterConfig(values, call)
+  for (const warning of undoWindowWarnings(Number(values['undo_window_ms'] ?? 0))) out.warn(warning)
   const { entries, unknownBrokers } = await client.admin().describeConfig(call)
   await show(out, { entries: entries.filter(({ key }) => key in values), unknownBrokers })
 }

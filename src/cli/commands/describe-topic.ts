@@ -20,6 +20,7 @@ import {
   isOffloaded,
 } from './in-sync.ts'
 import { policyJson, showPolicyValue } from './policy.ts'
+import { notePendingPolicy } from './removals.ts'
 
 /** The table shows this many recent segments per range, plus settling or under-replicated ones. */
 const SEGMENTS_SHOWN = 5
@@ -100,6 +101,7 @@ export async function describeTopic(context: CommandContext, name: string): Prom
   }
   if (lost !== undefined) throw outOfReach(name, lost)
   await showOffsets(context, partitions, isCompacted(topic.policy))
+  await notePendingPolicy(context, name)
 }
 
 async function showOffsets(

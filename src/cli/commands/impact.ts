@@ -126,7 +126,7 @@ export function impactLines(
   if (groups.length > GROUPS_SHOWN)
     lines.push(`  and ${plural(groups.length - GROUPS_SHOWN, 'more group')}`)
   if (!hasAllGroups) lines.push('  some groups could not be checked')
-  if (lines.length === 0) lines.push('  no group that you may describe has yet to read them')
+  if (lines.length === 0) lines.push('  none of the groups that you may describe would miss any')
   return [headline(`${isUpperBound ? 'up to ' : precision}${plural(records, 'record')}`), ...lines]
 }
 

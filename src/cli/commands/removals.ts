@@ -38,7 +38,10 @@ async function listRemovals(
     .admin()
     .listRemovals({ ...call, ...(topic !== undefined && { topic }) })
   if (out.json) return out.document({ window_ms: windowMs, removals: removals.map(removalJson) })
-  if (removals.length === 0) out.note('there is nothing to undo')
+  if (removals.length === 0)
+    out.note(
+      `there is nothing to undo for ${topic === undefined ? 'the topics that you may describe' : `the name ${topic}`}`,
+    )
   else
     await out.table(
       ['topic', 'kind', 'size', 'kept until', 'undo restores'],
@@ -70,8 +73,18 @@ async function undo(context: CommandContext, topic: string): Promise<void> {
   }
   if (undone.kind === 'deletion') await warnOfMissingCommits(context, topic)
   const next = await findRemoval(context, topic)
-  if (next?.kind === 'policy')
-    out.warn(`an earlier change of its policy is still pending; ${undoAdvice(next)}`)
+  if (next?.kind !== 'policy') return
+  const cause =
+    undone.kind === 'policy'
+      ? 'this restored a policy that had been changed back by hand, so it removes nothing extra yet'
+      : 'an earlier change of its policy is still pending'
+  out.warn(`${cause}; ${undoAdvice(next)}`)
+}
+
+export async function notePendingPolicy(context: CommandContext, topic: string): Promise<void> {
+  const removal = await findRemoval(context, topic)
+  if (removal?.kind === 'policy')
+    context.out.note(`a change of its policy is pending; ${undoAdvice(removal)}`)
 }
 
 /** Only the client knows where it was in such a partition, so a broker cannot commit for it. */

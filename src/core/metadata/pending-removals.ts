@@ -96,7 +96,7 @@ export function withPolicy(
   const before = topic.policy
   const changed = { ...topic, version: topic.version + 1, policy }
   const renewed = offered !== undefined && removesMore(before, policy) ? offered : undefined
-  const isChangeBack = pending !== undefined
+  const isChangeBack = pending?.isChangeBack === false
   const alone = renewed
     ? { ...changed, policyChange: { ...renewed, previous: before, isChangeBack } }
     : changed
@@ -142,8 +142,14 @@ export function endRemoval(
   const ended = { ...rest, version: topic.version + 1, policy }
   if (change?.isChangeBack !== true || !removesMore(topic.policy, policy))
     return { result, topic: ended }
-  // The deadline differs, so that a retry of this undo is refused.
-  const policyChange = { ...change, deadlineMs: deadlineMs + 1, previous: topic.policy }
+  // The operator may have meant to undo the first change, so this waits for an undo or a purge. The
+  // deadline always differs, so that a retry of this undo is refused.
+  const policyChange = {
+    sinceMs: change.sinceMs,
+    deadlineMs: Math.max(NO_DEADLINE_MS, deadlineMs + 1),
+    previous: topic.policy,
+    isChangeBack: false,
+  }
   return { result, topic: { ...ended, policyChange } }
 }
 
@@ -191,6 +197,15 @@ export function protectionFault({ name, policy }: Topic, what: string): Refusal 
   if (policy.protection !== 'enabled') return undefined
   const message = `the topic '${name}' is protected against ${what}; if that is intended, first run: eg-cli alter-topic ${name} --config protection=disabled`
   return refuse('TOPIC_PROTECTED', message, { name, protection: policy.protection })
+}
+
+/** Refuses to protect a topic that would still lose records at the deadline of an earlier change. */
+export function lateProtectionFault(before: Topic, after: Topic): Refusal | undefined {
+  const isEnabled = before.policy.protection !== 'enabled' && after.policy.protection === 'enabled'
+  if (!isEnabled || !before.policyChange || !after.policyChange) return undefined
+  const { name } = before
+  const message = `the topic '${name}' has a pending change of policy, which protection would not stop; first revert it with 'eg-cli undo ${name}', or let it take effect with 'eg-cli purge ${name}'`
+  return refuse('INVALID_POLICY', message, { name })
 }
 
 /** Refuses a policy that removes more, if the topic is deleted or protected. */

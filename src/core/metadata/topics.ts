@@ -26,7 +26,13 @@ import type { CommandOf, Refusal, ResultOf, Step } from './commands.ts'
 import { reserveEpochs, withEpochBase } from './epoch-base.ts'
 import { requireTiles } from './invariants.ts'
 import { activeOf } from './lookup.ts'
-import { deletionFault, protectionFault, removalFault, withPolicy } from './pending-removals.ts'
+import {
+  deletionFault,
+  lateProtectionFault,
+  protectionFault,
+  removalFault,
+  withPolicy,
+} from './pending-removals.ts'
 import { reservationFault } from './reservations.ts'
 import { openRange, openSegment, placementFault, refuse, withRanges, zeros } from './topic.ts'
 import type { MetadataState, MetadataView, Placement, Range, Topic } from './types.ts'
@@ -162,6 +168,8 @@ export function alterTopic(
   if (fault !== undefined) return { result: fault }
   if (isSamePolicy(policy, topic.policy)) return { result: { ok: true, answer: { topic } } }
   const changed = withPolicy(topic, policy, command.undoWindow)
+  const lateFault = lateProtectionFault(topic, changed)
+  if (lateFault !== undefined) return { result: lateFault }
   return { result: { ok: true, answer: { topic: changed } }, topic: changed }
 }
 

@@ -22,7 +22,7 @@ export interface PendingRemoval {
   readonly topic: string
   readonly topicId: TopicId
   readonly kind: (typeof REMOVAL_KINDS)[number]
-  /** From this time on, by the cluster's clock, the records are removed. A recovery can move it to the year 9999. */
+  /** From this time on, by the cluster's clock, the records are removed. In the year 9999 if only a purge removes them. */
   readonly deadlineMs: number
   /** One copy of the segments from which a purge could remove records. */
   readonly bytes: number
@@ -39,6 +39,16 @@ export interface PendingRemovals {
 
 /** Tells a removal from earlier and later ones of a topic name. */
 export type RemovalRef = Pick<PendingRemoval, 'topicId' | 'kind' | 'deadlineMs'>
+
+const SHORT_WINDOW_MS = 3_600_000
+
+/** A short window was probably meant in hours or seconds. */
+export function undoWindowWarnings(windowMs: number): string[] {
+  if (windowMs === 0 || windowMs >= SHORT_WINDOW_MS) return []
+  return [
+    `undo_window_ms is ${windowMs} milliseconds, which leaves little time to notice a mistake; for a day, write 1d`,
+  ]
+}
 
 /** A higher value keeps more, and -1 is the highest. */
 export const LIMIT_KEYS = [

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { loadConfig } from '../../../src/app/config/load.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { addUser, login, topicGrant } from '../../support/access.ts'
@@ -186,7 +187,7 @@ test('a user who may only delete a topic can still do so, and sees no group', ()
     await addUser(c, 'cleaner', topicGrant('delete', 't'))
     const client = { credentials: login('cleaner') }
     for (const line of ['delete-records t 1 --yes', 'delete-topic t --yes'])
-      assertEnded(await runCli(c, line, { client }), 0, /no group that you may describe/)
+      assertEnded(await runCli(c, line, { client }), 0, /none of the groups that you may describe/)
   }))
 
 test('a topic whose only broker is down is deleted after a short wait for the counts', () =>
@@ -275,4 +276,26 @@ test('alter-topic and reset-offsets ask if the window cannot be looked up', (t) 
     assertEnded(altered, 1, /was not altered/)
     assert.doesNotMatch(altered.err, /undo window/)
     assertEnded(await runCli(c, 'reset-offsets g latest --topic t', NO), 1, /no offsets were/)
+  }))
+
+test('the commands say when a policy is pending, and when an undo brings back one that was changed back', () =>
+  simulate(unsecured(1, WINDOW), async (c) => {
+    await filledTopic(c, 't', 5)
+    await c.admin.alterTopic('t', { cleanupPolicy: 'compact' })
+    assertEnded(await runCli(c, 'describe-topic t'), 0, /is pending; until .*eg-cli undo t/)
+    assertEnded(await runCli(c, 'alter-topic t --config protection=enabled'), 1, /eg-cli undo t/)
+    await c.admin.alterTopic('t', { cleanupPolicy: 'delete' })
+    assertEnded(await runCli(c, 'undo t'), 0, /had been changed back.*until a purge/)
+    assert.equal((await runCli(c, 'undo t')).err, '')
+    assert.doesNotMatch((await runCli(c, 'describe-topic t')).err, /pending/)
+  }))
+
+test('a window that was meant in hours or seconds gets a warning, at run time and at a start', () =>
+  simulate(unsecured(1), async (c) => {
+    for (const value of ['24', '86400', '0', '1h']) {
+      const { err } = await runCli(c, `alter-config undo_window_ms=${value}`)
+      const { warnings } = loadConfig({ env: { EASTGUARD_UNDO_WINDOW_MS: value } })
+      for (const text of [err, warnings.join()])
+        assert.equal(text.includes('milliseconds'), Number(value) > 0, value)
+    }
   }))

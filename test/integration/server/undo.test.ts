@@ -380,9 +380,8 @@ test('an undo after a change back by hand does not let the mistaken cleanup poli
     for (const restored of ['delete', 'compact']) {
       await c.admin.undoRemoval(topic)
       assert.equal((await c.admin.describeTopic(topic)).policy.cleanupPolicy, restored)
-      await c.sleep(10_000)
+      await c.sleep(WINDOW_MS + 10_000)
       assert.deepEqual(await valuesOf(c.client, topic), values)
     }
-    await c.sleep(WINDOW_MS)
     assert.deepEqual(await pending(c), [])
   }))

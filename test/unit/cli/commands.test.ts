@@ -221,7 +221,7 @@ test('CLI errors give the cause, subject and remedy, also as JSON, with distinct
   const rig = new Rig()
   const plain = await rig.run(['describe-topic', 'none'])
   assert.deepEqual([plain.code, plain.out], [1, ''])
-  assert.match(plain.err, /^UNKNOWN_TOPIC: there is no topic none\n {2}create it first/)
+  assert.match(plain.err, /^UNKNOWN_TOPIC: there is no topic none\n {2}check the name/)
   const { err } = await rig.run(['describe-topic', 'none', '--json'])
   const { error } = JSON.parse(err) as { error: Record<string, unknown> }
   assert.deepEqual([error['code'], error['retriable']], ['UNKNOWN_TOPIC', false])

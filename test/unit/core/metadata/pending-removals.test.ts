@@ -11,7 +11,7 @@ import {
 import type { PolicyChanges } from '../../../../src/core/metadata/policy-codec.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import { MIB, retentionLimits, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
-import { removesMore } from '../../../../src/model/topic/removal.ts'
+import { NO_DEADLINE_MS, removesMore } from '../../../../src/model/topic/removal.ts'
 import { createTopic, placement, policy, topic } from '../../../support/metadata.ts'
 
 const topicId = topic(1)
@@ -156,4 +156,23 @@ test('restoring a protected topic needs feature level 5', () => {
     requirementOf({ kind: 'RestoreReservedTopic', topicId, topic: restored, token: 't' }).level,
     5,
   )
+})
+
+test('however often the cleanup policy is changed back, undos end at the one that was in effect', () => {
+  for (const changes of [1, 2, 3, 4]) {
+    const shard = shardWith({ cleanupPolicy: 'delete' })
+    for (let i = 1; i <= changes; i++)
+      shard.alter({ cleanupPolicy: i % 2 === 1 ? 'compact' : 'delete' }, i)
+    assert.equal(shard.end('undo', 'policy', changes), 'ok')
+    assert.equal(shard.end('undo', 'policy', changes), 'NO_PENDING_REMOVAL')
+    if (changes % 2 === 0) assert.equal(shard.end('undo', 'policy', NO_DEADLINE_MS), 'ok')
+    assert.deepEqual([shard.current().policy.cleanupPolicy, shard.pending()], ['delete', undefined])
+  }
+})
+
+test('protection is refused while it would not stop a pending change', () => {
+  const shard = shardWith({ retentionMs: 9000 })
+  shard.alter({ retentionMs: 1000 }, 10)
+  assert.equal(shard.alter({ protection: 'enabled' }), 'INVALID_POLICY')
+  assert.equal(shard.alter({ protection: 'enabled', retentionMs: 9000 }), 'ok')
 })
