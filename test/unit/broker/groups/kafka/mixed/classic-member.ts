@@ -111,7 +111,13 @@ export class ClassicMember extends Member {
     })
     const response = await this.call(
       `join [${claims.map(({ key }) => key).join(' ')}]`,
-      (api) => api.join(CONTEXT, request),
+      async (api) => {
+        const result = await api.join(CONTEXT, request)
+        // Recorded now, because a paused member reads its response after later ones were issued.
+        if (result.status === 'NONE')
+          this.run.history.onJoined(this, result.generationId, result.memberId)
+        return result
+      },
       this.memberId === '',
     )
     // A coordinator accepts a removed member as a new one, so only the member can notice this.
@@ -122,7 +128,6 @@ export class ClassicMember extends Member {
   }
 
   private async sync(joined: Joined): Promise<GroupStatus | undefined> {
-    this.run.history.onJoined(this, joined.generationId, joined.memberId)
     this.epoch = joined.generationId
     this.isLeader = joined.leader === joined.memberId
     this.assignedAt = -1
