@@ -3,8 +3,11 @@
 // on a shared volume, a fifth of all windows can be several times slower than that.
 
 const SAMPLES_MAX = 128
-/** The usual delay is this quantile of the samples. */
-const QUANTILE = 0.9
+/**
+ * The usual delay is this quantile of the samples. The budget stops growing if a tenth of the windows
+ * count as delayed, so ordinary stalls must stay well below that share.
+ */
+const QUANTILE = 0.95
 /** After this many windows below half the median, the samples are discarded. */
 const FASTER_IN_A_ROW_MAX = 20
 /** A delay is high above this multiple of the usual one, plus the margin. */
