@@ -72,7 +72,10 @@ async function run(batch: readonly string[]): Promise<void> {
     batch.length === 1 ? [compiled(first)] : [compiled('support/run-files.ts'), ...batch]
   const filter = flagsFor(part, first)
   const args = [...process.execArgv, ...NODE_FLAGS, ...filter, '--test-reporter=spec', ...program]
-  let result = await runNode(args, options.timeout * 1000)
+  // With extra certificates, each of several hundred processes loads the whole trust store. Soak files
+  // keep them, because they may install packages.
+  const env = first.endsWith('.soak.ts') ? {} : { NODE_EXTRA_CA_CERTS: undefined }
+  let result = await runNode(args, options.timeout * 1000, env)
   results.push(result)
   if (batch.length === 1) secondsByFile.set(first, result.seconds)
   for (const [, name = '', seconds] of result.output.matchAll(FILE_ENDED)) {

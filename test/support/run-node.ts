@@ -38,8 +38,7 @@ export function runProgram(
   const child = spawn(program, args, {
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
-    // With extra certificates, each of several hundred processes loads the whole trust store.
-    env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined, NODE_TEST_CONTEXT: undefined, ...env },
+    env: { ...process.env, NODE_TEST_CONTEXT: undefined, ...env },
   })
   running.add(child)
   let output = ''
