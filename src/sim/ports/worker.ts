@@ -15,7 +15,7 @@ export function simWorker<Request, Response>(
     running: true,
     async call(request: Request): Promise<Response> {
       const copy = structuredClone(request)
-      await new Promise<void>((resolve) => clock.nextTurn(resolve))
+      if (worker.running) await new Promise<void>((resolve) => clock.nextTurn(resolve))
       if (!worker.running) throw new Error('the worker has ended')
       try {
         return structuredClone(await handler(copy))
