@@ -137,7 +137,11 @@ for (const { version, commit, level } of ROLLING_RELEASES.filter((each) => each.
     const previous = join(release, 'build/bin/eastguard.js')
     const old = await load<Sdk>(release, 'build/src/index.js')
     const flags = [...FLAGS]
-    const deployment = new Deployment({ topics: ['t*'], groups: ['g*'], transactionalIds: ['t*'] })
+    const deployment = new Deployment({
+      topics: ['t*'],
+      groups: ['g*'],
+      transactionalIds: level >= 2 ? ['t*'] : [],
+    })
     const cluster = await LocalCluster.form({ deployment, brokers: 3, flags, program: previous })
     const [a, b, c] = cluster.brokers as [LocalBroker, LocalBroker, LocalBroker]
     const client = new EastGuard({ ...ADMIN, seeds: cluster.seeds })
