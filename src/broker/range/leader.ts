@@ -187,6 +187,7 @@ export class RangeLeader implements RangeRole {
     const { batch, acks, sink, slot, markerSerial } = request
     const { replica, segment, context } = this
     const { state } = replica
+    if (replica.status === 'gone') return false
     // The range state may still be loading from the staged snapshot.
     if (state === undefined || segment === undefined || !segment.mayAppend) return false
     const shortage = acks === ACKS_ALL ? replicaShortage(replica) : undefined
