@@ -79,6 +79,11 @@ def print_partitions(event, delay=0):
     return callback
 
 
+def print_commit_error(error, partitions):
+    if error and error.code() != KafkaError._NO_OFFSET:
+        print("commit failed:", error.name(), partitions, file=sys.stderr)
+
+
 def member(brokers, pattern, group, mode):
     consumer = Consumer(
         {
@@ -89,6 +94,7 @@ def member(brokers, pattern, group, mode):
             # Each refresh that shows a new leader epoch makes librdkafka check its position.
             "topic.metadata.refresh.interval.ms": 100,
             "metadata.max.age.ms": 100_000,
+            "on_commit": print_commit_error,
             **group_mode(mode),
         }
     )
