@@ -276,7 +276,7 @@ async function resumeCollection(context: CommandContext, flags: Flags): Promise<
     const removal = `the ${kind === 'deletion' ? kind : 'change of policy'} of ${topic}`
     out.warn(
       deadlineMs >= NO_DEADLINE_MS
-        ? `${removal} may have been undone before the recovery, so its records are kept until you run 'eg-cli undo ${topic}' or 'eg-cli purge ${topic}'`
+        ? `${removal} may be a mistake or already undone, so its records are kept until you run 'eg-cli undo ${topic}' or 'eg-cli purge ${topic}'`
         : `${removal} will take effect, unless you first run: eg-cli undo ${topic}`,
     )
   }

@@ -74,17 +74,19 @@ async function undo(context: CommandContext, topic: string): Promise<void> {
   if (undone.kind === 'deletion') await warnOfMissingCommits(context, topic)
   const next = await findRemoval(context, topic)
   if (next?.kind !== 'policy') return
-  const cause =
+  out.warn(
     undone.kind === 'policy'
-      ? 'this restored a policy that had been changed back by hand, so it removes nothing extra yet'
-      : 'an earlier change of its policy is still pending'
-  out.warn(`${cause}; ${undoAdvice(next)}`)
+      ? `its policy was changed back and forth, so retention and compaction pause until you confirm these values with '${commandLine('purge', topic)}'; another undo restores ${previousValues(next).join(', ')}`
+      : `an earlier change of its policy is still pending; ${undoAdvice(next)}`,
+  )
 }
 
 export async function notePendingPolicy(context: CommandContext, topic: string): Promise<void> {
   const removal = await findRemoval(context, topic)
   if (removal?.kind === 'policy')
-    context.out.note(`a change of its policy is pending; ${undoAdvice(removal)}`)
+    context.out.note(
+      `a change of its policy is pending (before, ${previousValues(removal).join(', ')}); ${undoAdvice(removal)}`,
+    )
 }
 
 /** Only the client knows where it was in such a partition, so a broker cannot commit for it. */

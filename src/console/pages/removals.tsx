@@ -61,7 +61,9 @@ async function planUndo(removal: PendingRemoval): Promise<Plan> {
         </p>
       ) : (
         <p>
-          Set the policy of <strong>{topic}</strong> back to {previousText(removal)}?
+          Set the policy of <strong>{topic}</strong> back to {previousText(removal)}? If the change
+          stays in this list, the policy was changed back and forth, and nothing is removed until a
+          purge.
         </p>
       ),
     apply: () =>

@@ -45,7 +45,12 @@ export function unlessDeleted(topic: Topic | undefined): Topic | undefined {
 export function policyInEffect({ policy, deletion, policyChange }: Topic): StoredPolicy {
   if (deletion !== undefined)
     return { ...policy, cleanupPolicy: 'delete', retentionMode: 'disabled' }
+  if (policyChange?.isChangeBack) return keepingAll(policy)
   return policyChange === undefined ? policy : keepingBoth(policyChange.previous, policy)
+}
+
+function keepingAll(policy: StoredPolicy): StoredPolicy {
+  return { ...policy, cleanupPolicy: 'delete', retentionMs: -1, retentionBytes: -1 }
 }
 
 /** The policy after an undo of the pending change, if there is one. */
@@ -58,8 +63,9 @@ export function undonePolicy({ policy, policyChange }: Topic): StoredPolicy {
 /** For a backup, which cannot know whether a pending change is a mistake: it keeps what either policy would. */
 export function savedPolicy(topic: Topic): StoredPolicy {
   const previous = undonePolicy(topic)
-  if (!removesMore(topic.policy, previous)) return previous
-  const both = keepingBoth(previous, topic.policy)
+  const isChangeBack = topic.policyChange?.isChangeBack
+  if (!isChangeBack && !removesMore(topic.policy, previous)) return previous
+  const both = isChangeBack ? keepingAll(topic.policy) : keepingBoth(previous, topic.policy)
   return withKeysOf(withoutKafkaConfigs(both), REMOVAL_KEYS, both)
 }
 
@@ -96,7 +102,7 @@ export function withPolicy(
   const before = topic.policy
   const changed = { ...topic, version: topic.version + 1, policy }
   const renewed = offered !== undefined && removesMore(before, policy) ? offered : undefined
-  const isChangeBack = pending?.isChangeBack === false
+  const isChangeBack = pending !== undefined
   const alone = renewed
     ? { ...changed, policyChange: { ...renewed, previous: before, isChangeBack } }
     : changed
@@ -109,7 +115,7 @@ export function withPolicy(
     )
   })
   const previous = withKeysOf(policy, raised, pending.previous)
-  if (!removesMore(previous, policy)) return alone
+  if (!removesMore(previous, policy) && (renewed || !pending.isChangeBack)) return alone
   return {
     ...changed,
     policyChange: { ...pending, ...later(pending, renewed ?? pending), previous },
@@ -140,15 +146,13 @@ export function endRemoval(
   if (fault !== undefined) return { result: fault }
   const { policyChange: change, ...rest } = topic
   const ended = { ...rest, version: topic.version + 1, policy }
-  if (change?.isChangeBack !== true || !removesMore(topic.policy, policy))
-    return { result, topic: ended }
-  // The operator may have meant to undo the first change, so this waits for an undo or a purge. The
+  if (outcome !== 'undo' || !change?.isChangeBack) return { result, topic: ended }
+  // Either change may have been the mistake, so only a purge applies the restored policy. The
   // deadline always differs, so that a retry of this undo is refused.
   const policyChange = {
-    sinceMs: change.sinceMs,
+    ...change,
     deadlineMs: Math.max(NO_DEADLINE_MS, deadlineMs + 1),
     previous: topic.policy,
-    isChangeBack: false,
   }
   return { result, topic: { ...ended, policyChange } }
 }
@@ -203,8 +207,9 @@ export function protectionFault({ name, policy }: Topic, what: string): Refusal 
 export function lateProtectionFault(before: Topic, after: Topic): Refusal | undefined {
   const isEnabled = before.policy.protection !== 'enabled' && after.policy.protection === 'enabled'
   if (!isEnabled || !before.policyChange || !after.policyChange) return undefined
+  if (removesMore(before.policy, after.policy)) return undefined
   const { name } = before
-  const message = `the topic '${name}' has a pending change of policy, which protection would not stop; first revert it with 'eg-cli undo ${name}', or let it take effect with 'eg-cli purge ${name}'`
+  const message = `the topic '${name}' has a pending change of policy, which protection would not stop; undo or purge it first. 'eg-cli list-removals ${name}' shows what an undo restores`
   return refuse('INVALID_POLICY', message, { name })
 }
 

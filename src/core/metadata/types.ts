@@ -72,7 +72,7 @@ export interface Topic extends TopicView {
   /** Set while records are kept that only the `previous` policy would keep. */
   readonly policyChange?: UndoWindow & {
     readonly previous: StoredPolicy
-    /** `previous` has never been in effect, so an undo must not put it into effect. */
+    /** `previous` was itself still pending and may be the mistake, so nothing is removed. */
     readonly isChangeBack: boolean
   }
   /** By partition, the number of the segment that was open when a deletion was last undone. */

@@ -282,11 +282,24 @@ test('the commands say when a policy is pending, and when an undo brings back on
   simulate(unsecured(1, WINDOW), async (c) => {
     await filledTopic(c, 't', 5)
     await c.admin.alterTopic('t', { cleanupPolicy: 'compact' })
-    assertEnded(await runCli(c, 'describe-topic t'), 0, /is pending; until .*eg-cli undo t/)
-    assertEnded(await runCli(c, 'alter-topic t --config protection=enabled'), 1, /eg-cli undo t/)
+    assertEnded(
+      await runCli(c, 'describe-topic t'),
+      0,
+      /is pending.*cleanup_policy: delete.*eg-cli undo t/,
+    )
+    assertEnded(
+      await runCli(c, 'alter-topic t --config protection=enabled'),
+      1,
+      /eg-cli list-removals t/,
+    )
     await c.admin.alterTopic('t', { cleanupPolicy: 'delete' })
-    assertEnded(await runCli(c, 'undo t'), 0, /had been changed back.*until a purge/)
-    assert.equal((await runCli(c, 'undo t')).err, '')
+    for (const other of ['delete', 'compact'])
+      assertEnded(
+        await runCli(c, 'undo t'),
+        0,
+        new RegExp(`eg-cli purge t.*cleanup_policy: ${other}`),
+      )
+    await runCli(c, 'purge t --yes')
     assert.doesNotMatch((await runCli(c, 'describe-topic t')).err, /pending/)
   }))
 

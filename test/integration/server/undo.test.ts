@@ -383,5 +383,6 @@ test('an undo after a change back by hand does not let the mistaken cleanup poli
       await c.sleep(WINDOW_MS + 10_000)
       assert.deepEqual(await valuesOf(c.client, topic), values)
     }
+    await c.admin.purgeRemoval(topic)
     assert.deepEqual(await pending(c), [])
   }))

@@ -10,9 +10,16 @@ import {
 } from '../../../../src/core/metadata/pending-removals.ts'
 import type { PolicyChanges } from '../../../../src/core/metadata/policy-codec.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
-import { MIB, retentionLimits, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
+import {
+  isCompacted,
+  MIB,
+  retentionLimits,
+  type TopicPolicy,
+} from '../../../../src/model/topic/policy.ts'
 import { NO_DEADLINE_MS, removesMore } from '../../../../src/model/topic/removal.ts'
+import { fc } from '../../../support/fast-check.ts'
 import { createTopic, placement, policy, topic } from '../../../support/metadata.ts'
+import { seedCount } from '../../../support/seed-count.ts'
 
 const topicId = topic(1)
 const until = (deadlineMs: number) => ({ sinceMs: 0, deadlineMs })
@@ -158,16 +165,43 @@ test('restoring a protected topic needs feature level 5', () => {
   )
 })
 
-test('however often the cleanup policy is changed back, undos end at the one that was in effect', () => {
-  for (const changes of [1, 2, 3, 4]) {
-    const shard = shardWith({ cleanupPolicy: 'delete' })
-    for (let i = 1; i <= changes; i++)
-      shard.alter({ cleanupPolicy: i % 2 === 1 ? 'compact' : 'delete' }, i)
-    assert.equal(shard.end('undo', 'policy', changes), 'ok')
-    assert.equal(shard.end('undo', 'policy', changes), 'NO_PENDING_REMOVAL')
-    if (changes % 2 === 0) assert.equal(shard.end('undo', 'policy', NO_DEADLINE_MS), 'ok')
-    assert.deepEqual([shard.current().policy.cleanupPolicy, shard.pending()], ['delete', undefined])
-  }
+test('without a purge or a deadline, no changes and undos remove what the first policy keeps', () => {
+  const cleanupPolicy = fc.constantFrom('delete', 'compact', 'compact,delete')
+  const limit = fc.constantFrom(1000, 9000)
+  const change = fc.record({ cleanupPolicy, retentionMs: limit, deleteRetentionMs: limit })
+  const steps = fc.array(fc.option(change, { freq: 3 }), { maxLength: 8 })
+  fc.assert(
+    fc.property(cleanupPolicy, steps, (initial, changes) => {
+      const shard = shardWith({
+        cleanupPolicy: initial,
+        retentionMs: 9000,
+        deleteRetentionMs: 9000,
+      })
+      const first = shard.current().policy
+      for (const [i, each] of changes.entries()) {
+        const deadlineMs = shard.pending()?.deadlineMs ?? 0
+        if (each === null) {
+          shard.end('undo', 'policy', deadlineMs)
+          assert.equal(shard.end('undo', 'policy', deadlineMs), 'NO_PENDING_REMOVAL')
+          assert.ok((shard.pending()?.deadlineMs ?? Infinity) >= NO_DEADLINE_MS)
+        } else assert.equal(shard.alter(each, i + 1), 'ok')
+        for (const now of [policyInEffect(shard.current()), savedPolicy(shard.current())]) {
+          assert.ok(
+            [-1, retentionLimits(first).retentionMs].includes(retentionLimits(now).retentionMs),
+          )
+          if (isCompacted(now))
+            assert.deepEqual([isCompacted(first), now.deleteRetentionMs], [true, 9000])
+        }
+      }
+    }),
+    { numRuns: seedCount(20_000, 500) },
+  )
+})
+
+test('one request can change the cleanup policy back and protect the topic', () => {
+  const shard = shardWith({})
+  shard.alter({ cleanupPolicy: 'compact' }, 10)
+  assert.equal(shard.alter({ cleanupPolicy: 'delete', protection: 'enabled' }, 20), 'ok')
 })
 
 test('protection is refused while it would not stop a pending change', () => {
