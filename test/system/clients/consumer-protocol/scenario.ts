@@ -146,16 +146,8 @@ class Run {
     assert.deepEqual((await this.untilSettled(0)).memberIds, memberIds)
   }
 
-  /** As on Kafka, a cooperative member that closed during a rebalance could lose its last commit. */
   async restartAll(mode: Mode): Promise<void> {
-    for (const [stopped, member] of this.members.slice(-MEMBERS).entries()) {
-      await this.harness.until(
-        'the group is stable',
-        async () =>
-          (await stableGroup(this.cluster, GROUP))?.memberIds.length === MEMBERS - stopped,
-      )
-      await this.harness.stop(member)
-    }
+    for (const member of this.members.slice(-MEMBERS)) await this.harness.stop(member)
     for (let i = 0; i < MEMBERS; i++) this.start(mode)
     await this.untilSettled(0)
   }
