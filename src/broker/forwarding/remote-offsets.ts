@@ -5,6 +5,8 @@ import type { NodeId } from '../../model/ids.ts'
 import { redirectIn } from '../../model/topic/redirect.ts'
 import type { OffsetQuery } from '../api/records.ts'
 import { toEastGuardError } from '../common/errors.ts'
+import type { Cursor } from '../read/cursor.ts'
+import { upToStableOffset } from '../read/offsets.ts'
 import type { FoundOffset } from '../read/time-search.ts'
 import { openReplicas, type PartitionRef, partitionName, readersOf } from './locations.ts'
 import { FIND_OFFSET } from './record-methods.ts'
@@ -14,7 +16,7 @@ import { ROUTED_READ_TIMEOUT_MS } from './timings.ts'
 /** A search by time moves from replica to replica, each resuming at `fromSegment`. */
 export async function findRemoteOffset(
   router: Router,
-  ref: PartitionRef,
+  ref: Cursor,
   query: OffsetQuery & { readonly fromSegment: number },
 ): Promise<FoundOffset> {
   const { at, fromSegment } = query
@@ -31,8 +33,11 @@ export async function findRemoteOffset(
         throw error
       }),
   })
-  if (typeof outcome !== 'number') return outcome
-  return findRemoteOffset(router, ref, { ...query, fromSegment: outcome })
+  if (typeof outcome === 'number')
+    return findRemoteOffset(router, ref, { ...query, fromSegment: outcome })
+  if (typeof at !== 'number' || ref.isolation !== 'stable') return outcome
+  // A broker of release 0.4.0 that has only sealed segments searches past the last stable offset.
+  return upToStableOffset(ref, await ref.highWatermark(), outcome)
 }
 
 function replicasFrom(ref: PartitionRef, fromSegment: number): readonly NodeId[] {

@@ -71,9 +71,7 @@ export async function offsetByTime(
       const found = await cursor.withReadBudget(0, () =>
         firstInSegment(search, cursor, log, timestamp, isRepeated),
       )
-      const end = Math.max(known, cursor.committedEnd())
-      const isUnstable = found !== undefined && found.offset >= end && end < cursor.logEnd()
-      if (found !== undefined) return isUnstable ? { offset: end, timestamp: -1 } : found
+      if (found !== undefined) return upToStableOffset(cursor, known, found)
     } catch (error) {
       const failure = 'isOffloaded' in log ? error : cursor.readError(log, error)
       if (failure !== undefined) throw failure
@@ -83,6 +81,12 @@ export async function offsetByTime(
   if (tailError !== undefined) throw tailError
   // No match. Return the high watermark from before the search; a newer one could skip a match.
   return { offset: known, timestamp: -1 }
+}
+
+/** A search finds nothing past an open transaction. `known` is an earlier `highWatermark` of the cursor. */
+export function upToStableOffset(cursor: Cursor, known: number, found: FoundOffset): FoundOffset {
+  const end = Math.max(known, cursor.committedEnd())
+  return found.offset >= end && end < cursor.logEnd() ? { offset: end, timestamp: -1 } : found
 }
 
 /**

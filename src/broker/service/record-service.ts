@@ -172,7 +172,7 @@ function readCalls(
           .catch(toEastGuardError)
         const isElsewhere = result instanceof EastGuardError && redirects(result.code)
         if (context.routing === undefined || !isElsewhere) return result
-        const ref = partitions.cursor(topicId, partition, 0)
+        const ref = partitions.cursor(topicId, partition, 0, undefined, isolation)
         if (ref instanceof EastGuardError) return ref
         const fromSegment = Math.max(query.fromSegment ?? 0, redirectIn(result).segment)
         return await findRemoteOffset(router, ref, { ...query, fromSegment }).catch(

@@ -180,6 +180,18 @@ test('a fetch waits at the open transaction although a broker of 0.4.0 holds the
     assert.deepEqual(timestampsIn(await fetch()), [20, 30])
   }))
 
+test('a search by time stops at the open transaction although a broker of 0.4.0 holds the sealed segment', (t) =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    stallCopies(t)
+    const { leader, formerHost, transaction } = await afterDrain(cluster)
+    actAsOldRelease(t, cluster, formerHost)
+    const search = () => Promise.all([10, 20, 30].map((at) => offsetAt(leader, at)))
+    assert.deepEqual(await search(), [0, -1, -1])
+    assert.equal(await transaction.end('commit', 5), 'NONE')
+    await cluster.sleep(1000)
+    assert.deepEqual(await search(), [0, 1, 2])
+  }))
+
 test('a fetch that waits for the open transaction is refused when a leader of 0.4.0 loses its range state', (t) =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     stallCopies(t)
