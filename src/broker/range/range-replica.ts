@@ -41,7 +41,7 @@ export interface ReplicaDeps extends LoadDeps {
   readonly watched: Set<RangeReplica>
   readonly replicaIndex: { update(replica: RangeReplica, leads: boolean): void }
   readonly idMeter: { hold(replica: RangeReplica): void }
-  readonly work: { onAppended(bytes: number): void }
+  readonly work: { onAppended(bytes: number, nowMs: number): void }
   /** The known client addresses of these brokers. */
   reachable(nodes: readonly NodeId[]): readonly RedirectBroker[]
   /** Called when a segment is no longer open here: it rolled or its replica was closed. */
@@ -219,8 +219,9 @@ export class RangeReplica implements SegmentListener {
     assert(this.state !== undefined, 'the range state is loaded before an append')
     this.openLog().append(entry)
     this.state.append(entry)
-    this.appendClock.onAppended(entry.logTimeMs, this.context.clock.monotonic())
-    this.context.work.onAppended(entry.batch.length)
+    const nowMs = this.context.clock.monotonic()
+    this.appendClock.onAppended(entry.logTimeMs, nowMs)
+    this.context.work.onAppended(entry.batch.length, nowMs)
     this.pending.push(entry, sink, slot, acks)
   }
 

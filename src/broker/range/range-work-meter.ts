@@ -32,7 +32,7 @@ interface MeteredRange {
 }
 
 export class RangeWorkMeter {
-  appendedBytes = 0
+  private appendWatcher: ((nowMs: number) => void) | undefined
   private readonly readBusyMs: (() => number) | undefined
   private readonly ranges = new Map<RangeLeader, MeteredRange>()
   private readonly kafkaConnections = new WeakSet<object>()
@@ -84,8 +84,12 @@ export class RangeWorkMeter {
     this.saved += count * REQUEST
   }
 
-  onAppended(bytes: number): void {
-    this.appendedBytes += bytes
+  watchAppends(watcher: (nowMs: number) => void): void {
+    this.appendWatcher = watcher
+  }
+
+  onAppended(bytes: number, nowMs: number): void {
+    this.appendWatcher?.(nowMs)
     if (this.readBusyMs !== undefined) this.total += APPEND + bytes * APPEND_BYTE
   }
 

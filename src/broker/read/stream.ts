@@ -221,6 +221,7 @@ export class ConsumeStream {
     this.credit -= bytes
     this.pushed.bytes += bytes
     this.pushed.batches += entries.length
+    this.pacer?.onEntries(entries)
     sink.push(index, cursor.committedEnd(), cursor.logStart, cursor.offset, matching)
     sink.memory.set(0)
     if (this.closed) return

@@ -198,6 +198,7 @@ class FetchCall implements Planning {
       if (!fits || size === 0) continue
       bytes += size
       batches += fetched.entries.length
+      session.pacer.onEntries(fetched.entries)
       fetches.moveToBack(read)
       const { topicId, partition, offset } = read
       const span = { topicId, partition, offset, endOffset: endOf(fetched.entries) }

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { RangeWorkMeter } from '../../../../src/broker/range/range-work-meter.ts'
 import { ReadPacer } from '../../../../src/broker/read/read-delay.ts'
 import { OFFSETS_TOPIC } from '../../../../src/model/topic/system-topics.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
@@ -33,7 +34,7 @@ function delayMsOf(cluster: Cluster, broker: number = 0): number {
 
 /** Another topic is written throughout, unless `writes.areOn` is cleared. */
 function withBusyLoop(
-  { load = 0.95, readDelayMsMax = LIMIT_MS, brokers = 1 },
+  { load = 0.95, readDelayMsMax = LIMIT_MS, brokers = 1, busyUntilMs = Infinity },
   body: (cluster: Cluster, writes: { areOn: boolean }) => Promise<void>,
 ): Promise<void> {
   return simulate(
@@ -42,7 +43,10 @@ function withBusyLoop(
       brokers,
       settings: () => ({ readDelayMsMax, defaultReplicationFactor: brokers }),
       ports: ({ metrics, clock }) => ({
-        metrics: { ...metrics, eventLoopBusyMs: () => load * clock.monotonic() },
+        metrics: {
+          ...metrics,
+          eventLoopBusyMs: () => load * Math.min(busyUntilMs, clock.monotonic()),
+        },
       }),
     },
     async (cluster) => {
@@ -104,6 +108,72 @@ test('a busy broker without writes has no delay', () =>
   withBusyLoop({}, async (cluster, writes) => {
     writes.areOn = false
     await cluster.until('the delay has ended', () => delayMsOf(cluster) === 0)
+  }))
+
+test('a saturation without readers leaves no delay for later ones', () =>
+  withBusyLoop({ load: 1, busyUntilMs: 50_000 }, async (cluster) => {
+    await cluster.sleep(58_000 - cluster.now)
+    assertBetween(await nextFetchMs(cluster), 0, AT_ONCE_MS)
+  }))
+
+test('a stream is not delayed after a large response', () =>
+  withBusyLoop({}, async (cluster) => {
+    const producer = cluster.client.producer({ codec: 'none' })
+    const write = () => producer.send({ topic: 't', partition: 0, value: new Uint8Array(65_536) })
+    const waits: number[] = []
+    await write()
+    let ackedAtMs = cluster.now
+    for await (const _ of cluster.client.consumer({ topic: 't', from: 'earliest' })) {
+      if (waits.push(cluster.now - ackedAtMs) === 5) break
+      await write()
+      ackedAtMs = cluster.now
+    }
+    assertBetween(Math.max(...waits.slice(1)), 0, AT_ONCE_MS)
+  }))
+
+test('the batches of one request count as one response that the delay has saved', (t) =>
+  withBusyLoop({}, async (cluster) => {
+    const { mock } = t.mock.method(RangeWorkMeter.prototype, 'onResponsesSaved')
+    const producer = cluster.client.producer()
+    const write = () =>
+      producer.sendBatch([0, 1].map((partition) => ({ topic: 't', partition, value: 'v' })))
+    await write()
+    let read = 0
+    for await (const _ of cluster.client.consumer({ topic: 't', from: 'earliest' })) {
+      if (++read === 2) await write().then(write).then(write)
+      if (read === 8) break
+    }
+    assert.deepEqual(
+      mock.calls.map((call) => call.arguments),
+      [[2]],
+    )
+  }))
+
+test('delayed fetches get each record once through a split, a merge and a fail-over [long]', (t) =>
+  withBusyLoop({ brokers: 3 }, async (cluster) => {
+    const { mock } = t.mock.method(ReadPacer.prototype, 'wait')
+    const producer = cluster.client.producer()
+    let sent = 0
+    const write = () => producer.send({ topic: 't', partition: 0, value: 'v', timestamp: sent++ })
+    const read: number[] = []
+    let found = await locate(cluster)
+    const fetch = () =>
+      poll(found.leader, read.length, { maxWaitMs: 500 }).then((fetched) =>
+        read.push(...timestampsIn(fetched)),
+      )
+    for (const event of ['split', 'merge', 'kill']) {
+      await write().then(fetch)
+      mock.resetCalls()
+      const delayed = event === 'kill' ? assert.rejects(fetch(), /closed the connection/) : fetch()
+      await write()
+      assert.equal(mock.callCount(), 1)
+      if (event === 'kill') cluster.machineAt(found.node.host).kill()
+      else await splitOrMerge(cluster)
+      await Promise.all([delayed, write(), cluster.sleep(10_000)])
+      found = await locate(cluster, found.other)
+      while (read.length < sent) await fetch()
+    }
+    assert.deepEqual(read, numbers(9))
   }))
 
 /** The longest time from an acknowledgement to the delivery, while a record is sent every 20 ms. */

@@ -67,7 +67,7 @@ async function fetchLost(...after: Uint8Array[]): Promise<number[][]> {
     memory,
     fetches: new FetchSession({ context: {}, memory, ports } as never),
     cutOff: { onRecords() {} },
-    pacer: { waitMs: 0, onResponse() {} },
+    pacer: { waitMs: 0, onEntries() {}, onResponse() {} },
     delay() {},
   } as unknown as KafkaClientSession
   const request = requestFrame(FETCH, 4, {

@@ -76,7 +76,7 @@ class Leader {
   produce(runtime: TopicRuntime, partitions: readonly number[]): void {
     for (const [at, partition] of partitions.entries()) {
       this.meter.onBatch(runtime, partition, 800, at > 0)
-      if (runtime.leaderOf(partition) !== undefined) this.meter.onAppended(800)
+      if (runtime.leaderOf(partition) !== undefined) this.meter.onAppended(800, 0)
     }
   }
 
