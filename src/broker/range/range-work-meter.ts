@@ -20,8 +20,12 @@ const READ = 5
 const EMPTY_READ = 1
 const DELIVERY = 1
 const DELIVERY_BYTE = 0.0005
-/** Time beyond this multiple of the prices is not taken for the work of requests. */
-const SLOWNESS_MAX = 20
+/**
+ * Time beyond this multiple of the prices is not taken for the work of requests. Single records with
+ * TLS and three replicas take about 15 times their price on a 2 GHz core. If the limit is too low, busy
+ * ranges seem cold and merge.
+ */
+const SLOWNESS_MAX = 40
 /** The weight that the past keeps at each sample. */
 export const WORK_DECAY = 0.7
 

@@ -181,7 +181,7 @@ test('a merge that was aborted is tried again before another merge window has pa
     assert.notEqual(left, right)
     // The left leader has room for the right range's 5 % of an event loop, but not for twice that.
     load.background.set(left, 0.52)
-    load.produce({ topic: 't', rate: 0.2 * SATURATING, partitionsOf: () => [9] })
+    load.produce({ topic: 't', rate: 0.1 * SATURATING, partitionsOf: () => [9] })
     await cluster.sleep(30_000)
     t.mock.method(Resizer.prototype, 'run').mock.mockImplementationOnce(async () => {
       await cluster.sleep(1500)

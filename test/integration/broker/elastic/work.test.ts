@@ -47,7 +47,7 @@ test('the ranges of several topics merge onto one broker only until that is busy
       load.background.set(leader, 0.5)
       for (const topic of topics) {
         await admin.splitRange(topic, 0)
-        load.produce({ topic, rate: 0.2 * SATURATING, partitionsOf: () => [9] })
+        load.produce({ topic, rate: 0.1 * SATURATING, partitionsOf: () => [9] })
       }
       await sleep(15_000)
       await Promise.all(topics.map((topic) => admin.alterTopic(topic, { mergeWindowMs: 5000 })))

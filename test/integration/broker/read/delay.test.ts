@@ -294,3 +294,20 @@ test('a leader whose saturation the delay hides is still relieved [long]', () =>
     await cluster.sleep(40_000)
     assert.ok(load.count(SPLIT) > 0)
   }))
+
+test('a range whose work the delay hides does not merge [long]', () =>
+  withLoad(
+    { brokers: 1, settings: () => ({ readDelayMsMax: LIMIT_MS }) },
+    async (load, cluster) => {
+      await load.create('t', { replicationFactor: 1 })
+      await cluster.admin.splitRange('t', 0)
+      load.background.set(0, 0.3)
+      load.produce({ topic: 't', rate: 40 })
+      load.consume('t', 8, 100)
+      await cluster.sleep(12_000)
+      await cluster.admin.alterTopic('t', { mergeWindowMs: 5000 })
+      await cluster.sleep(12_000)
+      assert.ok(delayMsOf(cluster) > 0 && Math.max(...load.loads) < 0.75, load.loads.join())
+      assert.equal((await load.active('t')).length, 2)
+    },
+  ))
