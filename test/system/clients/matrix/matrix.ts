@@ -134,8 +134,10 @@ async function run(
 function report(workload: Workload, name: string): void {
   const dir = `build/matrix/${name}`
   mkdirSync(dir, { recursive: true })
+  // Runs with other rows use the same folder.
+  const [firstRow] = workload.running.keys()
   for (const [broker, log] of workload.cluster.logs?.() ?? [])
-    writeFileSync(`${dir}/${broker}.log`, log)
+    writeFileSync(`${dir}/${broker}-with-${firstRow?.name}.log`, log)
   console.log(`${name.padEnd(34)}records  moves  result (logs are in ${dir})`)
   for (const { program, records, topic, findings } of workload.running.values()) {
     const counts = [records, workload.moves.get(topic) ?? 0].map((n) => String(n).padStart(7))
