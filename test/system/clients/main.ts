@@ -16,6 +16,8 @@ import { Harness } from './harness.ts'
 import { java, kcat } from './install.ts'
 import { writeKafkaScripts } from './kafka-scripts.ts'
 import { testMatrix } from './matrix/matrix.ts'
+import { rebalances } from './matrix/rebalances.ts'
+import { ROWS } from './matrix/table.ts'
 import { mirror } from './mirror.ts'
 import { testObjectStore } from './object-store/tests.ts'
 import { oidc } from './oidc.ts'
@@ -39,6 +41,7 @@ const PARTS = [
   'matrix',
   ...DRIVERS.map(({ name }) => name),
   'order',
+  'rebalances',
   ...JAVA_PARTS.map(([name]) => name),
   ...CLIENTS.map(({ part }) => part),
   ...new Set(WORKERS.map(({ part }) => part)),
@@ -76,6 +79,12 @@ for (const driver of wanted.has('go') ? [...drivers, KAFKA_GO] : drivers) {
 }
 if (wanted.has('order'))
   test('order: default producers keep key order through planned changes', () => Harness.run(order))
+for (const row of ROWS.filter(({ mode }) => mode === 'safe-consumer' && wanted.has('rebalances'))) {
+  test(`rebalances: ${row.name} reads every record after a crash during a rebalance`, () => {
+    row.client.command()
+    return Harness.run((harness) => rebalances(harness, row))
+  })
+}
 for (const [name, title, body] of JAVA_PARTS) {
   if (!wanted.has(name)) continue
   test(`${name}: ${title}`, () => {

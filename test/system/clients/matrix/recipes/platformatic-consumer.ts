@@ -16,9 +16,12 @@ export async function consumeForever(
   for (;;) {
     const consumer = newConsumer().on('error', console.error)
     try {
-      for await (const message of await consumer.consume(options)) {
+      const stream = await consumer.consume(options)
+      // After a failed rebalance, the stream may not end, and a commit may never return.
+      consumer.on('error', (error) => stream.destroy(error))
+      for await (const message of stream) {
         await handle(message)
-        await message.commit()
+        await Promise.race([message.commit(), setTimeout(10_000)])
       }
     } catch (error) {
       console.error(error)
