@@ -55,6 +55,10 @@ export async function runScenario({ clients, topicsEach, flags = [] }: Scenario)
     await Promise.all(loads.map((load) => load.stop()))
     await writeAll()
     for (const load of loads) await verify(client, load)
+  } catch (error) {
+    for (const { name, process } of cluster.brokers)
+      console.log(`== ${name}\n${process?.log() ?? ''}`)
+    throw error
   } finally {
     await Promise.all(loads.map((load) => load.stop()))
     await Promise.allSettled(loads.map(async ({ writer }) => writer[Symbol.asyncDispose]()))
