@@ -438,6 +438,10 @@ export class Broker {
     return this.context.totals.bytes
   }
 
+  get openSegments(): number {
+    return this.control.loadOf(this.options.nodeId).held
+  }
+
   /** Whether the metadata of a topic must stay here, even if no segment of it is assigned here. */
   needsTopic(topicId: TopicId): boolean {
     return this.runtimes.takeUse(topicId) || this.parts.store.hasFiles(topicId)

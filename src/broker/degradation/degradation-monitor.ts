@@ -8,6 +8,7 @@
 import type { Scope } from '../../base/scope.ts'
 import { Degradation } from '../../core/degradation/degradation.ts'
 import { isSuspect, showSlowness } from '../../core/degradation/slowness.ts'
+import { ROLL_COST_MS } from '../../core/segment/timings.ts'
 import type { DelayReport } from '../../model/cluster/delays.ts'
 import { countServers, type ServerOf } from '../../model/cluster/servers.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -63,6 +64,7 @@ export interface DegradationMonitorOptions {
   replicationPeers(): ReadonlySet<NodeId>
   /** The total bytes that this broker has appended as a leader. */
   ledBytes(): number
+  openSegments(): number
   send(to: NodeId, message: BrokerDelays): void
 }
 
@@ -276,6 +278,7 @@ export class DegradationMonitor {
         members: countServers(members, serverOf) + 1,
         degraded: [...slow].filter((server) => !excluded.has(server)),
         excluded: excluded.size,
+        rollsMs: this.options.openSegments() * ROLL_COST_MS,
       },
       nowMs,
     )

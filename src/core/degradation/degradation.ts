@@ -29,6 +29,8 @@ export interface ClusterFacts {
   readonly degraded: readonly NodeId[]
   /** How many of the others are excluded. A slow broker is more useful, so it gives up its place. */
   readonly excluded: number
+  /** The assumed cost of rolling the open segments that this broker leads or follows. */
+  readonly rollsMs: number
 }
 
 export class Degradation {
@@ -39,6 +41,8 @@ export class Degradation {
   private returnAtMs = Number.NEGATIVE_INFINITY
   private updatedAtMs = Number.NEGATIVE_INFINITY
   private lastDelayAtMs = Number.NEGATIVE_INFINITY
+  private judgedAtMs = Number.NEGATIVE_INFINITY
+  private late = { atMs: Number.NEGATIVE_INFINITY, totalMs: 0 }
   private slowAtMs = Number.NEGATIVE_INFINITY
   /** Until then, the reports still contain the stalls of a fault that has ended. */
   private ignoresStallsUntilMs = Number.NEGATIVE_INFINITY
@@ -61,7 +65,7 @@ export class Degradation {
   update(reports: Reports, cluster: ClusterFacts, nowMs: number): void {
     const places = Math.floor((cluster.members - 1) / 2) - cluster.excluded
     if (this.cause === undefined) {
-      const found = this.find(reports, nowMs)
+      const found = this.find(reports, cluster, nowMs)
       if (found === undefined) return
       if (cluster.degraded.length < places) this.degrade(found, nowMs)
       // This broker had to return early and is still slow, so its fault has not ended.
@@ -78,7 +82,7 @@ export class Degradation {
     this.cause = undefined
   }
 
-  private find(reports: Reports, nowMs: number): Slowness | undefined {
+  private find(reports: Reports, { rollsMs }: ClusterFacts, nowMs: number): Slowness | undefined {
     let found: Slowness | undefined
     for (const resource of RESOURCES) {
       const isWarmingUp = resource === 'event loop' && this.isWarmingUp(nowMs)
@@ -89,8 +93,21 @@ export class Degradation {
       const ignoresStalls = excusedMs < STALL_WINDOW_MS || nowMs < this.ignoresStallsUntilMs
       const patterns: Pattern[] = ignoresStalls ? ['steady'] : ['steady', 'intermittent']
       for (const pattern of patterns) found ??= findSlowness(reports, resource, pattern)
+      // The rolls of a broker that leaves make the others' event loops late, so after a short delay
+      // the brokers of a busy machine would leave in turn.
+      if (resource === 'event loop' && found !== undefined && this.addLateTime(nowMs) < rollsMs)
+        found = undefined
     }
+    this.judgedAtMs = nowMs
     return found
+  }
+
+  /** Returns how long the event loop has been slow. The first report covers a whole window. */
+  private addLateTime(nowMs: number): number {
+    const isFirst = nowMs - this.late.atMs >= STALL_WINDOW_MS
+    const addedMs = Math.min(DELAY_WINDOW_MS, nowMs - this.judgedAtMs)
+    this.late = { atMs: nowMs, totalMs: isFirst ? DELAY_WINDOW_MS : this.late.totalMs + addedMs }
+    return this.late.totalMs
   }
 
   private degrade(cause: Slowness, nowMs: number): void {

@@ -48,6 +48,7 @@ export function monitorDegradation(
     isRegistered: (node) => roleOf(node) !== 'removed',
     replicationPeers: () => broker.data.replicationPeers(),
     ledBytes: () => broker.ledBytes,
+    openSegments: () => broker.openSegments,
     send: (to, message) => opened.send(to, [message]),
   })
 }
