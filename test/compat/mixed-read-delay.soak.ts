@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { repeating } from '../integration/object-storage/backup-support.ts'
 import { metricsOf } from '../support/broker-process.ts'
 import { CA, Deployment, SERVICE } from '../support/deployment.ts'
 import { numbers } from '../support/groups/records.ts'
 import { LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
+import { repeating } from '../support/repeating.ts'
 import { pause, within } from '../support/time.ts'
 import { buildCommit, load, PREVIOUS_RELEASE, type Sdk } from './checkout.ts'
 

@@ -3,8 +3,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { repeating } from '../../support/repeating.ts'
 import { simulate } from '../../support/simulate.ts'
-import { acrossClusters, allowTransactions, consume, repeating, text } from './backup-support.ts'
+import { acrossClusters, allowTransactions, consume, text } from './backup-support.ts'
 import {
   recordsOf,
   segmentFilesOf,

@@ -4,9 +4,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { forEachConcurrently } from '../../../src/base/concurrently.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { repeating } from '../../support/repeating.ts'
 import { atLevel } from '../../support/setups.ts'
 import { simulate, timed } from '../../support/simulate.ts'
-import { allowTransactions, repeating } from './backup-support.ts'
+import { allowTransactions } from './backup-support.ts'
 import { valuesOf, withStore } from './support.ts'
 
 const ONE = { policy: { partitions: 1 } }

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { claimAll, waitingAt } from '../../support/groups/progress.ts'
+import { repeating } from '../../support/repeating.ts'
 import { simulate } from '../../support/simulate.ts'
 import { createFilled } from '../groups/support.ts'
-import { repeating } from './backup-support.ts'
 import { withStore } from './support.ts'
 
 /** The topic has ten records, and the progress reaches beyond them. */

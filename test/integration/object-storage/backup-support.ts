@@ -13,18 +13,6 @@ export async function allowTransactions(c: Cluster): Promise<void> {
   await c.access.grant('admin', [idGrant('produce', 'tx*')])
 }
 
-/** Repeats `step` until the returned function is called. */
-export function repeating(step: (round: number) => Promise<unknown>): () => Promise<void> {
-  let isStopped = false
-  const running = (async () => {
-    for (let round = 0; !isStopped; round++) await step(round)
-  })()
-  return () => {
-    isStopped = true
-    return running
-  }
-}
-
 /** Reads and commits this many records as a member of a group that starts at the end. */
 export async function consume(client: Client, group: string, topic: string, count: number) {
   const consumer = client.consumer({ group, topics: [topic], from: 'latest' })

@@ -10,10 +10,10 @@ import { numbers } from '../../../support/groups/records.ts'
 import { first, poll, timestampsIn } from '../../../support/kafka/partition.ts'
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import { errorName } from '../../../support/kafka/raw-transaction.ts'
+import { repeating } from '../../../support/repeating.ts'
 import { setDiskFull, WITH_RESERVE } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
 import { scram } from '../../auth/kafka-support.ts'
-import { repeating } from '../../object-storage/backup-support.ts'
 import { withListeners } from '../../object-storage/read-support.ts'
 
 /** The highest value of `read_delay_ms_max`. */

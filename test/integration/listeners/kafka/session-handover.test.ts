@@ -15,11 +15,11 @@ import { addUser, groupGrant, topicGrant } from '../../../support/access.ts'
 import type { RawClient } from '../../../support/kafka/raw-client.ts'
 import { coordinatorFor, groupId, RawConsumer } from '../../../support/kafka/raw-consumer.ts'
 import { errorName } from '../../../support/kafka/raw-transaction.ts'
+import { repeating } from '../../../support/repeating.ts'
 import { atLevel, KAFKA_CLUSTER, kafkaListener, SECURED_CROWD } from '../../../support/setups.ts'
 import { simulate, type TestSetup, timed } from '../../../support/simulate.ts'
 import { connectAs } from '../../auth/kafka-support.ts'
 import { startApp } from '../../groups/support.ts'
-import { repeating } from '../../object-storage/backup-support.ts'
 import { connectTo } from './support.ts'
 
 const SESSION_MS = 45_000
