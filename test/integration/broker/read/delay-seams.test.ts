@@ -187,3 +187,24 @@ test('800 delayed fetches return at different times within the limit [long]', ()
     assert.ok(Math.min(...times) > LIMIT_MS / 2 && Math.max(...times) < LIMIT_MS + 20)
     assert.ok(new Set(times).size > 200)
   }))
+
+test('readers of 300 segments are delayed only once they have reached the end [long]', (t) =>
+  whileBusy({ segmentEntries: 1 }, async (c) => {
+    const { mock } = t.mock.method(ReadPacer.prototype, 'wait')
+    for (const timestamp of numbers(300)) await write(c, timestamp)
+    const kafka = await kafkaAs(c, 'admin')
+    const fetched: number[] = []
+    const streamed: number[] = []
+    const fetch = async () =>
+      fetched.push(...timestampsIn(await poll(kafka, fetched.length, { maxWaitMs: 5000 })))
+    for await (const { timestamp } of c.client.consumer({ topic: 't', from: 'earliest' })) {
+      if (streamed.push(timestamp) === 301) break
+      if (streamed.length < 300) continue
+      assert.equal(mock.callCount(), 0)
+      await write(c, 300)
+    }
+    while (fetched.length < 301) await fetch()
+    assert.equal(mock.callCount(), 1)
+    await Promise.all([fetch(), c.sleep(10).then(() => write(c, 301))])
+    assert.deepEqual([streamed, fetched, mock.callCount()], [numbers(301), numbers(302), 2])
+  }))
