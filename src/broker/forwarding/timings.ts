@@ -109,10 +109,15 @@ export const RETRIED_FETCH_MS = 10_000
 /** The consumer's next fetch may be on its way for this long after a response. */
 export const NEXT_FETCH_MS = 250
 /**
- * A consumer that fetches again is done with a response. The delivery is still reported for this
- * long, because a new leader may ask on behalf of an older fetch.
+ * A consumer that fetches again is done with a response. Its handling time is still reported for this
+ * long, because a new leader that already waits may ask on behalf of an older fetch.
  */
 export const DELIVERY_DONE_MS = 1000
+/**
+ * The delivery itself is reported for this long, which is the usual request time-out. The first fetch
+ * from a new leader may have waited for a connection and a login.
+ */
+export const LATE_FETCH_MS = 30_000
 /** The time that a consumer is assumed to need for a response, until it has handled its first. */
 export const UNKNOWN_HANDLING_MS = 2500
 /** In the estimate of that time, a slow response counts half as much after this long. */

@@ -6,6 +6,7 @@ import type { PossibleDelivery } from '../record-methods.ts'
 import {
   DELIVERY_DONE_MS,
   HANDLING_HALF_LIFE_MS,
+  LATE_FETCH_MS,
   NEXT_FETCH_MS,
   UNKNOWN_HANDLING_MS,
 } from '../timings.ts'
@@ -20,6 +21,8 @@ interface Delivery {
   readonly offset: number
   /** Equal to the offset while there are no records. */
   endOffset: number
+  /** When the consumer first asked for the offset, on the monotonic clock. */
+  readonly sinceMs: number
   readonly times: FetchTimes
   /** An earlier offset for which a later fetch got no records. */
   heldOffset?: number
@@ -29,6 +32,7 @@ export class Deliveries {
   /** By partition, its latest fetch. */
   private readonly topics = new WeakMap<TopicRuntime, Map<number, Delivery>>()
   private times: FetchTimes = { answeredMs: 0, nextFetchMs: 0 }
+  private fetchedAtMs = 0
   /** Whether the latest response had records. */
   private hasRecords = false
   /** The longest recent time from a response with records to the next fetch. */
@@ -42,15 +46,18 @@ export class Deliveries {
     }
     this.hasRecords = false
     this.times.nextFetchMs = nowMs
+    this.fetchedAtMs = nowMs
     this.times = { answeredMs: Infinity, nextFetchMs: Infinity }
   }
 
   /** Adds a partition to the current fetch. */
   add(runtime: TopicRuntime, { partition, offset }: ReadPosition): void {
     const partitions = this.topics.get(runtime) ?? new Map<number, Delivery>()
+    const previous = partitions.get(partition)
+    const sinceMs = previous?.offset === offset ? previous.sinceMs : this.fetchedAtMs
     this.topics.set(
       runtime,
-      partitions.set(partition, { offset, endOffset: offset, times: this.times }),
+      partitions.set(partition, { offset, endOffset: offset, sinceMs, times: this.times }),
     )
   }
 
@@ -62,6 +69,11 @@ export class Deliveries {
 
   onAnswered(nowMs: number): void {
     this.times.answeredMs = nowMs
+  }
+
+  /** Since when the consumer has asked for its offset in a partition of the current fetch. */
+  askedSinceMs(runtime: TopicRuntime, partition: number): number {
+    return this.topics.get(runtime)?.get(partition)?.sinceMs ?? this.fetchedAtMs
   }
 
   /** Whether the consumer has taken the records of its latest fetch here. */
@@ -96,11 +108,12 @@ export class Deliveries {
       return undefined
     const { answeredMs, nextFetchMs } = delivery.times
     const doneMs =
-      offset < delivery.endOffset ? nextFetchMs + DELIVERY_DONE_MS : answeredMs + NEXT_FETCH_MS
+      offset < delivery.endOffset ? nextFetchMs + LATE_FETCH_MS : answeredMs + NEXT_FETCH_MS
     if (nowMs >= doneMs) return undefined
+    const isHandled = nowMs >= nextFetchMs + DELIVERY_DONE_MS
     return {
       answeredAgoMs: answeredMs <= nowMs ? Math.round(nowMs - answeredMs) : undefined,
-      handlingMs: Math.round(this.handling?.ms ?? UNKNOWN_HANDLING_MS),
+      handlingMs: isHandled ? 0 : Math.round(this.handling?.ms ?? UNKNOWN_HANDLING_MS),
     }
   }
 }

@@ -9,6 +9,10 @@ import type { PossibleDelivery } from '../record-methods.ts'
 import { HANDOVER_STALLED_MS, HANDOVER_STALLED_MS_MAX, HANDOVER_UNANSWERED_MS } from '../timings.ts'
 import type { ConsumerConnection, Handover } from './types.ts'
 
+export function newHandover(epoch: number, offset: number, sinceMs: number): Handover {
+  return { epoch, offset, sinceMs, isServed: false, retries: 0, isDone: false }
+}
+
 /**
  * The handover if the other brokers must be asked. They are asked again if the offset changes before
  * the consumer has taken records from here: it is then still handling another broker's response.
@@ -36,14 +40,7 @@ export function pendingHandover(
       return known.isServed ? undefined : known
     }
   }
-  const handover = {
-    epoch: term.epoch,
-    offset,
-    sinceMs: nowMs,
-    isServed: false,
-    retries: 0,
-    isDone: false,
-  }
+  const handover = newHandover(term.epoch, offset, nowMs)
   handovers.set(runtime, partitions.set(partition, handover))
   return handover
 }

@@ -17,9 +17,10 @@ import {
 } from '../timings.ts'
 import type { Connections } from './connections.ts'
 import { afterSocketReads } from './drain-handler.ts'
-import { mustWait, pendingHandover } from './handover.ts'
+import { mustWait, newHandover, pendingHandover } from './handover.ts'
 import type { ConsumerConnection, Handover, OrderedDeps } from './types.ts'
 
+const UNKNOWN_EPOCH = -1
 const NO_REPORT: DeliveryReport = { rebalancedAgoMs: undefined, deliveries: [] }
 
 interface Asked {
@@ -111,8 +112,18 @@ export class OrderedReads {
       deliveries.add(runtime, position)
       if (runtime.leaderOf(position.partition) === undefined) unled.push({ runtime, position })
     }
-    if (unled.length > 0) await this.catchUp(unled.map(({ position }) => position))
-    for (const { runtime, position } of unled) needsAsking(runtime, position)
+    const isCurrent =
+      unled.length === 0 || (await this.catchUp(unled.map(({ position }) => position)))
+    for (const { runtime, position } of unled) {
+      if (needsAsking(runtime, position) || isCurrent) continue
+      // This broker may be the new leader without knowing it.
+      const sinceMs = deliveries.askedSinceMs(runtime, position.partition)
+      asked.push({
+        runtime,
+        position,
+        handover: newHandover(UNKNOWN_EPOCH, position.offset, sinceMs),
+      })
+    }
     if (asked.length === 0) return limits()
     const reports = await this.ask(
       input.client(),
@@ -149,12 +160,17 @@ export class OrderedReads {
     deliveries.onAnswered(this.deps.clock.monotonic())
   }
 
-  /** The client may know of a move to this broker that this broker has not applied yet. */
-  private catchUp(positions: readonly ReadPosition[]): Promise<void> {
+  /** The client may know of a move to this broker that this broker has not applied yet. False after a time-out. */
+  private async catchUp(positions: readonly ReadPosition[]): Promise<boolean> {
     const { clock, metadata } = this.deps
     const topicIds = new Set(positions.map(({ topicId }) => topicId))
     const barriers = Array.from(topicIds, (topicId) => metadata.readBarrier({ topicId }))
-    return waitAtMost(clock, READ_CATCH_UP_MS_MAX, Promise.allSettled(barriers))
+    let isInTime = false
+    const settled = Promise.allSettled(barriers).then(() => {
+      isInTime = true
+    })
+    await waitAtMost(clock, READ_CATCH_UP_MS_MAX, settled)
+    return isInTime
   }
 
   /** A broker that does not answer counts as delivering nothing. */

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ShardedLog } from '../../../../src/broker/metadata/sharded-log.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { JOIN_GROUP } from '../../../../src/wire/kafka/messages/join-group.ts'
@@ -14,7 +15,7 @@ import {
   timestampsIn,
   withTopic,
 } from '../../../support/kafka/partition.ts'
-import type { RawClient } from '../../../support/kafka/raw-client.ts'
+import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import { coordinatorFor } from '../../../support/kafka/raw-consumer.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
@@ -188,4 +189,32 @@ test("a former leader's long poll ends when its consumer fetches from the new le
     await cluster.sleep(1000)
     await send(leader, batchAt([1]))
     assert.deepEqual([await waiting, await poll(leader, 1)].map(timestampsIn), [[], [1]])
+  }))
+
+test('a fetch that reaches the new leader seconds late does not repeat what the former one has delivered', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { former, leader } = await withResponse(cluster, 10_000)
+    // The consumer goes on with its other partitions there, while it logs in to the new leader.
+    await poll(former, 0, { topics: [{ topic: 't', partitions: [{ partition: 1 }] }] })
+    await cluster.sleep(5000)
+    const times = await timesServed(cluster, leader, 1, 1300)
+    assert.ok(times.length === 1 && times.every((ms) => ms > 900), `served at ${times.join()}`)
+  }))
+
+test("a broker whose metadata is late waits for the leader's response, but not for good", (t) =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { leader, other } = await withTopic(cluster, { retentionMs: -1 })
+    await send(leader, batchAt([0]))
+    await cluster.sleep(1000)
+    t.mock.method(ShardedLog.prototype, 'readBarrier', () => cluster.sleep(700))
+    assert.deepEqual(timestampsIn(await poll(leader, 0)), [0])
+    const [firstMs = 0] = await timesServed(cluster, await connectKafka(cluster, other), 0, 8000)
+    assert.ok(firstMs > 6000, `served at ${firstMs}`)
+  }))
+
+test('of two first fetches at once, from a former leader and the new one, only one gets records', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { former, leader } = await afterMove(cluster)
+    const answers = await Promise.all([poll(former, 0), poll(leader, 0)])
+    assert.deepEqual(answers.flatMap(timestampsIn), [0])
   }))
