@@ -174,16 +174,23 @@ export class Workload {
     }
   }
 
-  /** A client that does not get there has stalled. It is stopped, and the others go on. */
+  /**
+   * A client has stalled if it is not there and has finished no further round for `STALL_MS`. It is
+   * stopped, and the others go on.
+   */
   private async untilEach(holds: (client: RunningClient) => boolean): Promise<void> {
-    const behind = (): RunningClient[] =>
-      this.clients.filter((client) => !client.isStopped && !holds(client))
-    const deadline = performance.now() + STALL_MS
-    while (behind().length > 0 && performance.now() < deadline) await pause(TICK_MS)
-    for (const client of behind()) {
-      client.note('stalled', `after round ${client.progress}`)
-      client.stop()
+    const follow = async (client: RunningClient): Promise<void> => {
+      let last = { round: client.progress, atMs: performance.now() }
+      while (!client.isStopped && !holds(client)) {
+        if (client.progress > last.round) last = { round: client.progress, atMs: performance.now() }
+        if (performance.now() - last.atMs >= STALL_MS) {
+          client.note('stalled', `after round ${client.progress}`)
+          client.stop()
+        }
+        await pause(TICK_MS)
+      }
     }
+    await Promise.all(this.clients.map(follow))
     assert.ok(!this.feeder.isStopped, `the feeder has failed: ${this.feeder.program.stderr}`)
   }
 }
