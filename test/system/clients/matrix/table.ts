@@ -108,8 +108,12 @@ const CLIENTS: readonly Client[] = [
     command: () => [process.execPath, program('platformatic')],
     modes: {
       plain: {
-        kafka: { restart: ['missing', 'repeated', 'errors'], kill: ['missing', 'errors'] },
-        eastguard: { kill: ['errors'] },
+        // After a kill on Kafka, it repeats with broker.session.timeout.ms=1500.
+        kafka: {
+          restart: ['missing', 'repeated', 'errors'],
+          kill: ['missing', 'repeated', 'errors'],
+        },
+        eastguard: { restart: ['repeated'], kill: ['repeated', 'errors'] },
       },
       idempotent: {},
       transactional: {
@@ -245,8 +249,9 @@ const CLIENTS: readonly Client[] = [
     command: () => go('matrix-sarama'),
     modes: {
       plain: {
-        kafka: { restart: ['missing', 'errors'], kill: ['missing', 'errors'] },
-        eastguard: { kill: ['errors'] },
+        // On Kafka it repeats with broker.session.timeout.ms=1500 and, like aiokafka, with acks=all.
+        kafka: { restart: ['missing', 'errors'], kill: ['missing', 'repeated', 'errors'] },
+        eastguard: { kill: ['repeated', 'errors'] },
       },
       idempotent: {
         kafka: { restart: ['errors'], kill: ['errors'] },
@@ -278,7 +283,7 @@ const CLIENTS: readonly Client[] = [
       },
       '10ms-acks-all': {
         kafka: { restart: ['repeated'], kill: ['repeated', 'errors'] },
-        eastguard: { kill: ['repeated', 'errors'] },
+        eastguard: { restart: ['repeated'], kill: ['repeated', 'errors'] },
       },
       group: {
         kafka: {
