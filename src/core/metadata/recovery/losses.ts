@@ -26,7 +26,7 @@ function lossesOfRange(topic: Topic, range: Range): readonly LostOffsets[] {
   return losses
 }
 
-/** By partition and offset, with adjacent ones joined. */
+/** By partition and offset. Adjacent ones are joined, but not known records with a gap, which may be empty. */
 export function lossesOf(topic: Topic): readonly LostOffsets[] {
   const all = topic.ranges
     .flatMap((range) => lossesOfRange(topic, range))
@@ -35,12 +35,12 @@ export function lossesOf(topic: Topic): readonly LostOffsets[] {
   const joined: LostOffsets[] = []
   for (const loss of all) {
     const last = joined.at(-1)
-    if (last?.partition !== loss.partition || last.nextOffset !== loss.offset) joined.push(loss)
+    const isAdjacent = last?.partition === loss.partition && last.nextOffset === loss.offset
+    if (!isAdjacent || last.isExact !== loss.isExact) joined.push(loss)
     else
       joined[joined.length - 1] = {
         ...loss,
         offset: last.offset,
-        isExact: last.isExact && loss.isExact,
         isStateLost: last.isStateLost || loss.isStateLost,
       }
   }

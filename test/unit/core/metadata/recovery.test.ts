@@ -173,6 +173,17 @@ test('without a quorum, a copy keeps its records and outcomes, and a gap follows
   assert.deepEqual([open, unproven], [[], []])
 })
 
+test('records that are known to be lost are reported apart from the gap that follows them', () => {
+  const losses = lossesOf(recovered(topicWith()))
+  assert.deepEqual(
+    losses.map(({ offset, nextOffset, isExact }) => [offset, nextOffset, isExact]),
+    [
+      [0, 10, true],
+      [10, 1e9 + 10, false],
+    ],
+  )
+})
+
 test('the gap grows with the time that the survivors have missed', () => {
   const gapAfter = (nowMs: number) =>
     spans(withGap(topicWith(), [held(1), held(2)], { completeAsOfMs: 1000, nowMs }))
