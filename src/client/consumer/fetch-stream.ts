@@ -41,6 +41,8 @@ export class FetchStream implements StreamHandler {
   private readonly events: FetchStreamEvents
   private requestId = 0
   private unreturnedBytes = 0
+  /** Until then the request may wait for its connection, and a grant would be lost. */
+  private isAnswered = false
   private closed = false
   /** Partitions that still use this stream. */
   private readonly live: Set<number>
@@ -90,6 +92,8 @@ export class FetchStream implements StreamHandler {
     if (this.closed) return
     try {
       const response = readResponse(consume, payload)
+      this.isAnswered = true
+      this.returnCredit(0)
       for (const [i, { partition }] of this.partitions.entries()) {
         const reported = response.partitions[i]
         if (reported === undefined)
@@ -132,7 +136,7 @@ export class FetchStream implements StreamHandler {
   returnCredit(bytes: number): void {
     if (this.closed) return
     this.unreturnedBytes += bytes
-    if (this.unreturnedBytes * 4 < this.creditBytes) return
+    if (!this.isAnswered || this.unreturnedBytes * 4 < this.creditBytes) return
     const grant = { bytes: this.unreturnedBytes }
     this.unreturnedBytes = 0
     this.connection.sendOneWay(requestFrame(consumeCredit, VERSION_MAX, this.requestId, grant))
