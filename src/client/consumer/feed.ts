@@ -95,7 +95,8 @@ export class Feed implements Abortable {
   private route: TopicRoute | undefined
   private starting: Promise<void> | undefined
   private readonly seeks = new Map<number, number>()
-  private readonly pauses = new Set<number>()
+  /** By partition, the exceptions to `pausedAll`. */
+  private readonly pauses = new Map<number, boolean>()
   private pausedAll = false
   private failure: EastGuardError | undefined
   private closed = false
@@ -262,6 +263,7 @@ export class Feed implements Abortable {
     state.reset = undefined
     this.restart(state)
     this.fetcher.reopen()
+    if (this.atEnd()) this.wakeUp()
   }
 
   setPaused(partitions: readonly number[] | undefined, paused: boolean): void {
@@ -270,18 +272,14 @@ export class Feed implements Abortable {
       this.pausedAll = paused
       this.pauses.clear()
     }
-    for (const partition of partitions ?? []) {
-      if (paused) this.pauses.add(partition)
-      else this.pauses.delete(partition)
-    }
-    if (this.partitions.size === 0) return
+    for (const partition of partitions ?? []) this.pauses.set(partition, paused)
     for (const partition of partitions ?? this.partitions.keys()) {
       const state = this.partitions.get(partition)
       if (state === undefined || state.paused === paused) continue
       state.paused = paused
       this.restart(state)
+      this.fetcher.reopen()
     }
-    this.fetcher.reopen()
   }
 
   close(): void {
@@ -348,7 +346,7 @@ export class Feed implements Abortable {
         position,
         fetchOffset: position,
         end,
-        paused: this.pausedAll || this.pauses.has(partition),
+        paused: this.pauses.get(partition) ?? this.pausedAll,
         epoch: 0,
         reset: undefined,
         last: undefined,

@@ -141,3 +141,8 @@ export function redirectTargetsOf(
       )
     })
 }
+
+/** Whether a broker has accepted the partition's current stream. */
+export function isOpen({ stream, openedAtMs }: AnyFetchState): boolean {
+  return stream !== undefined && openedAtMs !== Infinity
+}

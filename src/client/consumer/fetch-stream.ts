@@ -40,6 +40,7 @@ export class FetchStream implements StreamHandler {
   private readonly creditBytes: number
   private readonly events: FetchStreamEvents
   private requestId = 0
+  /** Negative while earlier streams have more than `creditBytes` queued. */
   private unreturnedBytes = 0
   /** Until then the request may wait for its connection, and a grant would be lost. */
   private isAnswered = false
@@ -67,6 +68,10 @@ export class FetchStream implements StreamHandler {
     return this.connection.name
   }
 
+  get isClosed(): boolean {
+    return this.closed
+  }
+
   /** `queuedBytes`, still queued from earlier streams, is deducted from the initial credit. */
   open(
     topicId: TopicId,
@@ -74,8 +79,10 @@ export class FetchStream implements StreamHandler {
     queuedBytes: number,
     timeoutMs: number,
   ): void {
+    const creditBytes = this.creditBytes - queuedBytes
+    this.unreturnedBytes = Math.min(0, creditBytes)
     const request = {
-      creditBytes: Math.max(1, this.creditBytes - queuedBytes),
+      creditBytes: Math.max(0, creditBytes),
       keySpan,
       partitions: this.partitions.map(({ partition, offset }) => ({ topicId, partition, offset })),
     }

@@ -24,6 +24,7 @@ import {
   type FetchState,
   hasOther,
   isBehind,
+  isOpen,
   newFetchState,
   preferredBroker,
   type ReadPartition,
@@ -93,6 +94,8 @@ export class Fetcher<P extends ReadPartition> {
   reopen(): void {
     if (this.reopenQueued || this.closed) return
     this.reopenQueued = true
+    for (const fetchState of this.fetchStates.values())
+      if (isOpen(fetchState)) this.clearRetryState(fetchState)
     this.closeStreams()
     queueMicrotask(() => {
       this.reopenQueued = false
@@ -162,7 +165,9 @@ export class Fetcher<P extends ReadPartition> {
     const groups = new Map<string, { replica: Replica | undefined; readings: FetchState<P>[] }>()
     for (const fetchState of readings) {
       const { paused, position, end } = fetchState.state
-      if (paused || position === end || fetchState.stream !== undefined) continue
+      const isWanted = !paused && position !== end
+      if (!isWanted) this.clearRetryState(fetchState)
+      if (!isWanted || fetchState.stream !== undefined) continue
       const replica = chooseReplica(route, fetchState, this.cluster.near, this.nowMs)
       const name = replica === undefined ? '' : addressName(replica.address)
       const group = groups.get(name)
@@ -248,6 +253,7 @@ export class Fetcher<P extends ReadPartition> {
     if (fetchState === undefined || this.closed) return
     const { nowMs } = this
     fetchState.stream?.leave(fetchState.state.partition, fetchState.queuedBytes)
+    if (fetchState.stream?.isClosed === true) this.streams.delete(fetchState.stream)
     fetchState.stream = undefined
     if (nowMs - fetchState.openedAtMs >= STEADY_STREAM_MS) {
       this.clearRetryState(fetchState)
@@ -336,11 +342,14 @@ export class Fetcher<P extends ReadPartition> {
       for (const fetchState of this.fetchStates.values()) {
         if (fetchState.retryState === undefined) continue
         const { last } = fetchState.retryState
-        this.stallReporter.onFailure(fetchState.state.partition, () =>
-          this.userError(fetchState, last),
-        )
         this.scheduleStallCheck()
-        return
+        if (!isOpen(fetchState))
+          this.stallReporter.onFailure(fetchState.state.partition, () =>
+            this.userError(fetchState, last),
+          )
+        // A quiet partition sends no data that would show its recovery.
+        else if (this.nowMs - fetchState.openedAtMs >= STEADY_STREAM_MS)
+          this.clearRetryState(fetchState)
       }
     })
   }
