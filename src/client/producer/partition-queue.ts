@@ -91,6 +91,7 @@ export class PartitionQueue {
   private nextOrder = 0
   private recovering = false
   private hasSequenceGap = false
+  private lastBatchAtMs = Infinity
 
   constructor(options: PartitionQueueOptions) {
     this.topic = options.topic
@@ -119,6 +120,16 @@ export class PartitionQueue {
   identify(identity: ProducerIdentity): void {
     this.identity = identity
     this.nextSequence = 0
+  }
+
+  /**
+   * Starts a new epoch if the leader may have forgotten this idle producer. Otherwise a batch that is
+   * in doubt, as after a redirect, would meet a sequence gap and fail.
+   */
+  beforeBatch(nowMs: number, expiryMs: number = Infinity): void {
+    if (nowMs - this.lastBatchAtMs > expiryMs / 2 && this.empty && this.options.named !== true)
+      this.bumpEpoch()
+    this.lastBatchAtMs = nowMs
   }
 
   /** Closes and queues the open batch, and returns it for compression. */

@@ -27,6 +27,8 @@ export class ProducerName implements FencedIdentity {
   private readonly instance: string
   private readonly identities = new Map<TopicId, Promise<ProducerIdentity>>()
   private registered = false
+  /** The generations that it took over from. They are the highest again if its own topics are deleted. */
+  private superseded: readonly number[] = []
   private fenced = false
   private round = 0
   private lastRegistration: Promise<unknown> = Promise.resolve()
@@ -69,11 +71,12 @@ export class ProducerName implements FencedIdentity {
     return check
   }
 
-  /** Returns the current generation. */
-  private async checkOwner(deadline: Deadline): Promise<number> {
+  /** Returns the stored generations, highest first. */
+  private async checkOwner(deadline: Deadline): Promise<number[]> {
     const { registered } = this
     const stored = await fetchOffsets(this.cluster, this.group, deadline)
-    const [latest] = stored?.offsets.toSorted((a, b) => b.offset - a.offset) ?? []
+    const all = stored?.offsets.toSorted((a, b) => b.offset - a.offset) ?? []
+    const latest = all.find(({ offset }) => !this.superseded.includes(offset))
     if (registered && latest !== undefined && !latest.metadata.endsWith(` ${this.instance}`))
       this.fenced = true
     if (this.fenced)
@@ -84,13 +87,15 @@ export class ProducerName implements FencedIdentity {
           hint: 'close this producer; producers that run at the same time need different names',
         },
       )
-    return latest?.offset ?? 0
+    return all.map(({ offset }) => offset)
   }
 
   private async register(topicId: TopicId): Promise<ProducerIdentity> {
     const { cluster, group } = this
     const deadline = this.deadline()
-    const current = Math.floor((await this.checkOwner(deadline)) / ROUND)
+    const generations = await this.checkOwner(deadline)
+    if (!this.registered) this.superseded = generations
+    const current = Math.floor((generations[0] ?? 0) / ROUND)
     // A takeover skips a round, so that it outranks a concurrent renewal by the old owner.
     this.round = Math.max(this.round, current) + (this.registered ? 1 : 2)
     const epoch = this.round * ROUND + Math.floor(cluster.ports.random.float() * ROUND)

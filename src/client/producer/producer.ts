@@ -87,7 +87,7 @@ export class BatchingProducer implements Producer {
   private readonly topics = new Map<string, Topic>()
   private readonly lookups = new Map<string, Lookup>()
   private readonly waiting = new Deque<WaitingRecord>(WAITING_MAX)
-  /** True while a lookup's queued records are appended, so that later ones cannot overtake them. */
+  /** True while waiting records are appended, so that later ones cannot overtake them. */
   private ordering = false
   private readonly busy = new BusyLanes()
   private readonly flushes = new FlushTracker()
@@ -383,6 +383,7 @@ export class BatchingProducer implements Producer {
       dueMs,
       nowMs + deliveryTimeoutMs,
     )
+    lane.queue.beforeBatch(nowMs, lane.topic.route.view.policy.producerIdExpiryMs)
     lane.queue.open = batch
     this.busy.add(lane)
     this.linger.watch(lane, dueMs)
@@ -447,8 +448,10 @@ export class BatchingProducer implements Producer {
   /** Admits waiting records in order while the buffer has space, and drops aborted ones. */
   private takeWaiting(): void {
     if (this.ordering) return
+    // Each dropped record calls this again, which would overflow the stack.
+    this.ordering = true
     for (let next = this.waiting.peek(); next !== undefined; next = this.waiting.peek()) {
-      if (!next.outgoing.done && (next.isSerializing || !this.fits(next.sizeBytes))) return
+      if (!next.outgoing.done && (next.isSerializing || !this.fits(next.sizeBytes))) break
       this.waiting.shift()
       this.reservedBytes += next.sizeBytes
       const topic = this.topics.get(next.record.topic)
@@ -456,6 +459,7 @@ export class BatchingProducer implements Producer {
       else if (next.outgoing.done) this.release(next.outgoing, next.sizeBytes)
       else this.lookUp(next.record.topic).waiting.push(next)
     }
+    this.ordering = false
   }
 
   private countDown(count: number): void {
