@@ -353,10 +353,11 @@ const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
       'producers that stay fenced',
       'chain steps',
       'late answers',
+      'unknown outcomes',
       'exports',
       'revocations',
     ],
-    inSoak: ['unknown outcomes', 'excluded brokers', 'limits per partition'],
+    inSoak: ['excluded brokers', 'limits per partition'],
   },
   wide: {
     promise: 'brokers that keep only some topics serve all of them, and delete none',

@@ -32,9 +32,9 @@ export class Applications {
 
   /**
    * Each process has its own slow kinds of calls. If all were slow, it would make no progress.
-   * Commits run in the background, so they are always among them.
+   * Commits run in the background, so they are among them by default.
    */
-  start(name: string): Application {
+  start(name: string, slowOperation: number = OPERATION.COMMIT_OFFSETS): Application {
     const { context, rng } = this
     // Killing a process closes all connections of its host.
     const host = `${name}-${++this.started}`
@@ -42,7 +42,7 @@ export class Applications {
       if (level === 'warn')
         context.trace(`${host}: ${message} ${JSON.stringify({ ...fields, err: undefined })}`)
     })
-    const isSlow = new Map<number, boolean>([[OPERATION.COMMIT_OFFSETS, true]])
+    const isSlow = new Map<number, boolean>([[slowOperation, true]])
     let lateCommitAtMs = Infinity
     const streams = withLateAnswers(life.ports.streams, life.ports.clock, (operation) => {
       if (this.isPunctual) return 0

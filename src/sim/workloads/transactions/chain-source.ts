@@ -2,7 +2,8 @@
 
 import { EastGuardError } from '../../../base/errors.ts'
 import type { Prng } from '../../../base/prng.ts'
-import type { Client, Producer } from '../../../client/api.ts'
+import type { Client, Producer, ProducerOptions } from '../../../client/api.ts'
+import { OPERATION } from '../../../wire/native/operations.ts'
 import { exempt } from '../../checkers/exemptions.ts'
 import type { Context } from '../../context.ts'
 import { expected, retry } from '../client.ts'
@@ -21,6 +22,9 @@ const [topic] = CHAIN_TOPICS
 const IDLE_MS_MAX = 2500
 const OPEN_MS_MAX = 2500
 const EXPORT_MS_MAX = 4000
+/** Its time-out is shorter than most late answers, so some of its commits have an unknown outcome. */
+const IMPATIENT = { transactionalId: 'chain-impatient', deliveryTimeoutMs: 1000 }
+const IMPATIENT_EVERY_SEEDS = 5
 
 export class ChainSource {
   isStopped = false
@@ -39,7 +43,16 @@ export class ChainSource {
   async run(): Promise<void> {
     const { client } = this.applications.start('chain-source')
     const exporting = this.applications.start('chain-export').client
-    await Promise.all([this.transact(client), this.send(client), this.export(exporting)])
+    const running = [
+      this.transact(client, { transactionalId: 'chain-source' }),
+      this.send(client),
+      this.export(exporting),
+    ]
+    if (this.context.world.seed % IMPATIENT_EVERY_SEEDS === 0) {
+      const impatient = this.applications.start('chain-impatient', OPERATION.END_TRANSACTION)
+      running.push(this.transact(impatient.client, IMPATIENT))
+    }
+    await Promise.all(running)
   }
 
   /** The numbers that a read must return if it starts now. */
@@ -70,9 +83,9 @@ export class ChainSource {
     if (present.size < numbers.length) wrong(`repeats records: ${numbers.join()}`)
   }
 
-  private async transact(client: Client): Promise<void> {
+  private async transact(client: Client, options: ProducerOptions): Promise<void> {
     const { context, rng } = this
-    const producer = client.producer({ transactionalId: 'chain-source' })
+    const producer = client.producer(options)
     while (!this.isStopped) {
       const numbers = Array.from({ length: 1 + rng.below(3) }, () => this.newNumber())
       const isCommitted = await producer
