@@ -141,7 +141,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     const request = { name, token, ifNotExists, policy }
     const what = `creating topic '${name}'`
     const { created, topicId } = await this.change(what, createTopic, request, deadline)
-    this.cluster.forgetTopic(name)
+    this.cluster.onTopicReplaced(name, topicId)
     const view = await this.describe(name, deadline)
     if (view.topicId !== topicId) {
       const message = `topic '${name}' was created, but another client has since deleted it`
@@ -165,7 +165,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
       const isDeleted = error instanceof EastGuardError && error.code === 'UNKNOWN_TOPIC'
       if (!isDeleted || !retried) throw error
     }
-    this.cluster.forgetTopic(name)
+    this.cluster.onTopicReplaced(name, undefined)
   }
 
   async listRemovals(

@@ -6,6 +6,7 @@ import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { aborted, Backoff, type Deadline, remainingMs, sleep, within } from '../../base/timing.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
+import type { TopicId } from '../../model/ids.ts'
 import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
 import { redirectIn } from '../../model/topic/redirect.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
@@ -68,6 +69,8 @@ interface KnownRoute {
   stale: boolean
   /** A leader named in the route responded with NOT_LEADER. */
   denied: boolean
+  /** The topic that has this name, as far as the client knows. Undefined once it has deleted it. */
+  topicId: TopicId | undefined
 }
 
 /** A topic lookup shared by concurrent callers. */
@@ -374,7 +377,7 @@ export class Cluster {
       if (route.loadedAtMs - known.route.loadedAtMs < ROUTE_AGE_MS_MAX) break
       this.routes.delete(name)
     }
-    this.routes.set(topic, { route, stale: false, denied: false })
+    this.routes.set(topic, { route, stale: false, denied: false, topicId: route.view.topicId })
   }
 
   /** Marks the route as stale. */
@@ -397,7 +400,15 @@ export class Cluster {
     this.nextSeed(this.seed)
   }
 
-  /** Drops the cached route of a topic that was created, deleted or altered. */
+  /** This client has created the topic, or without an id deleted it. */
+  onTopicReplaced(name: string, topicId: TopicId | undefined): void {
+    const known = this.routes.get(name)
+    if (known === undefined) return
+    known.stale = true
+    known.topicId = topicId
+  }
+
+  /** Drops the cached route of a topic that was altered. */
   forgetTopic(name: string): void {
     this.routes.delete(name)
   }
@@ -530,7 +541,7 @@ export class Cluster {
     const cluster = shared ?? this.call(what, describeCluster, {}, deadline, undefined, onRetry)
     try {
       const answers = await Promise.all([topics, cluster])
-      return this.onLoaded(lookups, answers[0].topics, answers[1], seedIndex)
+      return this.onLoaded(lookups, answers[0].topics, answers[1], seedIndex, brief)
     } catch (error) {
       for (const lookup of lookups) {
         if (isSplit) void this.load([lookup], brief, cluster)
@@ -545,6 +556,7 @@ export class Cluster {
     descriptions: readonly TopicDescription[],
     cluster: DescribeClusterResponse,
     seedIndex: number,
+    brief: boolean,
   ): number {
     let unchanged = 0
     if (mayBeCutOff(cluster)) this.nextSeed(seedIndex)
@@ -562,6 +574,12 @@ export class Cluster {
       if ('error' in description) {
         this.routes.delete(topic)
         this.fail(lookup, new EastGuardError(description.error, description.message))
+        continue
+      }
+      // Ids have no order, so only a linearizable lookup tells a new topic from a deleted one.
+      const known = this.routes.get(topic)
+      if (brief && known !== undefined && known.topicId !== description.topic.topicId) {
+        void this.load([lookup], false)
         continue
       }
       const view = this.newest(description.topic, seedIndex)
