@@ -165,7 +165,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
       const isDeleted = error instanceof EastGuardError && error.code === 'UNKNOWN_TOPIC'
       if (!isDeleted || !retried) throw error
     }
-    this.cluster.onTopicReplaced(name, undefined)
+    this.cluster.onTopicReplaced(name, 'deleted')
   }
 
   async listRemovals(

@@ -2,6 +2,7 @@
 // reloaded when a response shows that they are stale. Also retries all requests except produce and
 // consume, which have their own retry rules.
 
+import { LruMap } from '../../base/collections/lru-map.ts'
 import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { aborted, Backoff, type Deadline, remainingMs, sleep, within } from '../../base/timing.ts'
@@ -34,6 +35,8 @@ import {
   SEED_HELLO_MS,
 } from './timings.ts'
 import { changeOf, UnansweredChanges } from './unanswered-changes.ts'
+
+const KNOWN_TOPIC_IDS_MAX = 20_000
 
 const GROUP_OPERATIONS: ReadonlySet<number> = new Set([
   OPERATION.GROUP_PUBLISH,
@@ -69,8 +72,6 @@ interface KnownRoute {
   stale: boolean
   /** A leader named in the route responded with NOT_LEADER. */
   denied: boolean
-  /** The topic that has this name, as far as the client knows. Undefined once it has deleted it. */
-  topicId: TopicId | undefined
 }
 
 /** A topic lookup shared by concurrent callers. */
@@ -121,6 +122,8 @@ export class Cluster {
   private readonly identity: ClusterIdentity = { clusterId: undefined }
   private readonly connections = new Map<string, BrokerConnections>()
   private readonly routes = new Map<string, KnownRoute>()
+  /** By name. These outlive the routes, so that a stale broker cannot bring a deleted topic back. */
+  private readonly topicIds = new LruMap<string, TopicId | 'deleted'>(KNOWN_TOPIC_IDS_MAX)
   private readonly lookups = new Map<string, Lookup>()
   private readonly batcher: LookupBatcher<Lookup>
   /** The topics whose next lookup must be linearizable. */
@@ -377,7 +380,8 @@ export class Cluster {
       if (route.loadedAtMs - known.route.loadedAtMs < ROUTE_AGE_MS_MAX) break
       this.routes.delete(name)
     }
-    this.routes.set(topic, { route, stale: false, denied: false, topicId: route.view.topicId })
+    this.routes.set(topic, { route, stale: false, denied: false })
+    this.topicIds.set(topic, route.view.topicId)
   }
 
   /** Marks the route as stale. */
@@ -400,12 +404,9 @@ export class Cluster {
     this.nextSeed(this.seed)
   }
 
-  /** This client has created the topic, or without an id deleted it. */
-  onTopicReplaced(name: string, topicId: TopicId | undefined): void {
-    const known = this.routes.get(name)
-    if (known === undefined) return
-    known.stale = true
-    known.topicId = topicId
+  onTopicReplaced(name: string, topicId: TopicId | 'deleted'): void {
+    this.routes.delete(name)
+    this.topicIds.set(name, topicId)
   }
 
   /** Drops the cached route of a topic that was altered. */
@@ -541,7 +542,16 @@ export class Cluster {
     const cluster = shared ?? this.call(what, describeCluster, {}, deadline, undefined, onRetry)
     try {
       const answers = await Promise.all([topics, cluster])
-      return this.onLoaded(lookups, answers[0].topics, answers[1], seedIndex, brief)
+      const { unchanged, unconfirmed } = this.onLoaded(
+        lookups,
+        answers[0].topics,
+        answers[1],
+        seedIndex,
+        brief,
+      )
+      // Ids have no order, so only a linearizable lookup tells a new topic from a deleted one.
+      if (unconfirmed.length > 0) await this.load(unconfirmed, false)
+      return unchanged
     } catch (error) {
       for (const lookup of lookups) {
         if (isSplit) void this.load([lookup], brief, cluster)
@@ -557,7 +567,8 @@ export class Cluster {
     cluster: DescribeClusterResponse,
     seedIndex: number,
     brief: boolean,
-  ): number {
+  ): { readonly unchanged: number; readonly unconfirmed: readonly Lookup[] } {
+    const unconfirmed: Lookup[] = []
     let unchanged = 0
     if (mayBeCutOff(cluster)) this.nextSeed(seedIndex)
     this.learnLostBrokers(cluster)
@@ -573,13 +584,14 @@ export class Cluster {
       }
       if ('error' in description) {
         this.routes.delete(topic)
+        if (description.error === 'UNKNOWN_TOPIC' && this.topicIds.get(topic) !== undefined)
+          this.topicIds.set(topic, 'deleted')
         this.fail(lookup, new EastGuardError(description.error, description.message))
         continue
       }
-      // Ids have no order, so only a linearizable lookup tells a new topic from a deleted one.
-      const known = this.routes.get(topic)
-      if (brief && known !== undefined && known.topicId !== description.topic.topicId) {
-        void this.load([lookup], false)
+      const { topicId } = description.topic
+      if (brief && (this.topicIds.get(topic) ?? topicId) !== topicId) {
+        unconfirmed.push(lookup)
         continue
       }
       const view = this.newest(description.topic, seedIndex)
@@ -589,7 +601,7 @@ export class Cluster {
       this.lookups.delete(topic)
       lookup.resolve(route)
     }
-    return unchanged
+    return { unchanged, unconfirmed }
   }
 
   /** Only a handshake names them, so one is repeated when a broker has been removed. */

@@ -18,7 +18,7 @@ async function createWith(client: Client, value: string): Promise<void> {
 /** Deletes `t` while b1 is cut off. */
 async function deleteUnheard(cluster: Cluster): Promise<Client> {
   const client = cluster.connect({ seeds: ['b2:2921', 'b1:2921'] })
-  await createWith(client, 'old')
+  await createWith(cluster.client, 'old')
   await cluster.sleep(1000)
   cutOff(cluster, 'b1')
   await cluster.sleep(15_000)
@@ -44,11 +44,13 @@ test('a client that knows a recreated topic does not go back to the deleted one'
   simulate(unsecured(3), async (cluster) => {
     await using client = await deleteUnheard(cluster)
     await createWith(client, 'new')
+    await client.admin().addPartitions('t', 2)
     assert.equal(await firstValue(cluster, client), 'new')
   }))
 
 test('a client does not read a topic that it has deleted', () =>
   simulate(unsecured(3), async (cluster) => {
     await using client = await deleteUnheard(cluster)
+    await assert.rejects(client.admin().listOffsets('t', 'latest'), { code: 'UNKNOWN_TOPIC' })
     await assert.rejects(firstValue(cluster, client), { code: 'UNKNOWN_TOPIC' })
   }))
