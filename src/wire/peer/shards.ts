@@ -67,7 +67,7 @@ export const SHARD_MESSAGES = {
     { shard: s.u32, index: VARINT, term: VARINT, members: MEMBERS, ...CHUNK },
     chunkFault,
   ),
-  /** The sender cannot serve the feed. */
+  /** The sender cannot serve the feed, or as leader has removed the receiver from the shard. */
   'feed-end': s.variant(8, { shard: s.u32, leader: s.optional(SHARD_LEADER) }),
   /**
    * From version 4: starts or renews a subscription to some topics of a shard, which are named by

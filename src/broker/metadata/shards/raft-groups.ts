@@ -178,7 +178,22 @@ export class RaftGroups {
       replica?.busy === true &&
       replica.raft.role !== 'leader' &&
       this.scheduler.stalledMs >= this.options.electionTimeoutMs
-    return !isStalled && this.isActiveMember(shard)
+    return !isStalled && replica?.wasRemoved !== true && this.isActiveMember(shard)
+  }
+
+  /** From its own leader, this tells a replica that it was removed. Raft's state stays as it is. */
+  onFeedEnd(from: NodeId, shard: number): void {
+    const replica = this.replicas.get(shard)
+    if (replica?.raft.leader === from) replica.onRemoved()
+  }
+
+  /** Raft sends them nothing more, so their copies would be stale until an election time-out. */
+  private notifyRemoved({ shard, raft }: RaftReplica, { voters, learners }: Members): void {
+    const leader = { node: raft.id, term: raft.term }
+    for (const node of [...voters, ...learners]) {
+      if (node !== raft.id && !isMember(raft.members, node))
+        this.scheduler.send(node, { kind: 'feed-end', shard, leader })
+    }
   }
 
   /** Undefined: this broker has never been a member. */
@@ -275,12 +290,15 @@ export class RaftGroups {
   private applyEffects(replica: RaftReplica, effects: Effects): void {
     const { shard, raft } = replica
     const copy = this.host.copyOf(shard)
-    const before = copy.full.appliedIndex
+    const { appliedIndex: before, members } = copy.full
     const affected = copy.applyCommitted(effects, raft.log, this.now)
     if (copy.full.appliedIndex > before) {
       this.feedSource.onAdvanced(replica, raft.appliedIndex, affected, this.now)
-      if (raft.role === 'leader')
+      if (raft.role === 'leader') {
         replica.awaitedCommits.add(affected, raft.appliedIndex, raft.members)
+        if (members !== undefined && members !== copy.full.members)
+          this.notifyRemoved(replica, members)
+      }
       this.checkpoints.applied(shard)
     }
     for (const { id, index } of effects.reads) {

@@ -49,6 +49,7 @@ export class RaftReplica {
   private closing = false
   private checkedMembers: Members | undefined
   private wasMember = false
+  private removedAtIndex = -1
   private foundedBy: Members | undefined
   /** Serialises snapshot writes, so that an older one cannot overwrite a newer one. */
   private saving: Promise<unknown> = Promise.resolve()
@@ -80,6 +81,15 @@ export class RaftReplica {
       this.wasMember = isMember(members, id)
     }
     return this.wasMember
+  }
+
+  onRemoved(): void {
+    this.removedAtIndex = this.raft.log.lastIndex
+  }
+
+  /** Whether the leader has reported this replica's removal, and no entry has arrived since. */
+  get wasRemoved(): boolean {
+    return this.removedAtIndex === this.raft.log.lastIndex
   }
 
   /** Returns whether a journal sync is needed, or a promise when installing a snapshot. */

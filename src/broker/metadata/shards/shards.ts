@@ -426,6 +426,7 @@ export class Shards {
         })
       case 'feed-end':
         this.leaders.update(shard, message.leader)
+        this.groups.onFeedEnd(from, shard)
         return feedFollower.onFeedEnd(from, shard)
       case 'view-request':
         return viewSources.onRequest(from, message)

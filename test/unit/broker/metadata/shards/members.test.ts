@@ -57,11 +57,23 @@ test('a learner removed without notice keeps following its shard', async () => {
   const [leader, learner] = world.brokers as [Broker, Broker]
   await change(world, leader, 'add-learner', learner)
   assert.ok(await isFresh(world, logOf(learner)))
+  world.cutOff(learner)
   await change(world, leader, 'remove', learner)
+  await world.run(100)
+  world.heal()
   for (let i = 0; i < 5; i++) create(world, logOf(leader))
   await world.run(5000)
   assert.ok(await isFresh(world, logOf(learner)))
   assert.deepEqual(logOf(learner).localTopics(), logOf(leader).localTopics())
+})
+
+test('a removed voter follows its shard again before an election time-out has passed', async () => {
+  const world = await group(4)
+  const [leader, removed] = world.brokers as [Broker, Broker]
+  await change(world, leader, 'remove', removed)
+  assert.ok(await isAnswered(world, logOf(leader)))
+  const applied = (broker: Broker) => logOf(broker).shards.stateMachineOf(SHARD).appliedIndex
+  assert.ok(await world.runUntil(() => applied(removed) === applied(leader), 150))
 })
 
 test('a broker that needs absent peers to catch up logs that once and continues when they return', async () => {
