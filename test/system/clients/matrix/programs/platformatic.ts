@@ -8,7 +8,9 @@ import { consumeForever } from '../recipes/platformatic-consumer.ts'
 import { sendToOnePartition } from '../recipes/platformatic-producer.ts'
 import { loadClient, type Message, produce, programArguments, transact } from './protocol.ts'
 
-const { Consumer, Producer } = (await loadClient('@platformatic/kafka')) as typeof Platformatic
+const { Consumer, Producer, clientSoftwareVersion } = (await loadClient(
+  '@platformatic/kafka',
+)) as typeof Platformatic
 const { mode, brokers, topic, name } = programArguments()
 const common = { ...inheritedLogin().platformatic, clientId: name, bootstrapBrokers: brokers }
 
@@ -104,6 +106,11 @@ if (mode === 'group' || mode === 'consumer-protocol') {
     [topic],
     print,
   )
+} else if (mode === 'safe-producer' && !clientSoftwareVersion.startsWith('1.')) {
+  const producer = new Producer({ ...common, idempotent: true })
+  await produce(async (messages) => {
+    for (const message of messages) await producer.send(request([message]))
+  })
 } else if (mode === 'safe-producer') {
   const producer = new Producer({ ...common, idempotent: true, retries: 2 })
   await produce(async (messages) => {
