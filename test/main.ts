@@ -42,12 +42,7 @@ const command = new Command('npm test --')
   .option('--isolate', 'give each file its own process', false)
   .option('--verbose', 'print the output of passing files too', false)
   .option('--jobs <n>', 'processes to run at a time', wholeNumber(1), JOBS)
-  .option(
-    '--timeout <seconds>',
-    'fail a process that runs longer',
-    wholeNumber(1),
-    SOAK ? 1800 : 900,
-  )
+  .option('--timeout <seconds>', 'fail a file that runs longer', wholeNumber(1), SOAK ? 1800 : 900)
   .parse()
 const options = command.opts<Options>()
 const part = options.short ? 'short' : options.long ? 'long' : 'all'
@@ -75,7 +70,7 @@ async function run(batch: readonly string[]): Promise<void> {
   // With extra certificates, each of several hundred processes loads the whole trust store. Soak files
   // keep them, because they may install packages.
   const env = first.endsWith('.soak.ts') ? {} : { NODE_EXTRA_CA_CERTS: undefined }
-  let result = await runNode(args, options.timeout * 1000, env)
+  let result = await runNode(args, options.timeout * 1000, env, `✔ ${END_OF_FILE} `)
   results.push(result)
   if (batch.length === 1) secondsByFile.set(first, result.seconds)
   for (const [, name = '', seconds] of result.output.matchAll(FILE_ENDED)) {

@@ -25,14 +25,17 @@ export function runNode(
   args: readonly string[],
   timeoutMs: number,
   env: NodeJS.ProcessEnv = {},
+  progress?: string,
 ): Promise<RunResult> {
-  return runProgram([process.execPath, ...args], timeoutMs, env)
+  return runProgram([process.execPath, ...args], timeoutMs, env, progress)
 }
 
+/** The time-out starts again whenever the program prints `progress`. */
 export function runProgram(
   [program = '', ...args]: readonly string[],
   timeoutMs: number,
   env: NodeJS.ProcessEnv = {},
+  progress?: string,
 ): Promise<RunResult> {
   const began = performance.now()
   const child = spawn(program, args, {
@@ -47,6 +50,7 @@ export function runProgram(
   for (const stream of streams) {
     stream.setEncoding('utf8').on('data', (text: string) => {
       output = (output + text).slice(-OUTPUT_CHARS_MAX)
+      if (progress !== undefined && text.includes(progress)) timer.refresh()
     })
   }
   const timer = setTimeout(() => {

@@ -22,6 +22,13 @@ test('runNode reports a failure if the program exits with an error or hangs', as
   assert.equal((await runNode(['-e', 'for (;;);'], 100)).failure, 'timed out after 0.1 s')
 })
 
+test('the time-out of runNode starts again at each report of progress [long]', async () => {
+  const program = 'setTimeout(() => console.log("next"), 1000); setInterval(() => {}, 1000)'
+  const { failure, seconds } = await runNode(['-e', program], 10_000, {}, 'next')
+  assert.equal(failure, 'timed out after 10 s')
+  assert.ok(seconds > 10.9, `${seconds} s`)
+})
+
 test('test files are selected by prefix, source path or build path', () => {
   for (const path of ['support', './test/support/run', 'build/test/support/runner.test.js']) {
     assert.ok(filesMatching(path).includes('support/runner.test.ts'), path)
