@@ -95,8 +95,6 @@ export const EXEMPTIONS = {
     'A producer that knew a topic before it was created again fails one send with UNKNOWN_TOPIC (reference/sdk.md).',
   'aborted-transaction':
     'Faults can delay a transaction until the brokers abort it and fence its epoch (develop/transactions.md).',
-  'blocked-worker-replaced':
-    'A record that blocks three workers past their sessions may fail if they are replaced meanwhile (reference/consumers.md).',
   'replaced-process':
     'A process that was closed or has a successor may end with CLOSED or PRODUCER_FENCED.',
   'init-of-suspended-process':

@@ -3,8 +3,6 @@
 // The exception is an owner without progress, after which its partitions' results may repeat.
 
 import type { Context } from '../context.ts'
-import type { SimProcess } from '../process.ts'
-import { exempt } from './exemptions.ts'
 
 export interface Job {
   readonly id: number
@@ -51,7 +49,6 @@ export class JobChecker {
   private readonly bypassedEpochs = new Map<number, number>()
   /** The jobs at whose calls an outage has ended a process, in order. */
   private readonly outageCrashes: Job[] = []
-  private readonly blocked: SimProcess[] = []
 
   constructor(context: Context, isCompacted: boolean) {
     this.context = context
@@ -105,17 +102,6 @@ export class JobChecker {
       inRow = each === job ? inRow + 1 : 0
       return inRow === LONE_CRASHES
     })
-  }
-
-  onBlocked(process: SimProcess): void {
-    this.blocked.push(process)
-  }
-
-  /** Whether `judge` cannot tell the blocking job from one that ends the process. */
-  blocksLookLikeCrashes(judge: SimProcess): boolean {
-    const last = this.blocked.slice(-LONE_CRASHES)
-    if (last.length < LONE_CRASHES || last.includes(judge)) return false
-    return last.some(({ alive }) => !alive) && exempt('blocked-worker-replaced')
   }
 
   onRetry(tenure: Tenure, job: Job, failedAttempts: number, delayMs: number): void {

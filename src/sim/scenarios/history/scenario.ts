@@ -87,16 +87,9 @@ export class HistoryRun extends ScenarioRun<HistoryPlan> {
         if (!(bytes <= limit))
           this.violation(`${step.kind}: ${bytes} bytes were ${kind}, more than ${limit}`)
       }
-      await this.liftDiskLimits()
+      for (const { disk } of this.members) disk.capacityBytes = Number.POSITIVE_INFINITY
     }
     await this.history.stopAndCheck()
-  }
-
-  /** Until the brokers have reported their new room, they rightly move segments off a full disk. */
-  private async liftDiskLimits(): Promise<void> {
-    const limited = this.members.filter(({ disk }) => Number.isFinite(disk.capacityBytes))
-    for (const { disk } of limited) disk.capacityBytes = Number.POSITIVE_INFINITY
-    if (limited.length > 0) await this.settle()
   }
 
   /** Returns the work that the step needs. */

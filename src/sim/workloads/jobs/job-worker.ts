@@ -165,7 +165,6 @@ export class JobWorker {
 
   private async block(): Promise<void> {
     this.context.count('blocked workers')
-    this.rules.checker.onBlocked(this.process)
     this.process.pause()
     await this.context.sleep(BLOCK_MS)
     if (this.process.alive) this.process.resume()
@@ -175,11 +174,8 @@ export class JobWorker {
     const job = this.jobOf(record)
     const hasCrashed = hasCode(error, 'HANDLER_CRASHED')
     if (hasCrashed) this.context.count('crashing jobs found')
-    const { checker, crashingId, blockingId, isUnlimited } = this.rules
-    const looksCrashing =
-      checker.hasCrashedAlone(job) ||
-      (job.id === blockingId && checker.blocksLookLikeCrashes(this.process))
-    const isLone = job.id === crashingId || (!isUnlimited && looksCrashing)
+    const { checker, crashingId, isUnlimited } = this.rules
+    const isLone = job.id === crashingId || (!isUnlimited && checker.hasCrashedAlone(job))
     if (hasCrashed ? !isLone : !alwaysFails(job))
       this.context.violation(`job ${job.id} was treated as failed: ${String(error)}`)
     checker.onFinished(this.owned.get(job.partition) as Tenure, job)

@@ -3,11 +3,9 @@
 import { type Prng, prng } from '../../../base/prng.ts'
 import type { Producer } from '../../../client/api.ts'
 import { EastGuardClient } from '../../../client/client.ts'
-import type { NodeId } from '../../../model/ids.ts'
 import { exempt } from '../../checkers/exemptions.ts'
 import type { RecordChecker } from '../../checkers/records.ts'
 import type { Context } from '../../context.ts'
-import { newestTopic } from '../../newest-topics.ts'
 import type { ProcessPorts } from '../../process.ts'
 import { codeOf, rejectionOf } from '../client.ts'
 import { NEVER_FOR_READS, readToEnd } from './reader.ts'
@@ -71,21 +69,11 @@ export class RecordClient {
   async prove(timeoutMs: number): Promise<string | undefined> {
     this.renew()
     for (let topic = 0; topic < TOPICS; topic++) {
-      if (this.isOnLostDisk(topic) && exempt('only-replica-lost')) continue
       const failure =
         (await this.ensureTopic(topic, timeoutMs)) ?? (await this.read(topic, timeoutMs))
       if (failure !== undefined) return `${this.log(topic)}: ${failure}`
     }
     return undefined
-  }
-
-  /** A broker gets new segments until its failure is detected. */
-  private isOnLostDisk(topic: number): boolean {
-    const { machines } = this.context.cluster
-    const isLost = (node: NodeId): boolean =>
-      machines.every(({ nodeId }) => nodeId !== undefined && nodeId !== node)
-    const ranges = newestTopic(machines, this.log(topic))?.ranges ?? []
-    return ranges.some(({ segments }) => segments.some(({ replicas }) => replicas.some(isLost)))
   }
 
   /** Creates the topic if needed. Resolves with an error code on failure. */
