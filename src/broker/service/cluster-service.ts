@@ -2,6 +2,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
+import { nextTurn } from '../../base/timing.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import { openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
@@ -173,6 +174,7 @@ function sharedDescription(deps: ServiceDeps): () => Promise<DescribeClusterResp
   // Built after all its callers have asked, so it includes every topic and role that they have seen.
   let next: Promise<DescribeClusterResponse> | undefined
   const build = async (): Promise<DescribeClusterResponse> => {
+    await nextTurn(ports.clock)
     const disk = await space().finally(() => {
       next = undefined
     })
