@@ -23,6 +23,7 @@ import type { GroupSettings } from './settings.ts'
 import { findTopics, sameTopics } from './subscription.ts'
 import {
   EVENT_LOOP_BLOCK_MS_MAX,
+  LEAVE_TIMEOUT_MS,
   PEER_CHECK_MS,
   REJOIN_BACKOFF_MS_MAX,
   REJOIN_BACKOFF_MS_MIN,
@@ -38,6 +39,8 @@ export class Member {
   readonly offsets: MemberOffsets
   session: GroupSession | undefined
   rebalancer: Rebalancer | undefined
+  /** Runs at `close`, once all partitions are given up. It must not reject. */
+  onLeave: ((deadline: Deadline) => Promise<void>) | undefined
   private readonly cluster: Cluster
   private readonly settings: GroupSettings
   private readonly events: MemberEvents
@@ -102,7 +105,8 @@ export class Member {
         err,
       })
     })
-    await this.session?.leave(keepMembership)
+    const deadline = deadlineIn(this.cluster.ports.clock, LEAVE_TIMEOUT_MS)
+    await Promise.all([this.onLeave?.(deadline), this.session?.leave(keepMembership, deadline)])
   }
 
   private async firstJoin(): Promise<void> {

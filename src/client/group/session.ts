@@ -21,7 +21,7 @@ import type { ClientPorts } from '../ports.ts'
 import { withRunningTime } from '../suspension.ts'
 import type { GroupChannel } from './channel.ts'
 import type { GroupSettings } from './settings.ts'
-import { LEAVE_TIMEOUT_MS, WATCH_PAUSE_PER_MEMBER_MS } from './timings.ts'
+import { WATCH_PAUSE_PER_MEMBER_MS } from './timings.ts'
 
 interface SessionEvents {
   /** The first state of the session, before its `onChange`. */
@@ -114,9 +114,8 @@ export class GroupSession {
   }
 
   /** Stops and frees the member's partitions. With `keepMembership`, it stays on the ring. */
-  async leave(keepMembership: boolean): Promise<void> {
+  async leave(keepMembership: boolean, deadline: Deadline): Promise<void> {
     const { clock } = this.ports
-    const deadline = deadlineIn(clock, LEAVE_TIMEOUT_MS)
     // A join in flight may succeed, and the member can leave only with the id in its response.
     if (this.memberId < 0) await within(clock, deadline, 'joining', this.joined).catch(() => {})
     this.stop()

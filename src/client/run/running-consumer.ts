@@ -162,6 +162,7 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
     const work = new WorkQueue(host, queue, (record, id) => tasks.ofRecord(record, id))
     this.work = work
     member.offsets.restoreProgress = (owned, stored) => work.restore(owned, stored)
+    member.onLeave = (deadline) => work.onLeave(deadline)
     member.untilClosed((signal) => work.tickUntil(signal))
   }
 

@@ -222,6 +222,31 @@ for (const [members, blockMs, runsMax] of [
       assert.ok(runs <= runsMax, `${runs} runs`)
     }))
 
+for (const closeAfterMs of [500, 5200])
+  test(`a blocking record does not fail if each worker is replaced ${closeAfterMs} ms after its call began`, () =>
+    withPartitions(1, async (c) => {
+      const failed: string[] = []
+      let runs = 0
+      const start = (): void => {
+        const process = c.clientProcess()
+        const eachRecord = async (): Promise<void> => {
+          if (++runs === 10) return
+          process.pause()
+          start()
+          c.world.clock.after(closeAfterMs, () => void consumer.close())
+          await c.sleep(5000)
+          c.world.clock.after(0, () => process.resume())
+        }
+        const onFailure: RunOptions['onFailure'] = (_, error) => failed.push(String(error))
+        const { consumer } = startWorker(c, { eachRecord, onFailure }, {}, process)
+      }
+      start()
+      await send(c, 1, String)
+      await c.until(() => runs === 10 || failed.length > 0, 120_000)
+      await c.sleep(10_000)
+      assert.deepEqual([failed, await uncommittedOf(c)], [[], []])
+    }))
+
 for (const handler of ['eachRecord', 'eachBatch'])
   test(`after two kills, ${handler} clears hundreds of suspects within seconds`, () =>
     withPartitions(1, async (c) => {

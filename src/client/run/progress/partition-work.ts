@@ -206,7 +206,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
 
   onAbort(): void {
     this.shared.partitions.delete(this)
-    if (this.owned.phase === 'ended')
+    if (this.isLost)
       for (const record of this.tracked.values()) if (isRunning(record)) this.survived.push(record)
     this.charge(0, 0)
     this.reader.close()
@@ -215,12 +215,16 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     for (const { resolve } of this.commitWaiters.splice(0)) resolve()
   }
 
+  private get isLost(): boolean {
+    return this.owned.phase === 'ended' || !this.host.hasLease()
+  }
+
   get storesDetails(): boolean {
     return this.shared.storesDetails
   }
 
   onCallEnded(span: RecordSpan): void {
-    if (this.owned.phase === 'ended' || !this.host.hasLease()) this.survived.push(span)
+    if (this.isLost) this.survived.push(span)
   }
 
   onCallSucceeded(): void {
@@ -319,7 +323,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     const { action, offset } = request
     if (action === 'retry') this.host.onRetryRequested()
     const fields = { ...this.logFields(), ...(offset !== ALL_RECORDS && { offset }), action }
-    this.host.cluster.ports.log.info("applied an operator's request for a record", fields)
+    this.host.cluster.ports.log.info('applied a request for a record', fields)
   }
 
   /** Returns whether the removed record was given up. Otherwise it is listed, so that it can be. */

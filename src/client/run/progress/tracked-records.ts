@@ -91,7 +91,7 @@ export class TrackedRecords {
   withdrawCrash(survived: readonly RecordSpan[]): void {
     for (const record of this.suspects()) {
       const { offset } = record
-      if (!survived.some((span) => span.offset <= offset && offset <= span.lastOffset)) continue
+      if (!isWithin(survived, offset)) continue
       this.endWait(offset)
       this.update(record, { state: 'waiting', crashes: 0, totalCrashes: 0, dueAtMs: 0 })
       if (offset < this.suspectsEnd) this.suspectsEnd = 0
@@ -181,6 +181,7 @@ export class TrackedRecords {
         { offset, lastOffset: offset, timestamp: record.timestamp },
         { state: 'given-up', error: record.error },
       )
+    else this.update(record, { crashes: Math.max(0, record.crashes - 1) })
     this.makeDue(this.records.get(record.offset) ?? record)
     return true
   }
@@ -203,4 +204,8 @@ export class TrackedRecords {
     wait?.timer?.cancel()
     for (const onDue of wait?.callbacks?.values() ?? []) onDue()
   }
+}
+
+export function isWithin(spans: readonly RecordSpan[], offset: number): boolean {
+  return spans.some((span) => span.offset <= offset && offset <= span.lastOffset)
 }

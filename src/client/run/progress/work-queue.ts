@@ -3,7 +3,7 @@
 
 import { AsyncResource } from 'node:async_hooks'
 import { Deque } from '../../../base/collections/deque.ts'
-import { deadlineIn, sleep } from '../../../base/timing.ts'
+import { type Deadline, deadlineIn, sleep } from '../../../base/timing.ts'
 import { partitionKey } from '../../../model/group/membership.ts'
 import { decodeProgress } from '../../../model/group/progress-codec.ts'
 import type { DescribedProgress } from '../../../model/group/progress-messages.ts'
@@ -23,8 +23,8 @@ import type { WorkHost } from './host.ts'
 import { KeyBudget } from './key-budget.ts'
 import { PartitionWork, type SharedWork } from './partition-work.ts'
 import { StartLock } from './start-lock.ts'
+import { type Ownership, reportSurvivedCalls } from './survived-calls.ts'
 import { takesTurns } from './suspect-rules.ts'
-import type { RecordSpan } from './tracked-records.ts'
 
 const TICK_MS = 1000
 const NOT_STORED =
@@ -45,7 +45,7 @@ export class WorkQueue implements SharedWork {
   /** Bounded by the keys in the backlogs. */
   private readonly ready = new Deque<{ readonly work: PartitionWork; readonly key: BacklogKey }>()
   /** By `partitionKey`: this consumer's latest ownership of the partition. */
-  private readonly earlier = new Map<string, { epoch: number; survived: readonly RecordSpan[] }>()
+  private readonly earlier = new Map<string, Ownership>()
   /** Gives the handlers of the backlogs the `AsyncLocalStorage` context in which `run` was called. */
   private readonly scope = new AsyncResource('EastGuardRun')
   private isFeeding = false
@@ -81,10 +81,24 @@ export class WorkQueue implements SharedWork {
     const { epoch, survived = [] } = this.earlier.get(partitionKey(owned)) ?? {}
     // A consumer that was evicted could not release the partition, but it has not crashed.
     const isOwn = progress?.epoch === epoch
-    this.earlier.set(partitionKey(owned), { epoch: owned.epoch, survived: work.survived })
+    const { topicId, partition } = owned
+    this.earlier.set(partitionKey(owned), {
+      topicId,
+      partition,
+      epoch: owned.epoch,
+      survived: work.survived,
+    })
     if (progress !== undefined) work.restore(progress, !progress.isReleased && !isOwn, survived)
     for (const request of requests) work.apply(request)
     return work
+  }
+
+  /** Never rejects. */
+  async onLeave(deadline: Deadline): Promise<void> {
+    const { cluster, settings } = this.host
+    await reportSurvivedCalls(this.host, this.earlier.values(), deadline).catch((err: unknown) =>
+      cluster.ports.log.debug('could not withdraw a crash', { group: settings.group, err }),
+    )
   }
 
   private get suspects(): number {
