@@ -20,8 +20,10 @@ export class ShardTally {
   private topics = 0
   private ranges = 0
   private segments = 0
+  private firstIssues: readonly RangeIssue[] | undefined
 
   update(topicId: TopicId, topic: Topic | undefined, issues: readonly RangeIssue[]): void {
+    this.firstIssues = undefined
     this.unavailable.replace(topicId, issues)
     this.underReplicated.replace(topicId, issues)
     const before = this.counted.get(topicId)
@@ -37,13 +39,14 @@ export class ShardTally {
   /** Only the first call that names a broker scans the topics. */
   totals(leaving: readonly NodeId[]): ShardTotals {
     const { topics, ranges, segments, unavailable, underReplicated } = this
+    this.firstIssues ??= [...unavailable.first(), ...underReplicated.first()].slice(0, ISSUES_MAX)
     return {
       topics,
       ranges,
       segments,
       unavailable: unavailable.count,
       underReplicated: underReplicated.count,
-      issues: [...unavailable.first(), ...underReplicated.first()].slice(0, ISSUES_MAX),
+      issues: this.firstIssues,
       minInsyncMax: Math.max(
         0,
         this.topicsByMinInsync.findLastIndex((count) => count > 0),

@@ -70,8 +70,6 @@ export class TopicTotals {
     }
     const sum = (field: Exclude<keyof Totals, 'issues'>): number =>
       all.reduce((total, totals) => total + totals[field], 0)
-    const issues = (kind: RangeIssue['kind']): readonly RangeIssue[] =>
-      all.flatMap((totals) => totals.issues.filter((issue) => issue.kind === kind))
     this.minInsyncMax = Math.max(0, ...all.map(({ minInsyncMax }) => minInsyncMax)) || -1
     return {
       topics: sum('topics'),
@@ -79,7 +77,7 @@ export class TopicTotals {
       segments: sum('segments'),
       unavailable: sum('unavailable'),
       underReplicated: sum('underReplicated'),
-      issues: [...issues('unavailable'), ...issues('under-replicated')].slice(0, ISSUES_MAX),
+      issues: firstIssues(all),
     }
   }
 
@@ -154,6 +152,17 @@ export class TopicTotals {
     this.alerted = byTopic(alerts)
     for (const topicId of [...before.keys(), ...this.alerted.keys()]) this.stale.add(topicId)
   }
+}
+
+function firstIssues(all: readonly ShardTotals[]): readonly RangeIssue[] {
+  const found: RangeIssue[] = []
+  for (const kind of ['unavailable', 'under-replicated']) {
+    for (const { issues } of all) {
+      for (const issue of issues) if (issue.kind === kind) found.push(issue)
+      if (found.length >= ISSUES_MAX) return found.slice(0, ISSUES_MAX)
+    }
+  }
+  return found
 }
 
 /** Totals that cannot be read count as missing. */
