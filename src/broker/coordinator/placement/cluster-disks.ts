@@ -89,6 +89,17 @@ export class ClusterDisks {
     return clusterLevel(this.options.metadata) >= FEATURE_LEVEL_5
   }
 
+  /** The copies that a broker has ordered go uncounted from its stop until the disks' reports show them. */
+  get isLosingBroker(): boolean {
+    const { brokers } = this
+    const sinceMs = this.now - REPORT_LAG_INTERVALS * this.intervalMs
+    return brokers
+      .all()
+      .some(({ node, alive }) =>
+        alive ? brokers.isStopping(node) : (brokers.deadSince(node) ?? sinceMs) > sinceMs,
+      )
+  }
+
   onReport(from: NodeId, report: BrokerStorage): void {
     // The order of the map says which core of a server has reported last.
     this.reports.delete(from)

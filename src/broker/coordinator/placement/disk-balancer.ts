@@ -75,6 +75,7 @@ export class DiskBalancer {
       this.search = undefined
       return
     }
+    if (disks.isLosingBroker) return
     if (this.search === undefined) {
       const situation = `${crowded.toSorted().join()} ${targets.map(({ node }) => node).join()}`
       if (nowMs < this.searchAtMs && situation === this.searched) return
