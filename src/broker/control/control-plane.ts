@@ -93,6 +93,10 @@ export class ControlPlane implements CoordinatorClient {
     return this.coordinator.brokers.isStopping(node)
   }
 
+  isSilent(node: NodeId): boolean {
+    return this.options.isSilent(node)
+  }
+
   degradedBrokers(): ReadonlyMap<NodeId, string> {
     return this.options.degraded.all()
   }

@@ -121,6 +121,8 @@ export interface CoordinatorClient {
   diskFull(node: NodeId): boolean
   /** True if `node` has announced its shutdown to this broker. */
   isStopping(node: NodeId): boolean
+  /** True if `node` is unreachable or late with an answer, which shows before gossip suspects it. */
+  isSilent(node: NodeId): boolean
   /** The brokers that are slow or excluded, each with its evidence. */
   degradedBrokers(): ReadonlyMap<NodeId, string>
   /** The hung disks and broken links that this broker knows of. */

@@ -60,7 +60,7 @@ export interface TopicCreatorDeps {
 
 type BrokerStatus = Pick<
   CoordinatorClient,
-  'isStopping' | 'diskFull' | 'degradedBrokers' | 'loadOf'
+  'isStopping' | 'isSilent' | 'diskFull' | 'degradedBrokers' | 'loadOf'
 >
 
 interface CreatedTopic {
@@ -288,7 +288,10 @@ export class TopicCreator {
       const usable = new Set(locations.map(({ node }) => node))
       return requested.map((nodes) => placeOn(nodes, usable, policy))
     }
-    const nodes = this.placeByLoad(topicId, ranges, policy.replicationFactor, locations)
+    const { replicationFactor } = policy
+    const answering = locations.filter(({ node }) => !this.brokers.isSilent(node))
+    const preferred = countServers(answering, serverId) >= replicationFactor ? answering : locations
+    const nodes = this.placeByLoad(topicId, ranges, replicationFactor, preferred)
     return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))
   }
 

@@ -30,9 +30,10 @@ interface Cluster {
   /** About to stop, or without room. */
   readonly unfit?: readonly NodeId[]
   readonly degraded?: readonly NodeId[]
+  readonly silent?: readonly NodeId[]
 }
 
-function cluster({ others, minInsync, unfit = [], degraded = [] }: Cluster) {
+function cluster({ others, minInsync, unfit = [], degraded = [], silent = [] }: Cluster) {
   const metadata = new MemoryMetadata()
   for (const [node, , role] of others) {
     metadata.state.nodes.set(node, { number: NODES.indexOf(node) + 1, role })
@@ -82,6 +83,7 @@ function cluster({ others, minInsync, unfit = [], degraded = [] }: Cluster) {
   const brokers = {
     loadOf: (node: NodeId) => load.of(node),
     isStopping: (node: NodeId) => unfit.includes(node),
+    isSilent: (node: NodeId) => silent.includes(node),
     diskFull: () => false,
     degradedBrokers: () => new Map(degraded.map((node) => [node, {} as never])),
   }
@@ -256,4 +258,13 @@ test('no request gives a topic more ranges than one coordinator can serve', asyn
   const { name } = await create(topics, { partitions: RANGES_MAX, ranges: RANGES_MAX })
   await assert.rejects(topics.addPartitions(context, { name }, RANGES_MAX + 1), refusal)
   assert.equal(scalingPolicy({ maxRanges: 100_000 }).maxRanges, RANGES_MAX)
+})
+
+test('a broker that does not answer gets a new replica only if the others are too few', async () => {
+  const { topics } = cluster({ others: THREE, silent: [SECOND] })
+  for (const replicationFactor of [1, 2, 3]) {
+    const { ranges } = await create(topics, { replicationFactor, partitions: 6, ranges: 6 })
+    const used = new Set(ranges.flatMap(({ segments }) => segments[0]?.replicas))
+    assert.deepEqual(used, new Set(replicationFactor < 3 ? [OWN, THIRD] : [OWN, SECOND, THIRD]))
+  }
 })
