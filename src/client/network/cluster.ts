@@ -550,7 +550,7 @@ export class Cluster {
         brief,
       )
       // Ids have no order, so only a linearizable lookup tells a new topic from a deleted one.
-      if (unconfirmed.length > 0) await this.load(unconfirmed, false)
+      if (unconfirmed.length > 0) void this.load(unconfirmed, false)
       return unchanged
     } catch (error) {
       for (const lookup of lookups) {
