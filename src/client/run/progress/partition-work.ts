@@ -319,9 +319,11 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   }
 
   apply(request: RecordRequest): void {
-    if (!this.tracked.apply(request)) return
     const { action, offset } = request
-    if (action === 'retry') this.host.onRetryRequested()
+    // Such a request may come from a closing member instead of an operator.
+    const withdrawsCrash = (this.tracked.get(offset)?.crashes ?? 0) > 0
+    if (!this.tracked.apply(request)) return
+    if (action === 'retry' && !withdrawsCrash) this.host.onRetryRequested()
     const fields = { ...this.logFields(), ...(offset !== ALL_RECORDS && { offset }), action }
     this.host.cluster.ports.log.info('applied a request for a record', fields)
   }

@@ -21,9 +21,12 @@ export async function reportSurvivedCalls(
   const partitions = [...ownerships].filter(({ survived }) => survived.length > 0)
   if (partitions.length === 0) return
   const stored = await fetchProgress(cluster, { group, partitions }, deadline)
-  const requests = partitions.flatMap(({ topicId, partition, survived }, i) =>
+  const requests = partitions.flatMap(({ topicId, partition, epoch, survived }, i) =>
     (stored?.[i]?.progress?.records ?? [])
-      .filter(({ state, crashes }) => state === 'alone' || crashes > 0)
+      .filter(
+        ({ state, crashes }) =>
+          crashes > 0 || (state === 'alone' && stored?.[i]?.progress?.epoch === epoch),
+      )
       .filter(({ offset }) => isWithin(survived, offset))
       .map(({ offset }) => ({ group, topicId, partition, action: 'retry' as const, offset })),
   )
