@@ -6,6 +6,7 @@ import { deletionFault } from '../../core/metadata/pending-removals.ts'
 import { unitOf } from '../../core/metadata/servers.ts'
 import type { Placement, Topic } from '../../core/metadata/types.ts'
 import { RecentPlacements } from '../../core/placement/recent-placements.ts'
+import { spreadsAsWidely } from '../../core/placement/zone-spread.ts'
 import { countServers, serverId } from '../../model/cluster/servers.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/cluster/shards.ts'
 import {
@@ -290,8 +291,15 @@ export class TopicCreator {
     }
     const { replicationFactor } = policy
     const answering = locations.filter(({ node }) => !this.brokers.isSilent(node))
-    const preferred = countServers(answering, serverId) >= replicationFactor ? answering : locations
-    const nodes = this.placeByLoad(topicId, ranges, replicationFactor, preferred)
+    const areEnough =
+      countServers(answering, serverId) >= replicationFactor &&
+      spreadsAsWidely(answering, locations, replicationFactor)
+    const nodes = this.placeByLoad(
+      topicId,
+      ranges,
+      replicationFactor,
+      areEnough ? answering : locations,
+    )
     return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))
   }
 

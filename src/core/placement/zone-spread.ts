@@ -58,3 +58,14 @@ export function keepsSpread(replicas: readonly Site[], from: NodeId, to: Site): 
     domains(after, 'hostLabel') >= domains(replicas, 'hostLabel')
   )
 }
+
+/** Whether `some` can put that many replicas in as many zones and on as many hosts as `all`. */
+export function spreadsAsWidely(
+  some: readonly Site[],
+  all: readonly Site[],
+  replicas: number,
+): boolean {
+  return (['rackLabel', 'hostLabel'] as const).every(
+    (label) => domains(some, label) >= Math.min(replicas, domains(all, label)),
+  )
+}

@@ -30,10 +30,18 @@ interface Cluster {
   /** About to stop, or without room. */
   readonly unfit?: readonly NodeId[]
   readonly degraded?: readonly NodeId[]
+  readonly zoneOf?: (node: NodeId) => string
   readonly silent?: readonly NodeId[]
 }
 
-function cluster({ others, minInsync, unfit = [], degraded = [], silent = [] }: Cluster) {
+function cluster({
+  others,
+  minInsync,
+  unfit = [],
+  degraded = [],
+  silent = [],
+  zoneOf = () => '',
+}: Cluster) {
   const metadata = new MemoryMetadata()
   for (const [node, , role] of others) {
     metadata.state.nodes.set(node, { number: NODES.indexOf(node) + 1, role })
@@ -42,13 +50,13 @@ function cluster({ others, minInsync, unfit = [], degraded = [], silent = [] }: 
   const options = {
     nodeId: OWN,
     hostLabel: OWN,
-    rackLabel: '',
+    rackLabel: zoneOf(OWN),
     others: () =>
       others.map(([node, state]) => ({
         nodeId: node,
         displayName: node,
         hostLabel: node,
-        rackLabel: '',
+        rackLabel: zoneOf(node),
         state,
         boot: 1,
         cluster: address,
@@ -267,4 +275,11 @@ test('a broker that does not answer gets a new replica only if the others are to
     const used = new Set(ranges.flatMap(({ segments }) => segments[0]?.replicas))
     assert.deepEqual(used, new Set(replicationFactor < 3 ? [OWN, THIRD] : [OWN, SECOND, THIRD]))
   }
+})
+
+test('a new topic is not kept out of a zone that is late with its answers', async () => {
+  const zoneOf = (node: NodeId) => (node === SECOND ? 'b' : 'a')
+  const { topics } = cluster({ others: THREE, silent: [SECOND], zoneOf })
+  const { ranges } = await create(topics, { replicationFactor: 2 })
+  assert.ok(ranges[0]?.segments[0]?.replicas.includes(SECOND))
 })
