@@ -2,7 +2,7 @@
 // and evicts peers that have timed out.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { type Deadline, deadlineIn, sleep, within } from '../../base/timing.ts'
+import { type Deadline, sleep, within } from '../../base/timing.ts'
 import { GroupState, instanceFenced } from '../../core/group/group-state.ts'
 import { Liveness } from '../../core/group/liveness.ts'
 import type {
