@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import net from 'node:net'
+import { Duplex, PassThrough } from 'node:stream'
 import { type TestContext, test } from 'node:test'
 import tls from 'node:tls'
 import { clientStreams } from '../../../src/app/client-tls.ts'
@@ -109,12 +110,28 @@ test('each pre-shared key gives TLS 1.3 with ChaCha20 and an ephemeral key', asy
   for (const psk of [OLD, NEW]) {
     assert.equal(await ping(await nodeStreams.connect(address, { ...WAIT, psk })), 'ping')
   }
-  const socket = tls.connect({ ...address, ...pskClient(OLD) })
-  t.after(() => socket.destroy())
+  const tcp = net.connect(address)
+  const received: Buffer[] = []
+  const readable = tcp.on('data', (chunk: Buffer) => received.push(chunk)).pipe(new PassThrough())
+  const socket = tls.connect({
+    socket: Duplex.from({ readable, writable: tcp }),
+    ...pskClient(OLD),
+  })
+  t.after(() => socket.on('error', () => {}).destroy())
   await once(socket, 'secureConnect')
   assert.equal(socket.getCipher().name, 'TLS_CHACHA20_POLY1305_SHA256')
-  assert.ok('type' in (socket.getEphemeralKeyInfo() ?? {}))
+  assert.ok(hasKeyShare(Buffer.concat(received)))
 })
+
+/** RFC 8446, 4.1.3. Node 22's `getEphemeralKeyInfo` does not report a hybrid key exchange. */
+function hasKeyShare(serverHello: Buffer): boolean {
+  const [sessionIdAt, keyShare] = [43, 51]
+  const extensionsAt = sessionIdAt + 1 + serverHello.readUInt8(sessionIdAt) + 5
+  const end = extensionsAt + serverHello.readUInt16BE(extensionsAt - 2)
+  for (let at = extensionsAt; at < end; at += 4 + serverHello.readUInt16BE(at + 2))
+    if (serverHello.readUInt16BE(at) === keyShare) return true
+  return false
+}
 
 test('a TLS peer with an unknown, wrong or missing pre-shared key is refused', async (t) => {
   const { address, accepted, refusal } = await echoServer(t)
