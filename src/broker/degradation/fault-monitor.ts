@@ -1,5 +1,5 @@
 // Watches this broker's disk and links, exchanges fault reports with its peers, and records which
-// brokers are excluded. Without a fault it has one timer a second and sends nothing.
+// brokers are excluded. Without a fault it has one timer a second, and an idle broker sends nothing.
 //
 // Reports are not relayed. Both ends of a broken link report it, and only a broker that is cut off
 // from both of them misses it.
@@ -24,6 +24,7 @@ import {
   ANNOUNCE_MS,
   ANNOUNCEMENT_TTL_MS,
   FAULT_TICK_MS,
+  LARGE_PACKET_INTERVAL_MS,
   LINK_PROBE_TIMEOUT_MS,
   PROCESS_STALL_MS,
 } from './timings.ts'
@@ -61,6 +62,8 @@ export interface FaultMonitorOptions {
    */
   silenceMsMax(): number
   isLeaving(node: NodeId): boolean
+  /** The total bytes that this broker has appended as a leader. */
+  ledBytes(): number
   readonly serverOf: ServerOf
   send(to: NodeId, message: BrokerFaults | LinkProbe): void
 }
@@ -87,6 +90,7 @@ export class FaultMonitor {
   private announceUntilMs = Number.NEGATIVE_INFINITY
   /** When this process started, or last ended a stall. */
   private resumedAtMs: number
+  private largePackets = { atMs: 0, ledBytes: 0 }
 
   constructor(options: FaultMonitorOptions) {
     const { scope } = options
@@ -127,17 +131,20 @@ export class FaultMonitor {
     this.ticker.wake()
   }
 
-  private async check(): Promise<FaultReport> {
+  private checkedPeers(): readonly NodeId[] {
     const { nodeId, serverOf } = this.options
     const place = (node: NodeId): string => `${node > nodeId ? 0 : 1}${node}`
     const ring = this.options
       .peers()
       .map((peer) => peer.nodeId)
       .sort((a, b) => (place(a) < place(b) ? -1 : 1))
-    const next = onePerServer([nodeId, ...ring], serverOf).slice(1, 1 + CHECKED_PEERS)
+    return onePerServer([nodeId, ...ring], serverOf).slice(1, 1 + CHECKED_PEERS)
+  }
+
+  private async check(): Promise<FaultReport> {
     const [syncs, ...links] = await Promise.all([
       this.syncsInTime(),
-      ...next.map(async (node) => ({
+      ...this.checkedPeers().map(async (node) => ({
         node,
         ports: await this.failedPorts(node),
         hasRecovered: false,
@@ -187,6 +194,7 @@ export class FaultMonitor {
     this.noteSilentPeers(now)
     const doubtful = own.doubtful()
     for (const node of doubtful) if (now >= (this.probeAtMs.get(node) ?? now)) void this.probe(node)
+    if (doubtful.length === 0) this.sendLargePackets(now)
     this.announce(now)
     this.judge()
     const isExchanging = now < this.announceUntilMs || this.reports.size > 0
@@ -225,6 +233,18 @@ export class FaultMonitor {
       )
       if (nowMs - sinceMs >= limitMs) this.own.onConnectionFailed(node, sinceMs)
     }
+  }
+
+  /**
+   * Small records and acknowledgements would hide a wrong MTU. A late answer may be overload and is
+   * ignored, whereas a lost packet makes the connection fail.
+   */
+  private sendLargePackets(nowMs: number): void {
+    if (nowMs - this.largePackets.atMs < LARGE_PACKET_INTERVAL_MS) return
+    const ledBytes = this.options.ledBytes()
+    if (ledBytes === this.largePackets.ledBytes) return
+    this.largePackets = { atMs: nowMs, ledBytes }
+    for (const node of this.checkedPeers()) void this.prober.dataPort(node)
   }
 
   private async probe(node: NodeId): Promise<void> {

@@ -70,7 +70,7 @@ export class LinkProber {
     })
   }
 
-  private async dataPort(node: NodeId): Promise<boolean> {
+  async dataPort(node: NodeId): Promise<boolean> {
     try {
       await this.calls.call(node, ECHO, PADDING, LINK_PROBE_TIMEOUT_MS)
       return true

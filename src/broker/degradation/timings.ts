@@ -61,6 +61,11 @@ assert(
 
 /** How often the disk and the links are checked while one of them is in doubt. */
 export const FAULT_TICK_MS = 100
+/**
+ * How often a broker that takes writes sends large packets over its links. It is the extra time
+ * that docs/reference/failures.md allows if only those are lost.
+ */
+export const LARGE_PACKET_INTERVAL_MS = 5000
 /** A probe of a peer's port fails after this long. */
 export const LINK_PROBE_TIMEOUT_MS = 1500
 assert(PEER_CONNECT_MS < LINK_PROBE_TIMEOUT_MS, 'a probe has time to connect first')

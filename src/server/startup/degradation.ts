@@ -84,6 +84,7 @@ export function monitorFaults(
     receivedAtMs: (node) => opened.receivedAtMs(node),
     silenceMsMax: () => 2 * reportIntervalMs(metadata.state),
     serverOf: serversIn(opened),
+    ledBytes: () => broker.ledBytes,
     isLeaving: (node) => metadata.state.nodes.get(node)?.role !== 'member',
     send: (to, message) => opened.send(to, [message]),
   })

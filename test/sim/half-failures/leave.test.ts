@@ -215,3 +215,15 @@ test('a follower with 500 ms syncs is left within 1.5 s, and a killed one within
     await run.cluster.sleep(3000)
     assert.ok(run.slowestSince(killedMs) < 100, `${run.slowestSince(killedMs)} ms`)
   }))
+
+test('lost large packets are found although only acknowledgements go that way [long]', () =>
+  slowRun(1, async (run) => {
+    await run.beginLoaded(3, 1)
+    const [leader = 0, ...followers] = run.replicasOf(run.topics[0] ?? '')
+    // Just after the periodic survey of the margin, which sends large packets too.
+    await run.cluster.sleep(31_000 - (run.now % 30_000))
+    const recover = inject(run, { ...LARGE_PACKETS, from: followers, to: [leader], isOneWay: true })
+    await run.cluster.sleep(15_000)
+    assert.deepEqual(run.degraded, [leader])
+    recover()
+  }))
