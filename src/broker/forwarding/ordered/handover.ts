@@ -45,11 +45,15 @@ export function pendingHandover(
   return handover
 }
 
-/** `rebalancedAgoMs` is the time since the client last completed a rebalance, or Infinity. */
+/**
+ * `rebalancedAgoMs` is the time since the client last completed a rebalance, or Infinity. It was
+ * measured between `askedMs` and `nowMs`, and is rounded.
+ */
 export function mustWait(
   { sinceMs, retries }: Handover,
   { answeredAgoMs, handlingMs }: PossibleDelivery,
   rebalancedAgoMs: number,
+  askedMs: number,
   nowMs: number,
 ): boolean {
   const waitedMs = nowMs - sinceMs
@@ -57,7 +61,8 @@ export function mustWait(
   const stalledMs = Math.min(waitedMs, answeredAgoMs)
   // A member finishes or discards its responses before it rejoins. A rebalance counts only once,
   // because it may have been that of another group with the same client id.
-  if (rebalancedAgoMs < (retries === 0 ? answeredAgoMs : stalledMs)) return false
+  const isNew = retries === 0 || rebalancedAgoMs < Math.floor(askedMs - sinceMs)
+  if (isNew && rebalancedAgoMs < answeredAgoMs) return false
   return (
     stalledMs <
     Math.min(HANDOVER_STALLED_MS_MAX, (HANDOVER_STALLED_MS + 2 * handlingMs) * 2 ** retries)

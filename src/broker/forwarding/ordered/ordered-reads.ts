@@ -125,6 +125,7 @@ export class OrderedReads {
       })
     }
     if (asked.length === 0) return limits()
+    const askedMs = clock.monotonic()
     const reports = await this.ask(
       input.client(),
       asked.map(({ position }) => position),
@@ -137,7 +138,9 @@ export class OrderedReads {
     let isGuess = false
     for (const [i, { runtime, position, handover }] of asked.entries()) {
       const others = reports.flatMap((report) => report.deliveries[i] ?? [])
-      handover.isServed = !others.some((other) => mustWait(handover, other, rebalancedAgoMs, nowMs))
+      handover.isServed = !others.some((other) =>
+        mustWait(handover, other, rebalancedAgoMs, askedMs, nowMs),
+      )
       if (!handover.isServed) {
         held.add(position)
         continue

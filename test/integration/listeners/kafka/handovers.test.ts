@@ -19,6 +19,7 @@ import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.
 import { coordinatorFor } from '../../../support/kafka/raw-consumer.ts'
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
+import { delayBrokerLinks } from '../../links.ts'
 import { afterMove, assertError } from './support.ts'
 
 const hostsOf = ({ brokers }: Cluster): string[] => brokers.map(({ client }) => client.host)
@@ -77,6 +78,9 @@ for (const [where, offset] of [
         assert.deepEqual(timestampsIn(await poll(leader, offset)), [1, 2])
         // The rebalance may have been another group's, and this consumer is still busy.
         assert.deepEqual(await timesServed(cluster, leader, offset, 5000), [])
+        // A late report must not make that rebalance look like a new one.
+        delayBrokerLinks(cluster, () => [20, 20])
+        assert.deepEqual(await timesServed(cluster, leader, offset, 1000), [])
       })
     }
   })
