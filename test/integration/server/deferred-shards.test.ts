@@ -53,6 +53,8 @@ for (const lostShard of [0, 5]) {
       }
       assert.ok(served.length > 0 && deferred.length > 0 && empty.length > 0)
       for (const machine of stopped) machine.kill()
+      // A surviving shard leader still answers until its lease ends.
+      await cluster.sleep(3000)
       // The second start no longer has the WAL that held the deferred topics' records.
       await restart()
       await restart()
