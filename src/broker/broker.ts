@@ -147,7 +147,7 @@ export class Broker {
     const objectStorage = new ObjectStorage(scope, options, parts, context, calls)
     this.objectStorage = objectStorage
     const { reader: offloaded, connection: storeConnection } = objectStorage
-    const creator = new TopicCreator(options, { ...parts, storeConnection }, this.control)
+    const creator = new TopicCreator(options, { ...parts, storeConnection, calls }, this.control)
     const systemTopics = new SystemTopics(context, runtimes, creator)
     this.groups = new GroupService(scope, systemTopics, parts.ports)
     const offsets = this.makeOffsetCoordinator(systemTopics, (): RecordsApi => records)

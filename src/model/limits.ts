@@ -49,8 +49,10 @@ export const DEFAULT_LISTENER = 'default'
 export const CHANGE_STALL_MS: number = 5000
 /** For this long, in which they are read and pass their read barrier. */
 export const CHANGE_REFUSAL_MS: number = 5000
-/** So a change takes effect within this time or never: the stall, 4 s for a read and 8 s to propose. */
-export const CHANGE_MS_MAX: number = CHANGE_STALL_MS + 12_000
+/** The time for a read barrier, and whatever else precedes a change's proposal. */
+export const CHANGE_PREPARATION_MS: number = 4000
+/** So a change takes effect within this time or never: the stall, the preparation and 8 s to propose. */
+export const CHANGE_MS_MAX: number = CHANGE_STALL_MS + CHANGE_PREPARATION_MS + 8000
 
 /** The event loop utilization from which a broker delays readers and hands over work. */
 export const SATURATED = 0.75

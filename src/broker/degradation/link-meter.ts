@@ -11,7 +11,7 @@ import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { LINK_PING_TIMEOUT_MS } from './timings.ts'
 
 /** The response is how long a turn of the peer's event loop takes; nothing while it warms up. */
-const PING = { name: 'delay.ping', request: s.struct({}), response: s.optional(s.u53) }
+export const PING = { name: 'delay.ping', request: s.struct({}), response: s.optional(s.u53) }
 /** A round trip is slow only if it takes longer than this many turns of the slower event loop. */
 const TURNS = 8
 

@@ -1,20 +1,17 @@
-// Creates topics: completes the policy and places the replicas of new ranges.
+// Creates topics: completes and checks the policy, and proposes the topic.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import { deletionFault } from '../../core/metadata/pending-removals.ts'
 import { unitOf } from '../../core/metadata/servers.ts'
-import type { Placement, Topic } from '../../core/metadata/types.ts'
-import { RecentPlacements } from '../../core/placement/recent-placements.ts'
-import { spreadsAsWidely } from '../../core/placement/zone-spread.ts'
-import { countServers, serverId } from '../../model/cluster/servers.ts'
+import type { Topic } from '../../core/metadata/types.ts'
+import { serverId } from '../../model/cluster/servers.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/cluster/shards.ts'
 import {
   BASE_FEATURE_LEVEL,
   FEATURE_LEVEL_2,
   FEATURE_LEVEL_3,
 } from '../../model/cluster/versions.ts'
-import type { NodeId, TopicId } from '../../model/ids.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import {
   hasRemoteStorage,
@@ -34,35 +31,16 @@ import {
 import type { LogStore } from '../../storage/types.ts'
 import type { CreateTopicRequest } from '../api/topics.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
-import type { WallClocks } from '../common/wall-clocks.ts'
-import { reportIntervalMs } from '../coordinator/placement/load-reports.ts'
-import {
-  type BrokerLocation,
-  eligibleLocations,
-  PendingPlacements,
-  placeByReports,
-  placeRanges,
-  placeWithDistinctLeaders,
-} from '../coordinator/placement/new-ranges.ts'
 import { refused } from '../metadata/refused.ts'
-import { hasAllTopics, type NodeLoad } from '../metadata/segment-load.ts'
-import type { MetadataLog } from '../metadata/types.ts'
 import type { StoreConnection } from '../object-storage/store/store-connection.ts'
-import type { CoordinatorClient } from '../range/types.ts'
+import { type BrokerStatus, RangePlacer, type RangePlacerDeps } from './range-placer.ts'
 import { findFresh } from './topic-lookup.ts'
 
-export interface TopicCreatorDeps {
-  readonly metadata: MetadataLog
+export interface TopicCreatorDeps extends RangePlacerDeps {
   readonly store: Pick<LogStore, 'capacity'>
-  readonly ports: Pick<BrokerPorts, 'random'>
-  readonly wallClocks: Pick<WallClocks, 'latest'>
+  readonly ports: Pick<BrokerPorts, 'random' | 'clock'>
   readonly storeConnection: Pick<StoreConnection, 'knownFault'>
 }
-
-type BrokerStatus = Pick<
-  CoordinatorClient,
-  'isStopping' | 'isSilent' | 'diskFull' | 'degradedBrokers' | 'loadOf'
->
 
 interface CreatedTopic {
   readonly topic: Topic
@@ -72,18 +50,17 @@ interface CreatedTopic {
 export class TopicCreator {
   private readonly options: BrokerOptions
   private readonly parts: TopicCreatorDeps
-  private readonly brokers: BrokerStatus
-  private readonly pending = new PendingPlacements()
-  private readonly recent = new RecentPlacements()
+  readonly placer: RangePlacer
 
   constructor(options: BrokerOptions, parts: TopicCreatorDeps, brokers: BrokerStatus) {
     this.options = options
-    this.brokers = brokers
+    this.placer = new RangePlacer(options, parts, brokers)
     this.parts = parts
   }
 
   async create(request: CreateTopicRequest, system: boolean = false): Promise<CreatedTopic> {
     checkTopicName(request.name)
+    const beganMs = this.parts.ports.clock.monotonic()
     const isKnown = (await this.parts.metadata.load({ name: request.name })) !== undefined
     const existing = isKnown && request.ifNotExists ? await this.findExisting(request) : undefined
     if (existing !== undefined) return existing
@@ -96,21 +73,27 @@ export class TopicCreator {
     )
     const random = this.parts.ports.random.bytes(TOPIC_ID_RANDOM_BYTES)
     const topicId = newTopicId(request.name, random)
-    const placement = system
-      ? this.systemPlacements(topicId, policy)
-      : this.placements(topicId, policy.ranges, policy, request.replicas)
-    const proposal = this.parts.metadata.propose({
-      kind: 'CreateTopic',
-      name: request.name,
+    const wanted = {
       topicId,
+      ranges: policy.ranges,
       policy,
-      placement,
-      creationToken: request.creationToken,
-      ifNotExists: request.ifNotExists,
+      requested: request.replicas,
       system,
-      timeMs: this.parts.wallClocks.latest(),
-    })
-    const result = await this.pending.track(placement, proposal)
+      beganMs,
+    }
+    const result = await this.placer.place(wanted, (placement) =>
+      this.parts.metadata.propose({
+        kind: 'CreateTopic',
+        name: request.name,
+        topicId,
+        policy,
+        placement,
+        creationToken: request.creationToken,
+        ifNotExists: request.ifNotExists,
+        system,
+        timeMs: this.parts.wallClocks.latest(),
+      }),
+    )
     if (result.ok)
       return { topic: result.answer.topic, existing: result.answer.outcome === 'existing' }
     if (!request.ifNotExists || result.code !== 'TOPIC_EXISTS') throw refused(result)
@@ -247,25 +230,11 @@ export class TopicCreator {
    * factor.
    */
   private members(): number {
-    const members = new Set(this.locations().map(serverId))
+    const members = new Set(this.placer.locations().map(serverId))
     for (const [node, { role, server }] of this.parts.metadata.state.nodes) {
       if (role === 'member') members.add(server?.id ?? node)
     }
     return members.size
-  }
-
-  private locations(): readonly BrokerLocation[] {
-    return eligibleLocations(this.options, this.parts.metadata.state.nodes)
-  }
-
-  /**
-   * Excludes stopping and degraded brokers and full disks if enough others remain; missing replicas are added
-   * later. Otherwise new topics could delay a graceful shutdown indefinitely.
-   */
-  private healthyLocations(leastReplicas: number): readonly BrokerLocation[] {
-    const { nodes } = this.parts.metadata.state
-    const healthy = eligibleLocations(this.options, nodes, this.brokers, leastReplicas)
-    return countServers(healthy, serverId) >= leastReplicas ? healthy : this.locations()
   }
 
   checkBrokers(asked: number): void {
@@ -277,75 +246,9 @@ export class TopicCreator {
     throw new EastGuardError('NOT_ENOUGH_BROKERS', message, { detail: { asked, brokers } })
   }
 
-  /** Brokers in `requested` that cannot take a replica now are left out, and replaced later. */
-  placements(
-    topicId: TopicId,
-    ranges: number,
-    policy: TopicPolicy,
-    requested?: CreateTopicRequest['replicas'],
-  ): readonly Placement[] {
-    const locations = this.healthyLocations(policy.minInsyncReplicas)
-    if (requested !== undefined) {
-      const usable = new Set(locations.map(({ node }) => node))
-      return requested.map((nodes) => placeOn(nodes, usable, policy))
-    }
-    const { replicationFactor } = policy
-    const answering = locations.filter(({ node }) => !this.brokers.isSilent(node))
-    const areEnough =
-      countServers(answering, serverId) >= replicationFactor &&
-      spreadsAsWidely(answering, locations, replicationFactor)
-    const nodes = this.placeByLoad(
-      topicId,
-      ranges,
-      replicationFactor,
-      areEnough ? answering : locations,
-    )
-    return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))
-  }
-
-  private placeByLoad(
-    topicId: TopicId,
-    ranges: number,
-    replicas: number,
-    locations: readonly BrokerLocation[],
-  ): readonly (readonly NodeId[])[] {
-    const { metadata, wallClocks } = this.parts
-    const loadOf = (node: NodeId): NodeLoad => this.brokers.loadOf(node)
-    if (!hasAllTopics(metadata, metadata.state.cluster?.shards ?? 0)) {
-      this.recent.fade(wallClocks.latest(), reportIntervalMs(metadata.state))
-      return placeByReports(ranges, replicas, locations, loadOf, topicId, this.recent)
-    }
-    // Every broker sees the same loads and may be making the same choice, so a pending range counts
-    // once per broker.
-    const load = (node: NodeId): NodeLoad =>
-      this.pending.addTo(node, loadOf(node), locations.length)
-    return placeRanges(ranges, replicas, locations, load, topicId)
-  }
-
-  /** The leaders of a system topic coordinate groups, so each broker leads a range, whatever its load. */
-  private systemPlacements(topicId: TopicId, policy: TopicPolicy): readonly Placement[] {
-    const locations = this.healthyLocations(policy.minInsyncReplicas)
-    const maySpread = featureLevel(this.parts.metadata.state) >= FEATURE_LEVEL_2
-    const leaders = locations.filter(({ isSubstitute }) => isSubstitute !== true).length
-    const ranges = maySpread ? Math.min(policy.partitions, Math.max(1, leaders)) : 1
-    const nodes = placeWithDistinctLeaders(ranges, policy.replicationFactor, locations, topicId)
-    return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))
-  }
-
   /** Rejects growth on a full disk, keeping the remaining space for deletions. */
   checkSpace(mayUseReserve: boolean = false): void {
     if (this.parts.store.capacity(0, mayUseReserve) !== 'full') return
     throw new EastGuardError('STORAGE_FULL', 'the disk of the broker is full')
   }
-}
-
-function placeOn(
-  nodes: readonly NodeId[],
-  usable: ReadonlySet<NodeId>,
-  { minInsyncReplicas }: TopicPolicy,
-): Placement {
-  const replicas = nodes.filter((node) => usable.has(node))
-  if (replicas.length >= minInsyncReplicas) return { replicas, token: '', stateDigest: '' }
-  const message = `only ${replicas.length} of the ${nodes.length} assigned brokers can take a replica, and the topic needs ${minInsyncReplicas}; the others are down, draining or full`
-  throw new EastGuardError('NOT_ENOUGH_REPLICAS', message)
 }

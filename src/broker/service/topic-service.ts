@@ -181,7 +181,8 @@ async function addPartitions(
   scaleRetention: boolean = false,
   replicas?: readonly NodeId[],
 ): Promise<Topic> {
-  const { metadata, creator, wallClocks } = deps
+  const { metadata, creator, wallClocks, ports } = deps
+  const beganMs = ports.clock.monotonic()
   const topic = await findFresh(metadata, ref)
   const { topicId, policy } = topic
   creator.checkSpace()
@@ -189,10 +190,22 @@ async function addPartitions(
     const message = `added partitions form a new range, but '${topic.name}' has ${topic.active.length}, and at most ${RANGES_MAX} are allowed`
     throw new EastGuardError('INVALID_POLICY', message)
   }
-  const [placement] = creator.placements(topicId, 1, policy, replicas && [replicas])
-  assert(placement !== undefined, 'there is a placement for each range')
-  const timeMs = wallClocks.latest()
-  const command = { kind: 'AddPartitions', topicId, partitions, placement, timeMs } as const
+  const wanted = { topicId, ranges: 1, policy, requested: replicas && [replicas], beganMs }
+  return await creator.placer.place(wanted, ([placement]) => {
+    assert(placement !== undefined, 'there is a placement for each range')
+    const timeMs = wallClocks.latest()
+    const command = { kind: 'AddPartitions', topicId, partitions, placement, timeMs } as const
+    return grow(deps, topic, command, scaleRetention)
+  })
+}
+
+async function grow(
+  deps: ServiceDeps,
+  topic: Topic,
+  command: CommandOf<'AddPartitions'>,
+  scaleRetention: boolean,
+): Promise<Topic> {
+  const { metadata } = deps
   const firstOffset = metadata.state.cluster?.recovery === undefined ? 0 : offsetAboveGaps(topic)
   if (firstOffset > 0 && featureLevel(metadata.state) >= FEATURE_LEVEL_4) {
     const kind = 'AddPartitionsAt'

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { EastGuardError } from '../../../src/base/errors.ts'
 import { requestContext, type TopicsApi } from '../../../src/broker/api.ts'
 import type { BrokerOptions, PeerInfo } from '../../../src/broker/common/options.ts'
 import { SegmentLoad } from '../../../src/broker/metadata/segment-load.ts'
@@ -32,6 +33,8 @@ interface Cluster {
   readonly degraded?: readonly NodeId[]
   readonly zoneOf?: (node: NodeId) => string
   readonly silent?: readonly NodeId[]
+  /** Only a call finds that these are down. */
+  readonly down?: readonly NodeId[]
 }
 
 function cluster({
@@ -40,6 +43,7 @@ function cluster({
   unfit = [],
   degraded = [],
   silent = [],
+  down = [],
   zoneOf = () => '',
 }: Cluster) {
   const metadata = new MemoryMetadata()
@@ -76,7 +80,7 @@ function cluster({
   let drawn = 0
   const ports = {
     random: { bytes: (count: number) => new Uint8Array(count).fill(++drawn) },
-    clock: { wall: () => 1 },
+    clock: { wall: () => 1, monotonic: () => 1 },
   }
   const wallClocks = { latest: () => ports.clock.wall() }
   const parts = {
@@ -86,6 +90,11 @@ function cluster({
     wallClocks,
     store: { capacity: () => 'free' },
     dropping: new Map(),
+    calls: {
+      call: async (node: NodeId) => {
+        if (down.includes(node)) throw new EastGuardError('TIMEOUT', 'no answer')
+      },
+    },
   } as unknown as ServiceDeps & TopicCreatorDeps
   const load = new SegmentLoad(metadata)
   const brokers = {
@@ -282,4 +291,20 @@ test('a new topic is not kept out of a zone that is late with its answers', asyn
   const { topics } = cluster({ others: THREE, silent: [SECOND], zoneOf })
   const { ranges } = await create(topics, { replicationFactor: 2 })
   assert.ok(ranges[0]?.segments[0]?.replicas.includes(SECOND))
+})
+
+test('an only replica goes to a late or stopping broker rather than to one that is down', async () => {
+  const leaders = async (faults: Partial<Cluster>) => {
+    const { topics } = cluster({ others: THREE, unfit: [OWN], ...faults })
+    const { ranges } = await create(topics, { replicationFactor: 1, partitions: 2, ranges: 2 })
+    return ranges.flatMap(({ segments }) => segments[0]?.replicas)
+  }
+  assert.deepEqual(await leaders({ down: [SECOND], silent: [THIRD] }), [THIRD, THIRD])
+  assert.deepEqual(await leaders({ down: [SECOND, THIRD] }), [OWN, OWN])
+})
+
+test('a draining broker refuses a topic with one replica while the others are down', async () => {
+  const { topics, metadata } = cluster({ others: THREE, down: [SECOND, THIRD] })
+  metadata.state.nodes.set(OWN, { number: 1, role: 'draining' })
+  await assert.rejects(create(topics, { replicationFactor: 1 }), { code: 'NOT_ENOUGH_REPLICAS' })
 })

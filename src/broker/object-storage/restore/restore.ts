@@ -66,7 +66,9 @@ export interface RestoreDeps extends TopicCopyDeps, TopicNamesDeps {
   readonly connection: Pick<StoreConnection, 'verify'>
   readonly creator: {
     checkBrokers(replicas: number): void
-    placements(topicId: TopicId, ranges: number, policy: TopicPolicy): readonly Placement[]
+    readonly placer: {
+      placements(topicId: TopicId, ranges: number, policy: TopicPolicy): readonly Placement[]
+    }
   }
 }
 
@@ -319,7 +321,7 @@ export class Restore {
         copies,
         nowMs: deps.wallClocks.latest(),
       }
-      const chosen = deps.creator.placements(topicId, saved.active.length, policy)
+      const chosen = deps.creator.placer.placements(topicId, saved.active.length, policy)
       const unstaged = restoredTopic(saved, plan, { ...parts, placements: chosen })
       const placements = [...chosen]
       await forEachConcurrently(unstaged.active, TOPICS_AT_ONCE, async (range, i) => {
