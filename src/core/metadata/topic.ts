@@ -116,8 +116,8 @@ export function zeros(count: number): readonly number[] {
 /** Why a segment may not open on these replicas; undefined when it may. */
 export function placementFault(placement: Placement, policy: TopicPolicy): Refusal | undefined {
   const { replicas } = placement
-  if (replicas.length === 0 || new Set<NodeId>(replicas).size !== replicas.length) {
-    return refuse('INTERNAL', 'a placement names no replica, or one of them twice')
+  if (new Set<NodeId>(replicas).size !== replicas.length) {
+    return refuse('INTERNAL', 'a placement names a replica twice')
   }
   if (replicas.length < policy.minInsyncReplicas) {
     return refuse(
