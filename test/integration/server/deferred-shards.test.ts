@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { requestContext } from '../../../src/broker/api.ts'
 import { shardOfName } from '../../../src/model/cluster/shards.ts'
 import { newestTopics } from '../../../src/sim/newest-topics.ts'
 import { membershipOf, SMALL_FILES } from '../../../src/sim/settings.ts'
@@ -29,15 +30,22 @@ for (const lostShard of [0, 5]) {
       }
       const producer = client.producer()
       const read = (topic: string) => readValues(client, topic)
+      // Left to the cluster, the broker might get no topic of the lost shards.
+      const create = (name: string, isOwn: boolean, segmentEntries: number = 100) =>
+        one.internals.api.topics.create(requestContext(), {
+          name,
+          policy: { partitions: 1, segmentEntries },
+          creationToken: '',
+          ifNotExists: false,
+          replicas: isOwn ? [[one.broker.nodeId]] : undefined,
+        })
       const served: string[] = []
       const empty: string[] = []
       const deferred: string[] = []
       for (let i = 0; i < 60; i++) {
         const topic = `t${i}`
-        // Half of the topics have sealed segments and a directory; the others are only in the WAL.
-        await client
-          .admin()
-          .createTopic(topic, { policy: { partitions: 1, segmentEntries: i < 12 ? 1 : 100 } })
+        // The first topics have sealed segments and a directory; the others are only in the WAL.
+        await create(topic, i % 2 === 0, i < 12 ? 1 : 100)
         for (const value of ['a', 'b']) await producer.send({ topic, value })
         const shard = shardOfName(topic, SHARDS)
         const known = newestTopics(cluster.brokers)
@@ -48,8 +56,8 @@ for (const lostShard of [0, 5]) {
       for (let i = 0; i < 60; i++) {
         const topic = `empty${i}`
         if (voters(shardOfName(topic, SHARDS)).filter(isStopped).length < 2) continue
-        const { ranges } = await client.admin().createTopic(topic, { policy: { partitions: 1 } })
-        if (ranges[0]?.segments[0]?.replicas.includes(one.broker.nodeId)) empty.push(topic)
+        await create(topic, true)
+        empty.push(topic)
       }
       assert.ok(served.length > 0 && deferred.length > 0 && empty.length > 0)
       for (const machine of stopped) machine.kill()
