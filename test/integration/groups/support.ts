@@ -6,6 +6,7 @@ import type { GroupConsumer, GroupConsumerOptions } from '../../../src/client/gr
 import type { BrokerSetup, Cluster } from '../../../src/sim/cluster.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
 import { BROKER_HOST, NO_SEEDS } from '../../../src/sim/settings.ts'
+import { hashes } from '../../support/access.ts'
 import { readText } from '../../support/groups/records.ts'
 import { simulate, type TestSetup } from '../../support/simulate.ts'
 
@@ -94,7 +95,7 @@ export function startApp(
   const process = c.clientProcess(undefined, ({ level, message }) => {
     if (level === 'warn') warnings.push(message)
   })
-  const consumer = c.connect({}, process.ports).consumer({
+  const consumer = c.connect({}, { ...process.ports, hashes }).consumer({
     group: 'g',
     ...((options.pattern ?? options.topics) === undefined && { topic: 't' }),
     onRevoked: (partitions, reason) => void revoked.push(`${reason} ${partitions.length}`),

@@ -5,8 +5,11 @@ import { test } from 'node:test'
 import type { ConsumerRecord } from '../../../src/client/api.ts'
 import type { RunOptions } from '../../../src/client/run/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { addUser, groupGrant, login, topicGrant } from '../../support/access.ts'
 import { claimAll, waitingAt } from '../../support/groups/progress.ts'
 import { numbers } from '../../support/groups/records.ts'
+import { secured } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
 import { createFilled, uncommittedOf, writeEach } from '../groups/support.ts'
 import { HOUR_MS, type Own, send, startWorker, type Worker, withPartitions } from './support.ts'
 
@@ -222,30 +225,39 @@ for (const [members, blockMs, runsMax] of [
       assert.ok(runs <= runsMax, `${runs} runs`)
     }))
 
+async function replaceBlockedWorkers(c: Cluster, closeAfterMs: number): Promise<void> {
+  const failed: string[] = []
+  let runs = 0
+  const start = (): void => {
+    const process = c.clientProcess()
+    const eachRecord = async (): Promise<void> => {
+      if (++runs === 10) return
+      process.pause()
+      start()
+      c.world.clock.after(closeAfterMs, () => void consumer.close())
+      await c.sleep(5000)
+      c.world.clock.after(0, () => process.resume())
+    }
+    const onFailure: RunOptions['onFailure'] = (_, error) => failed.push(String(error))
+    const { consumer } = startWorker(c, { eachRecord, onFailure }, {}, process)
+  }
+  start()
+  await send(c, 1, String)
+  await c.until(() => runs === 10 || failed.length > 0, 120_000)
+  await c.sleep(10_000)
+  assert.deepEqual([failed, await uncommittedOf(c)], [[], []])
+}
+
 for (const closeAfterMs of [500, 5200])
   test(`a blocking record does not fail if each worker is replaced ${closeAfterMs} ms after its call began`, () =>
-    withPartitions(1, async (c) => {
-      const failed: string[] = []
-      let runs = 0
-      const start = (): void => {
-        const process = c.clientProcess()
-        const eachRecord = async (): Promise<void> => {
-          if (++runs === 10) return
-          process.pause()
-          start()
-          c.world.clock.after(closeAfterMs, () => void consumer.close())
-          await c.sleep(5000)
-          c.world.clock.after(0, () => process.resume())
-        }
-        const onFailure: RunOptions['onFailure'] = (_, error) => failed.push(String(error))
-        const { consumer } = startWorker(c, { eachRecord, onFailure }, {}, process)
-      }
-      start()
-      await send(c, 1, String)
-      await c.until(() => runs === 10 || failed.length > 0, 120_000)
-      await c.sleep(10_000)
-      assert.deepEqual([failed, await uncommittedOf(c)], [[], []])
-    }))
+    withPartitions(1, (c) => replaceBlockedWorkers(c, closeAfterMs)))
+
+test('a blocking record does not fail if the replaced workers may only consume', () =>
+  simulate(secured(1), { client: { credentials: login('worker') } }, async (c) => {
+    await c.admin.createTopic('t', { policy: { partitions: 1 } })
+    await addUser(c, 'worker', topicGrant('consume', 't'), groupGrant('consume', 'g'))
+    await replaceBlockedWorkers(c, 5200)
+  }))
 
 for (const handler of ['eachRecord', 'eachBatch'])
   test(`after two kills, ${handler} clears hundreds of suspects within seconds`, () =>
