@@ -1,10 +1,10 @@
 // Bugs in the progress of `run` that the scenario `jobs` must find.
 
-import type { Mutation } from './mutate.ts'
+import type { JudgedMutation, Mutation } from './mutate.ts'
 
 const WORK = 'src/client/run/progress/partition-work.js'
 
-export const JOB_MUTATIONS: readonly Mutation[] = [
+export const JOB_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
   {
     name: 'a new owner ignores the stored position',
     file: WORK,
@@ -44,6 +44,7 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'crashes fail a record that has unlimited attempts',
+    judge: { file: 'test/integration/workers/suspects.test.js', test: 'with unlimited attempts' },
     file: 'src/client/run/progress/record-history.js',
     find: 'hasFailed(host.run, record)',
     replace: 'host.run.retry.attempts > 1000 ? this.crashes >= 3 : hasFailed(host.run, record)',

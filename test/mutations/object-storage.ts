@@ -76,6 +76,10 @@ export const OBJECT_STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = 
   },
   {
     name: 'backup: each topic ends where its upload has got to, which tears transfers',
+    judge: {
+      file: 'test/integration/object-storage/backup-cut.test.js',
+      test: 'rolled at different times',
+    },
     file: 'src/broker/object-storage/backup/backup.js',
     find: 'topic = trimTopic(topic, found);',
     replace: '',

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { newestTopics } from '../../../src/sim/newest-topics.ts'
 import { repeating } from '../../support/repeating.ts'
 import { simulate } from '../../support/simulate.ts'
 import { acrossClusters, allowTransactions, consume, text } from './backup-support.ts'
@@ -75,6 +76,35 @@ test('a slow backup has both halves of each transfer between a tiered topic and 
     SLOW,
   )
 })
+
+test('a transaction that commits after the cut is in none of the topics, which are rolled at different times [long]', () =>
+  simulate(withStore(), { network: { latencyMs: [10, 20] } }, async (c) => {
+    await allowTransactions(c)
+    const topics = Array.from({ length: 320 }, (_, i) => `t${i}`)
+    await Promise.all(
+      topics.map((topic) => c.admin.createTopic(topic, { policy: { partitions: 1 } })),
+    )
+    const written = topics.filter((_, i) => i % 20 === 0)
+    const producer = c.client.producer({ transactionalId: 'tx' })
+    const records = (names: string[], value: string) => names.map((topic) => ({ topic, value }))
+    const countRolled = () =>
+      newestTopics(c.brokers).filter(
+        ({ name, ranges }) => topics.includes(name) && ranges[0]?.segments.length !== 1,
+      ).length
+    await producer.transaction((tx) => tx.sendBatch(records(topics, 'before')))
+    const { backup } = await producer.transaction(async (tx) => {
+      await tx.sendBatch(records(written, 'after'))
+      const started = { backup: c.admin.backup() }
+      while (countRolled() === 0) await c.sleep(10)
+      return started
+    })
+    assert.ok(countRolled() < topics.length / 2, 'the commit precedes most rolls')
+    assert.equal((await backup).isConsistent, true)
+    for (const topic of written) {
+      await c.admin.restore({ topic, newName: `${topic}-copy` })
+      assert.deepEqual(await valuesOf(c.client, `${topic}-copy`), ['before'])
+    }
+  }))
 
 test('an open transaction neither delays a backup nor is restored, also if it commits during the upload', () =>
   simulate(withStore(SLOW), async (c) => {
