@@ -11,7 +11,7 @@ import { listIfExists } from './recovery/on-disk.ts'
 import { segmentBase } from './segment/paths.ts'
 import type { Catalog, SegmentLog } from './types.ts'
 
-const QUARANTINE_DIR = 'quarantine'
+export const QUARANTINE_DIR = 'quarantine'
 const TEMPORARY = `${QUARANTINE_DIR}/copy.tmp`
 const CHUNK_BYTES = 1024 * 1024
 

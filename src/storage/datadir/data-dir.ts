@@ -47,6 +47,7 @@ import { readLogIdentity } from '../wal/recover.ts'
 import { type LogIdentity, WAL_DIR } from '../wal/types.ts'
 import { checkNotCopy, type FindOriginal } from './copy-mark.ts'
 import { CoreDirs, type CorePlace, checkCores, namesIn } from './cores.ts'
+import { makeRoomForBoot } from './leftovers.ts'
 import { logFault } from './log-faults.ts'
 import { checkWalIsLost, forgetWal } from './lost-wal.ts'
 import {
@@ -128,7 +129,7 @@ export function staleDataDirError(node: NodeId, by: NodeId): EastGuardError {
 /**
  * Rejects with DATA_DIR_IN_USE, DATA_DIR_UNUSABLE, DATA_DIR_NEWER or DATA_DIR_MISMATCH, or with
  * INVALID_CONFIG for too few cores, having changed nothing but the lock files and the mark of a copy,
- * unless a move of the WAL fails.
+ * unless a write or a move of the WAL fails.
  */
 export async function openDataDir(options: DataDirOptions): Promise<DataDir> {
   const locks = await takeLocks(options)
@@ -139,6 +140,7 @@ export async function openDataDir(options: DataDirOptions): Promise<DataDir> {
     if (found !== undefined) await checkNotCopy(options.disk, names, found, options.findOriginal)
     await checkCores(options.disk, names, found, options.place)
     await locks.wal.find(found)
+    if (found !== undefined) await makeRoomForBoot(options.disk, options.journalDir, found)
     const record = await locks.wal.settle(found ?? newRecord(options.random, options.displayName))
     return beginBoot(options, locks, record, record.starting === 0)
   })
@@ -174,6 +176,7 @@ export async function lockDataDir(
     return found
   })
   const open = async (): Promise<DataDir> => {
+    await makeRoomForBoot(disk, options.journalDir, record)
     const usable = withoutWal ? await forgetWal(disk, record) : locks.wal.recordedIn(record)
     return beginBoot(options, locks, usable, false)
   }
@@ -205,7 +208,7 @@ async function beginBoot(
   const bootCount = record.starting + 1
   const starts = withStart(record.starts, { bootCount, id: toHex(random.bytes(START_ID_BYTES)) })
   const starting: NodeRecord = { ...record, displayName, starting: bootCount, starts }
-  await disk.makeDir(journalDir)
+  if (record.journalBoots === 0) await disk.makeDir(journalDir)
   await locks.wal.disk.makeDir(WAL_DIR)
   // Makes the new directories in the data directory durable as well.
   await writeNodeFile(disk, starting)

@@ -7,6 +7,7 @@ import { EastGuardError } from '../../../src/base/errors.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
 import type { BrokerSetup, Cluster } from '../../../src/sim/cluster.ts'
 import { diskFault } from '../../../src/sim/ports/disk-faults.ts'
+import { SMALL_FILES } from '../../../src/sim/settings.ts'
 import { readValues } from '../../support/client/read.ts'
 import { simulate } from '../../support/simulate.ts'
 
@@ -142,3 +143,17 @@ for (const device of ['data', 'wal'] as const) {
       }))
   }
 }
+
+test('a restart on a full disk uses the space of an interrupted deletion', () =>
+  simulate({ brokers: 0 }, async (cluster) => {
+    const machine = cluster.add({ settings: SMALL_FILES })
+    await cluster.start(0)
+    await cluster.admin.createTopic('t', { policy: { partitions: 1 } })
+    await using producer = cluster.client.producer()
+    await producer.send({ topic: 't', value: 'kept' })
+    cluster.kill(0)
+    machine.disk.replace('trash/1', new Uint8Array(8 * 1024 * 1024))
+    machine.fill(0)
+    await cluster.start(0)
+    assert.deepEqual(await readValues(cluster.client, 't'), ['kept'])
+  }))

@@ -14,8 +14,9 @@ import { clusterId, type NodeId, nodeId } from '../../../../src/model/ids.ts'
 import { type Disk, DiskError } from '../../../../src/ports/disk.ts'
 import { type Crash, simDisk } from '../../../../src/sim/ports/disk.ts'
 import { simLog } from '../../../../src/sim/ports/log.ts'
-import { readWhole } from '../../../../src/storage/checked-file.ts'
+import { directoryOf, readWhole } from '../../../../src/storage/checked-file.ts'
 import { type DataDir, lockDataDir, openDataDir } from '../../../../src/storage/datadir/data-dir.ts'
+import { snapshotPath } from '../../../../src/storage/journal/snapshot-file.ts'
 import { beginRecordLog } from '../../../../src/storage/wal/record-log.ts'
 import { recoverLog } from '../../../../src/storage/wal/recover.ts'
 import { isError } from '../../../support/client/error-code.ts'
@@ -468,4 +469,58 @@ test('peer addresses that could not be saved on a full disk are saved when next 
   room()
   await first.savePeers(peers)
   assert.deepEqual((await reopened(first, sim.mount())).peers, peers)
+})
+
+/** The disk of a stopped server with two cores, which `files` fill completely. */
+async function fullDisk(files: readonly string[]) {
+  const sim = simDisk()
+  const disk = sim.mount()
+  const dir = await start(disk)
+  await dir.cores.add(1, { dataDir: '/data/core-2', walDir: '' })
+  await dir.close()
+  for (const file of files) {
+    await disk.makeDir(directoryOf(file))
+    sim.replace(file, new Uint8Array(64 * 1024))
+  }
+  sim.capacityBytes = sim.usedBytes()
+  return { sim, disk, options: { ...optionsFor(disk), place: { core: 0, cores: 2 } } }
+}
+
+for (const file of [
+  'trash/1/range-0/1.log',
+  'journal/new.tmp',
+  `${snapshotPath('journal', 0)}.tmp`,
+  'wal/new.tmp',
+  'topics/packs/1.pack.tmp',
+  'quarantine/copy.tmp',
+  'core-2/trash/1.log',
+  'core-2/wal/new.tmp',
+]) {
+  test(`a start or a repair on a full disk removes ${file}, and nothing else`, async () => {
+    for (const isRepair of [false, true]) {
+      const { sim, disk, options } = await fullDisk([
+        file,
+        'topics/packs/1.pack',
+        'quarantine/1.log',
+      ])
+      const others = sim.paths().filter((path) => path !== file)
+      await (isRepair ? (await lockDataDir(options)).open() : openDataDir(options))
+      assert.deepEqual(sim.paths(), others)
+      await disk.lock('core-2/lock')
+    }
+  })
+}
+
+test('a start on a full disk leaves the trash of a core that still runs', async () => {
+  const { sim, disk, options } = await fullDisk(['trash/1', 'core-2/trash/1'])
+  await disk.lock('core-2/lock')
+  await openDataDir(options)
+  assert.ok(sim.paths().includes('core-2/trash/1'))
+})
+
+test('a repair on a full disk does not create the directory of a lost core', async () => {
+  const { disk, options } = await fullDisk(['trash/1'])
+  await disk.remove('core-2')
+  await (await lockDataDir(options)).open()
+  await assert.rejects(disk.list('core-2'), { fault: 'not-found' })
 })
