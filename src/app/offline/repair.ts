@@ -56,7 +56,7 @@ const QUIET: Log = {
 type Accept = (report: RepairReport, dataDir: string) => Promise<boolean>
 
 /**
- * Passes each core's report to `accept` before changing anything of it. Resolves to whether
+ * Passes each core's report to `accept` before changing any of its data. Resolves to whether
  * anything changed. Rejects with DATA_DIR_IN_USE, DATA_DIR_UNUSABLE, DATA_DIR_MISMATCH, or DAMAGED
  * if the metadata, which has no second local copy, is damaged.
  */

@@ -140,7 +140,8 @@ export async function openDataDir(options: DataDirOptions): Promise<DataDir> {
     if (found !== undefined) await checkNotCopy(options.disk, names, found, options.findOriginal)
     await checkCores(options.disk, names, found, options.place)
     await locks.wal.find(found)
-    if (found !== undefined) await makeRoomForBoot(options.disk, options.journalDir, found)
+    if (found !== undefined)
+      await makeRoomForBoot(withWalOn(options.disk, locks.wal.disk), options.journalDir, found)
     const record = await locks.wal.settle(found ?? newRecord(options.random, options.displayName))
     return beginBoot(options, locks, record, record.starting === 0)
   })
@@ -176,7 +177,7 @@ export async function lockDataDir(
     return found
   })
   const open = async (): Promise<DataDir> => {
-    await makeRoomForBoot(disk, options.journalDir, record)
+    await makeRoomForBoot(withWalOn(disk, locks.wal.disk), options.journalDir, record)
     const usable = withoutWal ? await forgetWal(disk, record) : locks.wal.recordedIn(record)
     return beginBoot(options, locks, usable, false)
   }

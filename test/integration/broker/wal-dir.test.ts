@@ -432,3 +432,12 @@ test('repair --without-wal keeps the flushed records of a lone broker whose WAL 
     assert.ok(await host.repair('a', true))
     await host.serves('a', flushed)
   }))
+
+test('a start with little free space does not need the directory that the WAL has left', () =>
+  simulate(TINY_FILES, async (cluster) => {
+    const { host, expected } = await killed(cluster, NONE)
+    await host.serves('a', expected)
+    host.sim.capacityBytes = host.sim.usedBytes() + 512 * 1024 * 1024
+    host.sim.fail({ operation: 'list', path: 'data/wal', fault: 'io', times: 100 })
+    await host.serves('a', expected)
+  }))
