@@ -92,7 +92,10 @@ const CLIENTS: readonly Client[] = [
           kill: ['missing', 'partial', 'repeated', 'errors', 'died'],
         },
         // It loses a part of a send if it first tries a broker that has stopped, as when starved of CPU.
-        eastguard: { restart: ['missing', 'partial', 'errors'], kill: ['repeated', 'errors'] },
+        eastguard: {
+          restart: ['missing', 'partial', 'errors'],
+          kill: ['missing', 'partial', 'repeated', 'errors'],
+        },
       },
       group: {
         kafka: { restart: ['repeated', 'rejoins'], kill: ['repeated', 'rejoins'] },
@@ -188,17 +191,21 @@ const CLIENTS: readonly Client[] = [
       kcat()
       return [process.execPath, program('kcat')]
     },
+    // It exits once it has lost every broker in turn without needing any of them again, which takes
+    // a last broker that leads all its partitions. On Kafka, the replicas 1:3:2,2:3:1,3:1:2 give that.
     modes: {
       plain: {
-        kafka: { kill: ['repeated'] },
+        kafka: { kill: ['repeated', 'died'] },
         eastguard: { kill: ['repeated'] },
       },
-      idempotent: {},
+      idempotent: {
+        kafka: { kill: ['died'] },
+        eastguard: { kill: ['died'] },
+      },
       transactional: {
         kafka: { restart: ['errors'], kill: ['errors'] },
         eastguard: { restart: ['errors'], kill: ['errors'] },
       },
-      // It exits when its last connection closes, as when its coordinator leads all its partitions.
       group: {
         kafka: { kill: ['died'] },
         eastguard: { kill: ['died'] },
