@@ -35,6 +35,7 @@ const END_ERRORS = { none: () => false, stop: isNotCoordinator, kill: isCoordina
 interface Server extends CoresServer {
   readonly name: string
   process?: BrokerProcess
+  runsRelease?: boolean
 }
 
 /** Three servers, and the procedures of docs/operate/maintain.md and docs/reference/cores.md. */
@@ -61,6 +62,7 @@ async function threeServers(t: TestContext, closeClients: () => Promise<unknown>
   const service = new EastGuard({ ...SERVICE, seeds })
   const admin = client.admin()
   const start = async (server: Server, cores: number, program?: string): Promise<void> => {
+    server.runsRelease = program !== undefined
     server.process = await server.start(
       cores,
       [...flags, `--display-name=${server.name}`, `--rack-label=zone-${server.name}`],
@@ -168,10 +170,11 @@ test('three servers of two cores lose nothing in an upgrade, a kill, restarts, a
     )
   const [a, b, c] = servers as [Server, Server, Server]
   /** Holds until the step is done. kafkajs does not retry the end of a transaction. */
-  const expectFault = (fault: keyof typeof END_ERRORS): void => {
+  const expectFault = (fault: keyof typeof END_ERRORS, server?: Server): void => {
     for (const writer of writers) {
       writer.mayFailToEnd = END_ERRORS[fault]
       writer.mayFailEarly = fault === 'kill'
+      writer.mayInterruptLogin = fault === 'kill' || server?.runsRelease === true
     }
   }
   const done = async (what: string, alive: number): Promise<void> => {
@@ -182,7 +185,7 @@ test('three servers of two cores lose nothing in an upgrade, a kill, restarts, a
     t.diagnostic(`${what}; ${load.written.length} records`)
   }
   const restart = async (server: Server, cores: number, alive: number): Promise<void> => {
-    expectFault('stop')
+    expectFault('stop', server)
     await end(server, 'SIGTERM')
     await start(server, cores)
     await done(`${server.name} has restarted with cores: ${cores}`, alive)

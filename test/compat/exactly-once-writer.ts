@@ -23,6 +23,14 @@ export function isCoordinatorLost(error: unknown): boolean {
   )
 }
 
+function isInterruptedLogin(error: unknown): boolean {
+  const { name, message } = error as Error
+  return (
+    name === 'KafkaJSSASLAuthenticationError' &&
+    /Closed connection|Connection error|Not connected/.test(message)
+  )
+}
+
 export class ExactlyOnceWriter {
   /** Also the topic's name. */
   private readonly mode: 'idempotent' | 'transactional'
@@ -36,6 +44,8 @@ export class ExactlyOnceWriter {
   mayFailToEnd: (error: unknown) => boolean = () => true
   /** When its coordinator is killed, kafkajs can also fail a transaction before its end. */
   mayFailEarly = false
+  /** A killed broker, or a stopping one before 0.5.0, can disconnect in the middle of a login. */
+  mayInterruptLogin = false
   /** By partition, the rounds whose commit has failed. */
   private readonly uncertain: number[][] = [[], []]
 
@@ -62,12 +72,19 @@ export class ExactlyOnceWriter {
         idempotent: true,
         ...(isTransactional && { transactionalId: `writer-${partition}` }),
       })
+    const mayRetryLogin = (error: unknown): boolean =>
+      this.mayInterruptLogin && isInterruptedLogin(error)
     let producer = newProducer()
-    // As docs/kafka/clients.md says.
+    // As docs/reference/kafka-clients.md says.
     const replaceProducer = async (): Promise<void> => {
       await producer.disconnect()
       producer = newProducer()
-      await producer.connect()
+      try {
+        await producer.connect()
+      } catch (error) {
+        if (!mayRetryLogin(error)) throw error
+        await replaceProducer()
+      }
     }
     try {
       await producer.connect()
@@ -82,7 +99,7 @@ export class ExactlyOnceWriter {
               messages: [{ partition, value }],
             })
         } catch (error) {
-          if (!isTransactional || !this.mayFailEarly) throw error
+          if (!isTransactional || !(this.mayFailEarly || mayRetryLogin(error))) throw error
           await replaceProducer()
           continue
         }

@@ -83,12 +83,14 @@ async function upgrade(
   const admin = client.admin()
 
   const restart = async (broker: LocalBroker, program: string | undefined, level: number) => {
+    for (const writer of writers) writer.mayInterruptLogin = broker.program === previous
     assert.equal(await broker.end('SIGTERM'), 0)
     broker.program = program
     await cluster.start(broker)
     await broker.ready()
     await cluster.until('the cluster settles', 120_000)
     await load.progress(4000)
+    for (const { failure } of writers) if (failure !== undefined) throw failure
     for (const one of cluster.brokers) assert.equal(await featureLevelAt(one), level, one.name)
     t.diagnostic(
       `${broker.name} runs ${program === undefined ? 'this build' : version}; ${load.written.length} records; ${moving.report()}`,
@@ -158,7 +160,10 @@ async function upgrade(
     assert.equal((await admin.finalizeUpgrade()).featureLevel, CAPABILITIES.featureLevel)
     await load.progress(4000)
   }
-  for (const writer of writers) writer.mayFailToEnd = () => false
+  for (const writer of writers) {
+    writer.mayFailToEnd = () => false
+    writer.mayInterruptLogin = false
+  }
   if (oldLevel < 2)
     await client
       .access()

@@ -575,10 +575,15 @@ const SHUTDOWN: readonly Row[] = [
     `${key('drain_timeout_ms')}; ranges get ${time(control.DRAIN_STALL_MS)} without progress if too few brokers can take them`,
     CONTINUES,
   ],
+  [
+    'Kafka logins that have begun',
+    `${time(kafka.SHUTDOWN_LOGIN_WAIT_MS)}, and at most half of what is left of \`drain_timeout_ms\``,
+    'their connections are closed',
+  ],
   ['the requests in flight', key('drain_timeout_ms'), CONTINUES],
   [
     'the last flush to segment files',
-    `what those two waits leave, plus ${time(server.LAST_FLUSH_MS_MIN)}`,
+    `what those waits leave, plus ${time(server.LAST_FLUSH_MS_MIN)}`,
     'the next start replays the WAL',
   ],
   ['the leadership of shards to move', server.SHARD_HANDOVER_MS, CONTINUES],

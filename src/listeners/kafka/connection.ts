@@ -174,6 +174,12 @@ export class KafkaConnection extends ClientConnection {
     })
   }
 
+  /** Whether it is within a SASL exchange, which may also be a renewal. */
+  get isLoggingIn(): boolean {
+    const { phase } = this.session.sasl
+    return this.phase === 'open' && (phase === 'requests' || phase === 'bare-tokens')
+  }
+
   /** Before the login, it holds one request at a time. */
   private get hasRoom(): boolean {
     if (this.phase !== 'open') return false

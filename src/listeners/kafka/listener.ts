@@ -2,14 +2,19 @@
 // retries a refused connection, but a reset by any broker fails its commit.
 
 import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
-import { sleep } from '../../base/timing.ts'
+import { deadlineIn, remainingMs, sleep } from '../../base/timing.ts'
 import type { BrokerApi } from '../../broker/api.ts'
 import type { Address, Connection } from '../../ports/streams.ts'
 import { type ListenerPorts, TcpListener } from '../common/tcp-listener.ts'
 import { KafkaConnection } from './connection.ts'
 import { newDismissals } from './cut-off.ts'
 import type { KafkaPorts, Services } from './handler.ts'
-import { SHUTDOWN_POLL_MS, SHUTDOWN_REDIRECT_MS, SHUTDOWN_REFRESH_WAIT_MS } from './timings.ts'
+import {
+  SHUTDOWN_LOGIN_WAIT_MS,
+  SHUTDOWN_POLL_MS,
+  SHUTDOWN_REDIRECT_MS,
+  SHUTDOWN_REFRESH_WAIT_MS,
+} from './timings.ts'
 
 const LOG_EVERY_MS = 10_000
 const LOGGED_HOSTS_MAX = 100
@@ -59,6 +64,31 @@ export class KafkaListener extends TcpListener<KafkaConnection, Ports, Services[
       each.forwardableRequestAt >= startMs - SHUTDOWN_REFRESH_WAIT_MS
     while (clock.monotonic() < untilMs && [...this.connections].some(isUnaware))
       await sleep(clock, SHUTDOWN_POLL_MS)
+  }
+
+  override async stop(withinMs: number): Promise<void> {
+    const deadline = deadlineIn(this.ports.clock, withinMs)
+    if (this.hasLogins()) await this.awaitLogins(Math.min(SHUTDOWN_LOGIN_WAIT_MS, withinMs / 2))
+    await super.stop(remainingMs(this.ports.clock, deadline))
+  }
+
+  /**
+   * kafkajs retries no disconnect in a login, which it takes for a wrong credential, and none in a
+   * producer's first requests. So this ends one period after the last login.
+   */
+  private async awaitLogins(withinMs: number): Promise<void> {
+    const { clock } = this.ports
+    const untilMs = clock.monotonic() + withinMs
+    await this.releasePort()
+    while (clock.monotonic() < untilMs) {
+      const hadLogins = this.hasLogins()
+      await sleep(clock, SHUTDOWN_POLL_MS)
+      if (!hadLogins && !this.hasLogins()) return
+    }
+  }
+
+  private hasLogins(): boolean {
+    return [...this.connections].some((each) => each.isLoggingIn)
   }
 
   protected connect(socket: Connection, onClosed: () => void): KafkaConnection | undefined {

@@ -69,6 +69,8 @@ assert(
   SHUTDOWN_REDIRECT_MS < SHUTDOWN_REFRESH_WAIT_MS,
   'a stopping broker has time to redirect its clients',
 )
+/** How long a stopping broker waits for the logins that have begun. A client may have to fetch a token. */
+export const SHUTDOWN_LOGIN_WAIT_MS = 2000
 /** How often a stopping broker checks whether its clients have left. */
 export const SHUTDOWN_POLL_MS = 100
 /**
