@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { GroupConsumer } from '../../../src/client/group/api.ts'
+import { OFFSET_RESET } from '../../../src/client/offsets/lookup.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { numbers } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
@@ -45,6 +47,34 @@ for (const when of ['before it starts', 'in onAssigned', 'later']) {
       await c.until(() => app.seen.length === 20, 500)
     }))
 }
+
+test("a reset to 'latest' that is not committed assigns nothing, and the next owner reports its own", () =>
+  simulate(ONE_BROKER, async (c) => {
+    await fallBehind(c)
+    const resets: unknown[] = []
+    let assignments = 0
+    const startMember = (): GroupConsumer => {
+      const process = c.clientProcess(undefined, ({ message, fields }) => {
+        if (message === OFFSET_RESET && resets.push(fields) === 1) process.kill()
+      })
+      const onAssigned = (): unknown => assignments++
+      const options = { group: 'g', topic: 't', ...TO_LATEST, onAssigned }
+      const consumer = c.connect({}, process.ports).consumer(options)
+      void consumer[Symbol.asyncIterator]().next()
+      return consumer
+    }
+    startMember()
+    await c.sleep(500)
+    await writeEach(c, 't', 1, 2)
+    assert.deepEqual([assignments, await committed(c)], [0, 10])
+    const next = startMember()
+    await c.until(() => assignments === 1, 60_000)
+    assert.deepEqual([next.position(P0), await committed(c)], [62, 62])
+    assert.deepEqual(
+      resets,
+      [60, 62].map((to) => ({ ...P0, offset: 10, to })),
+    )
+  }))
 
 for (const autoCommit of [true, false]) {
   test(`a reset to 'latest' while running survives a crash, with autoCommit ${autoCommit}`, () =>

@@ -106,9 +106,11 @@ export class NativeMember implements Member {
         (hasUndelivered && exempt('reset-behind-records'))
       )
         return
-      this.positions.set(name, Math.max(to, this.positions.get(name) ?? 0))
+      // A claim reports its reset before the partition is assigned, and `commit` then leaves it out.
+      const isAssigned = this.consumer.position({ topic, partition }) !== undefined
+      if (isAssigned) this.positions.set(name, Math.max(to, this.positions.get(name) ?? 0))
       this.consumer.commit().then(
-        () => history.onCommitted(partition, to),
+        () => isAssigned && history.onCommitted(partition, to),
         (error: unknown) => {
           if (!this.closed && !isTransient(error)) throw error
         },
