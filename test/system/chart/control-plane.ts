@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Issued, issue } from '../../support/certificates.ts'
-import { within } from '../../support/time.ts'
+import { pause, within } from '../../support/time.ts'
 import { CHART, Program, send, WAIT_MS } from './programs.ts'
 
 export const ISSUER = 'https://kubernetes.default.svc'
@@ -189,6 +189,20 @@ export class ControlPlane implements AsyncDisposable {
   run(line: string, input = ''): Promise<string> {
     const env = { KUBECONFIG: this.kubeconfig, HOME: this.root }
     return new Program(line.split(' '), env, input).result()
+  }
+
+  /** kubectl's own wait can miss that a pod was replaced by one of its name, and then never ends. */
+  async deletePods(namespace: string, ...names: readonly string[]): Promise<void> {
+    const uids = async (): Promise<string[]> =>
+      (await this.list<{ metadata: Metadata }>(`/api/v1/namespaces/${namespace}/pods`))
+        .filter(({ metadata }) => names.includes(metadata.name))
+        .map(({ metadata }) => metadata.uid)
+    const old = await uids()
+    await this.run(`kubectl -n ${namespace} delete pod ${names.join(' ')} --wait=false`)
+    await within(WAIT_MS, 'the pods are deleted', async () => {
+      await pause(200)
+      return !(await uids()).some((uid) => old.includes(uid))
+    })
   }
 
   /** Installs or upgrades the release `eastguard`. */

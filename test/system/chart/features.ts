@@ -173,7 +173,7 @@ test('a cluster with every feature', async (t) => {
 
   await t.test('a pod that cannot be scheduled raises BrokerDown', async () => {
     await release.kubectl(`cordon ${kubelet.runner('eastguard-2').pod.spec.nodeName}`)
-    await release.kubectl('delete pod eastguard-2')
+    await plane.deletePods(NAMESPACE, 'eastguard-2')
     await kubelet.until('the target is gone', async () => (await query('up')).length === 2)
     await kubelet.until('the alert for the cluster', async () =>
       (await alerts('BrokerDown')).some(({ metric }) => !('instance' in metric)),
@@ -185,7 +185,7 @@ test('a cluster with every feature', async (t) => {
     async () => {
       assert.deepEqual([...(await alerts('TooFewBrokersReady')), ...kubelet.overlaps], [])
       await release.kubectl(`cordon ${kubelet.runner('eastguard-1').pod.spec.nodeName}`)
-      await release.kubectl('delete pod eastguard-1')
+      await plane.deletePods(NAMESPACE, 'eastguard-1')
       await kubelet.until('the target is gone', async () => (await query('up')).length === 1)
       await kubelet.until(
         'the alert',

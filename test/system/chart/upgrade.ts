@@ -92,7 +92,7 @@ test('an upgrade, a rollback, a node replacement and scaling keep every record',
   await assert.rejects(plane.install(NAMESPACE, ZONED), /stop eastguard-2 while eastguard-1/)
   await assert.rejects(plane.run(`helm rollback eastguard -n ${NAMESPACE}`), /another is down/)
   await plane.install(NAMESPACE, { ...ZONED, update: { guard: true, partition: 3 } })
-  await release.kubectl('delete pod eastguard-1')
+  await plane.deletePods(NAMESPACE, 'eastguard-1')
   await kubelet.until('all are ready', async () => {
     const line = 'get statefulset eastguard -o jsonpath={.status.readyReplicas}'
     return (await release.kubectl(line)) === '3'

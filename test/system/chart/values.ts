@@ -329,7 +329,7 @@ test('on a control plane', async (t) => {
       .map(({ pod }) => pod.metadata.name)
       .filter((name) => name !== 'eastguard-0')
     await plane.install('small', { ...values, replicas: 1, skipDecommission })
-    await plane.run('kubectl -n small delete pod eastguard-0')
+    await plane.deletePods('small', 'eastguard-0')
     await kubelet.until('it is ready', () => kubelet.running.some(({ isReady }) => isReady))
   })
 
@@ -354,7 +354,7 @@ test('on a control plane', async (t) => {
     const names = (await podsOf('zones'))
       .filter(({ spec }) => zoneOf(spec.nodeName) === 'c' || spec.nodeName === 'node-a1')
       .map(({ metadata }) => metadata.name)
-    await plane.run(`kubectl -n zones delete pod ${names.join(' ')}`)
+    await plane.deletePods('zones', ...names)
     await scheduled(4)
   })
 })
