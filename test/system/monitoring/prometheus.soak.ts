@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { EastGuard } from '../../../src/index.ts'
 import { startCluster } from '../../../src/testing.ts'
+import { freePort } from '../../support/broker-process.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { within } from '../../support/time.ts'
 import { missing, projectFile } from './prometheus.ts'
@@ -27,10 +28,12 @@ async function startPrometheus(
     scrape_configs: [{ job_name: 'eastguard', static_configs: [{ targets }] }],
   }
   writeFileSync(join(dir, 'config.yml'), JSON.stringify(config))
+  // Prometheus 2.34, which `make test-chart` may install, does not log a port that it has chosen.
+  const address = `127.0.0.1:${await freePort()}`
   const flags = [
     '--config.file=config.yml',
     '--storage.tsdb.path=data',
-    '--web.listen-address=127.0.0.1:0',
+    `--web.listen-address=${address}`,
   ]
   const child = spawn('prometheus', flags, { cwd: dir })
   const exited = once(child, 'exit')
@@ -42,14 +45,13 @@ async function startPrometheus(
   child.stderr.on('data', (chunk) => {
     log += chunk
   })
-  const address = (): string | undefined => /Listening on.*address=(\S+)/.exec(log)?.[1]
   await within(WAIT_MS, 'Prometheus to start', () => {
     assert.equal(child.exitCode, null, log)
-    return address() !== undefined && log.includes('Server is ready')
+    return log.includes('Server is ready')
   })
   return (query) =>
     within(WAIT_MS, query, async () => {
-      const url = `http://${address()}/api/v1/query?query=${encodeURIComponent(query)}`
+      const url = `http://${address}/api/v1/query?query=${encodeURIComponent(query)}`
       const { data } = (await (await fetch(url)).json()) as { data: { result: unknown[] } }
       return data.result.length > 0
     })
