@@ -6,6 +6,7 @@ import { delimiter, resolve } from 'node:path'
 import { Command } from 'commander'
 import { wholeNumber } from '../../../src/cli/commands/arguments.ts'
 import { TOOLS } from '../../system/chart/programs.ts'
+import { missing } from '../../system/monitoring/prometheus.ts'
 import { ReleaseCheck, titleOf } from './check.ts'
 import { releaseJobs } from './plan.ts'
 
@@ -61,6 +62,10 @@ if (list) {
   // Also after Ctrl-C.
   process.once('exit', (code) => code !== 2 && console.log(`\n${check.report(all)}`))
   const remaining = check.remaining(selected)
+  // Such a job would run for many minutes, skip one test, and not count.
+  const problem =
+    minutes > 0 && remaining.some(({ group }) => group === 'all tests') && missing('promtool')
+  if (problem) command.error(`${problem}; Debian's package prometheus has it`, { exitCode: 2 })
   for (const [i, job] of remaining.entries()) {
     if (performance.now() >= deadline) break
     requireUnchanged()
