@@ -55,6 +55,13 @@ async function splitWidest(workload: Workload, topic: string): Promise<void> {
   await adminOf(workload).splitRange(topic, widest.range)
 }
 
+/** The halves of a split range have different leaders. */
+function spreadLeaders(workload: Workload): Promise<void> {
+  return workload.step('spreading the leaders', () =>
+    eachTopic(workload, (topic) => splitWidest(workload, topic)),
+  )
+}
+
 async function epochs({ harness, topics }: Workload): Promise<Map<string, number>> {
   const partitions = await partitionsOf(harness, topics)
   return new Map(partitions.map(({ topic, leaderEpoch }) => [topic, leaderEpoch]))
@@ -145,8 +152,12 @@ async function splits(workload: Workload): Promise<void> {
 
 async function merges(workload: Workload): Promise<void> {
   if ((await activeRanges(workload, FEED)).length === 1) await splits(workload)
+  // A drain can leave one broker leading all ranges of a topic, and then no merge moves a leader.
+  while (workload.topics.some((topic) => workload.leadersOf(topic).size === 1))
+    await spreadLeaders(workload)
   const moved = watchMoves(workload)
-  for (let i = 1; i <= RESIZES; i++) {
+  const { length } = await activeRanges(workload, FEED)
+  for (let i = 1; i < length; i++) {
     await workload.step(`merge ${i}`, () =>
       eachTopic(workload, async (topic) => {
         const [left = assert.fail(), right = assert.fail()] = await activeRanges(workload, topic)
@@ -220,10 +231,7 @@ async function recreation(workload: Workload): Promise<void> {
 async function takeDownInTurn(workload: Workload, how: 'stop' | 'kill'): Promise<void> {
   const { cluster } = workload
   // Kafka spreads a topic's leaders from the start.
-  for (let i = 0; i < 2 && cluster.admin !== undefined; i++)
-    await workload.step('spreading the leaders', () =>
-      eachTopic(workload, (topic) => splitWidest(workload, topic)),
-    )
+  for (let i = 0; i < 2 && cluster.admin !== undefined; i++) await spreadLeaders(workload)
   const moved = watchMoves(workload)
   for (const [index, broker] of cluster.brokers.entries()) {
     workload.announce(`${how} broker ${index + 1}`)

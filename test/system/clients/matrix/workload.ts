@@ -152,6 +152,11 @@ export class Workload {
     }
   }
 
+  /** The brokers that led the topic's partitions when moves were last counted. */
+  leadersOf(topic: string): Set<number | undefined> {
+    return new Set(PARTITIONS.map((partition) => this.leaders.get(`${topic} ${partition}`)))
+  }
+
   async stop(): Promise<void> {
     clearInterval(this.timer)
     for (const client of this.clients) client.stop()
