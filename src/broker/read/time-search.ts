@@ -64,6 +64,19 @@ export class TimeSearch {
     logStart: number,
     isRepeated: boolean = false,
   ): Promise<FoundOffset | undefined> {
+    const found = await this.search(batch, timestamp, logStart, isRepeated)
+    // An error's stack keeps the variables of each closure on it, and a request keeps its errors
+    // until it ends. So this one must not be created in a closure that refers to the batch.
+    if (found === 'over the limit') throw limitError(batch, this.budget.bytesMax)
+    return found
+  }
+
+  private async search(
+    batch: Uint8Array,
+    timestamp: number,
+    logStart: number,
+    isRepeated: boolean,
+  ): Promise<FoundOffset | 'over the limit' | undefined> {
     const codec = batchCodec(batch)
     if (codec === undefined || maxTimestamp(batch) < timestamp) return undefined
     if (batchEndOffset(batch) <= logStart) return undefined
@@ -72,17 +85,14 @@ export class TimeSearch {
     const scan = (records?: Uint8Array): Promise<FoundOffset | undefined> =>
       runStepsYielding(firstRecord(batch, records, timestamp, logStart), clock)
     const { bytesMax } = this.budget
-    const checkLimit = (): void => {
-      if (this.countedBytes > bytesMax) throw limitError(batch, bytesMax)
-    }
-    checkLimit()
+    if (this.countedBytes > bytesMax) return 'over the limit'
     if (codec === 'none') {
       const found = await scan().catch(() => undecodable)
       if (isRepeated) this.countedBytes += batch.length
       return found
     }
     return await this.budget.run(async (maxBytes) => {
-      checkLimit()
+      if (this.countedBytes > bytesMax) return 'over the limit'
       try {
         const records = await compute.decompress(codec, recordsSection(batch), maxBytes)
         const found = await scan(records).catch(() => undecodable)
@@ -93,7 +103,8 @@ export class TimeSearch {
         const lastAttempt = maxBytes === bytesMax
         if (lastAttempt) this.countedBytes += maxBytes
         if (!exceedsLimit(error)) return undecodable
-        throw lastAttempt ? limitError(batch, bytesMax) : error
+        if (lastAttempt) return 'over the limit'
+        throw error
       }
     })
   }

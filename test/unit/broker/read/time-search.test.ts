@@ -5,12 +5,16 @@ import { CODECS } from '../../../../src/base/compression/codecs.ts'
 import { outputLimitError } from '../../../../src/base/compression/refusal.ts'
 import { TimeSearch } from '../../../../src/broker/read/time-search.ts'
 import { nodeCompute } from '../../../../src/io/compute/node-compute.ts'
+import { collectGarbage } from '../../../../src/io/garbage.ts'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../../../src/model/batch/encode.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
 import { withMaxTimestamp } from '../../../support/batches.ts'
 
-function newSearch(nextTurn: (run: () => void) => void = queueMicrotask): TimeSearch {
-  return new TimeSearch({ compute: nodeCompute, clock: { nextTurn } }, new DecompressionBudget())
+function newSearch(
+  nextTurn: (run: () => void) => void = queueMicrotask,
+  budget = new DecompressionBudget(),
+): TimeSearch {
+  return new TimeSearch({ compute: nodeCompute, clock: { nextTurn } }, budget)
 }
 
 async function largeBatch(codec: (typeof CODECS)[number]): Promise<Uint8Array> {
@@ -37,6 +41,35 @@ test('a batch counts against the decompression limit only if its max timestamp i
   for (let i = 0; i < 29; i++) assert.equal(await search.inBatch(batch, 50, 0), undefined)
   await assert.rejects(search.inBatch(batch, 50, 0), /decompression limit of 256 MiB/)
 })
+
+for (const [which, limitMib, failures] of [
+  ['one batch', 9, 6],
+  ['the second batch', 12, 4],
+] as const) {
+  test(`lookups keep no batch in memory after ${which} has exceeded the limit`, async () => {
+    const search = newSearch(queueMicrotask, new DecompressionBudget(limitMib * MIB))
+    const batch = await largeBatch('gzip')
+    const copies: WeakRef<Uint8Array>[] = []
+    const seek = () => {
+      const copy = batch.slice()
+      copies.push(new WeakRef(copy))
+      return search.inBatch(copy, 2, 0, true)
+    }
+    // The first three wait for the budget, and the others begin past the limit.
+    const results = [
+      ...(await Promise.allSettled([seek(), seek(), seek()])),
+      ...(await Promise.allSettled([seek(), seek(), seek()])),
+    ]
+    await new Promise(setImmediate)
+    collectGarbage('all')
+    assert.equal(copies.filter((copy) => copy.deref() !== undefined).length, 0)
+    const errors = results.flatMap((result) => (result.status === 'rejected' ? result.reason : []))
+    assert.deepEqual(
+      errors.map(({ code }) => code),
+      Array(failures).fill('DECODE_FAILED'),
+    )
+  })
+}
 
 test('a timestamp lookup over many records yields to the event loop', async () => {
   const builder = new BatchBuilder()
