@@ -9,10 +9,19 @@ const POOLED_BYTES_MAX = 1024
 
 let slab = new ArrayBuffer(SLAB_BYTES)
 let used = 0
+let onAllocation: ((bytes: number) => void) | undefined
+
+/** Calls `observer` before this module allocates a buffer, except for a slab of small arrays. */
+export function observeAllocations(observer: (bytes: number) => void): void {
+  onAllocation = observer
+}
 
 /** Returns a zero-filled array. Its `buffer` may be shared, so respect `byteOffset`. */
 export function allocBytes(length: number): Uint8Array<ArrayBuffer> {
-  if (length > POOLED_BYTES_MAX) return new Uint8Array(length)
+  if (length > POOLED_BYTES_MAX) {
+    onAllocation?.(length)
+    return new Uint8Array(length)
+  }
   if (length > SLAB_BYTES - used) {
     slab = new ArrayBuffer(SLAB_BYTES)
     used = 0
@@ -25,16 +34,20 @@ export function allocBytes(length: number): Uint8Array<ArrayBuffer> {
 // Node's allocator, which does not zero the memory. This layer compiles without Node's types.
 declare const Buffer: { allocUnsafeSlow(bytes: number): Uint8Array }
 
+function uninitialized(bytes: number): ArrayBufferLike {
+  onAllocation?.(bytes)
+  return Buffer.allocUnsafeSlow(bytes).buffer
+}
+
 const TRANSIENT_SLAB_BYTES = 64 * 1024
 let transient: ArrayBufferLike = new ArrayBuffer(0)
 let transientUsed = TRANSIENT_SLAB_BYTES
 
 /** For bytes that are about to be sent. Not zeroed, so the caller must overwrite all of them. */
 export function allocTransient(length: number): Uint8Array {
-  if (length > TRANSIENT_SLAB_BYTES / 4)
-    return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer)
+  if (length > TRANSIENT_SLAB_BYTES / 4) return new Uint8Array(uninitialized(length))
   if (transientUsed + length >= TRANSIENT_SLAB_BYTES) {
-    transient = Buffer.allocUnsafeSlow(TRANSIENT_SLAB_BYTES).buffer
+    transient = uninitialized(TRANSIENT_SLAB_BYTES)
     transientUsed = 0
   }
   transientUsed += length

@@ -13,7 +13,7 @@ import { alignedMemory } from '../../io/disk/aligned-memory.ts'
 import { DirectIo } from '../../io/disk/direct-io.ts'
 import { fileDisk } from '../../io/disk/file-disk.ts'
 import { HostCache } from '../../io/dns/host-cache.ts'
-import { collectBuffersYoung } from '../../io/garbage.ts'
+import { collectBuffersYoung, limitGarbage } from '../../io/garbage.ts'
 import { nodeHttp } from '../../io/http/node-http.ts'
 import { promMetrics } from '../../io/metrics/prom-metrics.ts'
 import { openObjectStore } from '../../io/object-store/open.ts'
@@ -41,6 +41,7 @@ import { clusterKeyReader } from '../config/cluster-key.ts'
 import type { ResolvedConfig } from '../config/key.ts'
 import { listenersOf } from '../config/listeners.ts'
 import { CLUSTER_PORT_DEFAULT, defaultPolicy, type LoadedConfig } from '../config/load.ts'
+import { SMALL_BELOW_BYTES, SUFFICIENT_BYTES } from '../config/memory.ts'
 import { objectStoreCa, objectStoreOptions, objectStoreSettings } from '../config/object-storage.ts'
 import { schemaDecoderOf } from '../config/schema-registry.ts'
 import { packageRoot } from '../version.ts'
@@ -91,6 +92,9 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
   }
   if (options.processMetrics) {
     collectBuffersYoung()
+    // An even smaller broker would always be short of memory, and pause for little gain.
+    if (config.memoryBytes >= SUFFICIENT_BYTES && config.memoryBytes < SMALL_BELOW_BYTES)
+      limitGarbage(config.memoryBytes)
     setDirectWrites(true)
     setOrderedTurns(true)
   }

@@ -5,6 +5,8 @@ import { type ConfigValue, keySpec, type ResolvedConfig } from './key.ts'
 
 /** The least for which docs/reference/platforms.md promises that requests stay within it. */
 export const SUFFICIENT_BYTES: number = 512 * 1024 * 1024
+/** A smaller broker spends CPU to keep less garbage. */
+export const SMALL_BELOW_BYTES: number = 768 * 1024 * 1024
 /** The default of memory_bytes grows by this for each core beyond two. */
 const CORE_DEFAULT_BYTES = 1024 * 1024 * 1024
 

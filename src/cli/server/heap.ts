@@ -16,6 +16,7 @@
 
 import { PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { SMALL_BELOW_BYTES } from '../../app/config/memory.ts'
 import { MIB } from '../../model/topic/policy.ts'
 
 const FLAG = '--heap-growing-percent'
@@ -27,7 +28,6 @@ const BUFFER_FLAGS = [
   '--external-memory-accounted-in-global-limit',
   '--external-memory-max-growing-factor=1.05',
 ]
-const SMALL_BELOW_BYTES = 768 * MIB
 const SMALL_FLAGS = ['--no-large-page-pool', '--no-concurrent-array-buffer-sweeping']
 /** The young generation grows by doubling, so it ends at up to twice this size. */
 const SMALL_YOUNG_BYTES = 16 * MIB

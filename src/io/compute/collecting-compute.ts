@@ -1,15 +1,17 @@
 // Collects garbage between large decompressions. They allocate hundreds of MiB a second while hardly
 // any JavaScript runs, so V8's incremental collector falls behind by several outputs.
 
-import { getHeapStatistics } from 'node:v8'
 import { SMALL_OUTPUT_BYTES } from '../../base/compression/budget.ts'
 import { exceedsLimit } from '../../base/compression/refusal.ts'
 import type { Compute } from '../../ports/compute.ts'
-import { collectGarbage, onBufferAllocated } from '../garbage.ts'
+import {
+  canPauseForCollection,
+  collectGarbage,
+  isShortOfMemory,
+  onBufferAllocated,
+} from '../garbage.ts'
 
 const GARBAGE_BYTES_MAX = 32 * 1024 * 1024
-/** With a larger heap, the pause of a full collection would delay heartbeats. */
-const HEAP_BYTES_MAX = 192 * 1024 * 1024
 
 /** For a process that runs only a broker. */
 export function collectingCompute(compute: Compute): Compute {
@@ -23,7 +25,7 @@ export function collectingCompute(compute: Compute): Compute {
         onBufferAllocated(output.length)
         return output
       }
-      if (garbageBytes > GARBAGE_BYTES_MAX && getHeapStatistics().used_heap_size < HEAP_BYTES_MAX) {
+      if ((garbageBytes > GARBAGE_BYTES_MAX || isShortOfMemory()) && canPauseForCollection()) {
         garbageBytes = 0
         // The caller's frame may still refer to the previous output in this turn.
         await new Promise(setImmediate)

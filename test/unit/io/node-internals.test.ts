@@ -118,3 +118,27 @@ test('the young generation of a broker with 512 MiB stops doubling at 32 MiB [lo
   assert.equal(stderr, '')
   assert.ok(Number(stdout) > 8 && Number(stdout) < 48, stdout)
 })
+
+test('a broker near its 512 MiB collects long-lived garbage early', () => {
+  const program = `
+    import { getHeapSpaceStatistics } from 'node:v8'
+    const { collectGarbage, limitGarbage } = await import('./build/src/io/garbage.js')
+    globalThis.resident = Buffer.alloc(380 * 2 ** 20, 1)
+    limitGarbage(2 ** 29)
+    let peak = 0
+    for (let i = 0; i < 40; i++) {
+      globalThis.kept = new Array(2 ** 19).fill(i)
+      collectGarbage('young')
+      for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate)
+      const large = getHeapSpaceStatistics().find((space) => space.space_name === 'large_object_space')
+      peak = Math.max(peak, large.space_used_size / 2 ** 20)
+    }
+    console.log(peak)`
+  // With these, V8 itself would keep all 160 MiB.
+  const flags = ['--no-incremental-marking', '--initial-old-space-size=1024', '--input-type=module']
+  const { stdout, stderr } = spawnSync(process.execPath, [...flags, '-e', program], {
+    encoding: 'utf8',
+  })
+  assert.equal(stderr, '')
+  assert.ok(Number(stdout) > 16 && Number(stdout) < 48, stdout)
+})
