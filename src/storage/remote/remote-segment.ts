@@ -104,10 +104,13 @@ export function damagedObject(
   key: string,
   why: string,
 ): EastGuardError {
-  return new EastGuardError('DAMAGED', `${OBJECT_PROBLEM}${key} in ${url} is damaged: ${why}`, {
-    detail: { key },
-    hint: 'see docs/operate/object-storage.md#damage',
-  })
+  const message = `${OBJECT_PROBLEM}${key} in ${url} is damaged: ${why}`
+  const hint = 'see docs/operate/object-storage.md#damage'
+  const error = new EastGuardError('DAMAGED', message, { detail: { key }, hint })
+  // Thousands of these are kept until a repair. Until its stack is read, an error also keeps the
+  // closures of its callers, and with them the object's bytes.
+  void error.stack
+  return error
 }
 
 /**

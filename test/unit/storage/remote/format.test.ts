@@ -4,13 +4,18 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { type Prng, prng } from '../../../../src/base/prng.ts'
+import { collectGarbage } from '../../../../src/io/garbage.ts'
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import { maxTimestamp, placeBatch } from '../../../../src/model/batch/header.ts'
 import { topicId } from '../../../../src/model/ids.ts'
 import type { Entry } from '../../../../src/model/segment/entry.ts'
 import type { SegmentKey } from '../../../../src/model/segment/key.ts'
 import { ObjectStoreError } from '../../../../src/ports/object-store.ts'
-import { isComplete, RemoteSegment } from '../../../../src/storage/remote/remote-segment.ts'
+import {
+  isComplete,
+  isDamage,
+  RemoteSegment,
+} from '../../../../src/storage/remote/remote-segment.ts'
 import { RemoteWriter } from '../../../../src/storage/remote/remote-writer.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { VERSION_1 } from './version-1.ts'
@@ -156,4 +161,23 @@ test('the objects of version 1 are read, and are what is written', async () => {
   )
   assert.deepEqual(await readBack(open(objects), SAMPLE), SAMPLE)
   assert.deepEqual(await write(SAMPLE, SAMPLE_PART_BYTES), objects)
+})
+
+test('an error about damage does not keep the damaged bytes in memory', async () => {
+  const segment = open(await write(SAMPLE, 0))
+  const pieces = segment.piecesAt(await segment.loadIndex(), 0, 7, Infinity)
+  const failToRead = (): [WeakRef<Uint8Array>, unknown] => {
+    const span = { pieces, bytes: new Uint8Array(1000) }
+    try {
+      pieces.flatMap((piece) => segment.entriesOf(span, piece))
+    } catch (error) {
+      return [new WeakRef(span.bytes), error]
+    }
+    assert.fail('the zeros were read as entries')
+  }
+  const [bytes, error] = failToRead()
+  await new Promise(setImmediate)
+  collectGarbage('all')
+  assert.equal(bytes.deref(), undefined)
+  assert.ok(isDamage(error))
 })
