@@ -9,14 +9,16 @@ import { observeAllocations } from '../base/slab.ts'
 
 /** Long enough for a response to be sent, so that its buffers die young, and twice this is below 64 MiB. */
 const BYTES_PER_COLLECTION = 28 * 1024 * 1024
-/** With a larger heap, the pause of a full collection would delay heartbeats. */
+/** With a larger heap, the pause of a full collection could cost a lease. */
 const HEAP_BYTES_MAX = 192 * 1024 * 1024
 /** For one large request or decompressed batch, and its garbage. */
 const ROOM_BYTES = 136 * 1024 * 1024
 /** The garbage that a process keeps while it lacks that room. */
 const GARBAGE_BYTES_MAX = 24 * 1024 * 1024
+/** After a pause to free memory, the process works for this many times as long. */
+const WORK_PER_PAUSE = 4
 const MINOR = { type: 'minor' } as const
-/** Also shrinks the heap, and returns its free pages to the system. */
+/** Collects twice, shrinks the heap, and returns its free pages to the system. */
 const LAST_RESORT = { type: 'major', flavor: 'last-resort' } as const
 /** Node 20 takes those options for a minor collection. */
 const HAS_LAST_RESORT = Number.parseInt(process.versions.node, 10) >= 22
@@ -27,6 +29,7 @@ let collector: Collect | undefined
 let isCollecting = false
 let allocatedBytes = 0
 let residentBytesMax = Infinity
+let nextPauseMs = 0
 
 /** Does nothing if V8 no longer exposes its collector, which then keeps its own schedule. */
 export function collectGarbage(generations: 'young' | 'all'): void {
@@ -35,17 +38,27 @@ export function collectGarbage(generations: 'young' | 'all'): void {
     collector = (runInNewContext('globalThis.gc') as Collect | undefined) ?? (() => {})
   }
   if (generations === 'young') collector(MINOR)
-  else if (HAS_LAST_RESORT && isShortOfMemory()) collector(LAST_RESORT)
+  else if (shouldFreeMemory()) freeMemory(collector)
   else collector()
+}
+
+function freeMemory(collect: Collect): void {
+  const startMs = performance.now()
+  if (HAS_LAST_RESORT && 2 * getHeapStatistics().used_heap_size < HEAP_BYTES_MAX)
+    collect(LAST_RESORT)
+  else collect()
+  const endMs = performance.now()
+  nextPauseMs = endMs + WORK_PER_PAUSE * (endMs - startMs)
 }
 
 export function canPauseForCollection(): boolean {
   return getHeapStatistics().used_heap_size < HEAP_BYTES_MAX
 }
 
-/** Always false without `limitGarbage`. */
-export function isShortOfMemory(): boolean {
-  return residentBytesMax < Infinity && process.memoryUsage.rss() > residentBytesMax
+/** Whether the process is near the limit of `limitGarbage`, and may pause again. */
+export function shouldFreeMemory(): boolean {
+  if (residentBytesMax === Infinity || performance.now() < nextPauseMs) return false
+  return process.memoryUsage.rss() > residentBytesMax
 }
 
 /** For a process that runs only a broker. */
@@ -60,14 +73,17 @@ export function onBufferAllocated(bytes: number): void {
   collectGarbage('young')
 }
 
-/** The buffers, and the objects that have outlived the young generation. */
+/** The buffers and the heap, without its new small objects. */
 function keptBytes(): number {
   const { used_heap_size, external_memory } = getHeapStatistics()
   const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')
   return used_heap_size + external_memory - (young?.space_used_size ?? 0)
 }
 
-/** Makes a process that runs only a broker pause for full collections when it nears `memoryBytes`. */
+/**
+ * For a process that runs only a broker. More kinds of buffers count towards a young collection, and
+ * near `memoryBytes` the process pauses for full ones.
+ */
 export function limitGarbage(memoryBytes: number): void {
   residentBytesMax = memoryBytes - ROOM_BYTES
   observeAllocations(onBufferAllocated)
@@ -76,7 +92,7 @@ export function limitGarbage(memoryBytes: number): void {
     const bytes = keptBytes()
     leastBytes = Math.min(leastBytes, bytes)
     if (bytes - leastBytes < GARBAGE_BYTES_MAX) return
-    if (!isShortOfMemory() || !canPauseForCollection()) return
+    if (!shouldFreeMemory() || !canPauseForCollection()) return
     collectGarbage('all')
     leastBytes = keptBytes()
   }).observe({ entryTypes: ['gc'] })

@@ -7,8 +7,8 @@ import type { Compute } from '../../ports/compute.ts'
 import {
   canPauseForCollection,
   collectGarbage,
-  isShortOfMemory,
   onBufferAllocated,
+  shouldFreeMemory,
 } from '../garbage.ts'
 
 const GARBAGE_BYTES_MAX = 32 * 1024 * 1024
@@ -25,7 +25,7 @@ export function collectingCompute(compute: Compute): Compute {
         onBufferAllocated(output.length)
         return output
       }
-      if ((garbageBytes > GARBAGE_BYTES_MAX || isShortOfMemory()) && canPauseForCollection()) {
+      if ((garbageBytes > GARBAGE_BYTES_MAX || shouldFreeMemory()) && canPauseForCollection()) {
         garbageBytes = 0
         // The caller's frame may still refer to the previous output in this turn.
         await new Promise(setImmediate)

@@ -119,26 +119,47 @@ test('the young generation of a broker with 512 MiB stops doubling at 32 MiB [lo
   assert.ok(Number(stdout) > 8 && Number(stdout) < 48, stdout)
 })
 
-test('a broker near its 512 MiB collects long-lived garbage early', () => {
+/** Runs `work` in a process that is near a limit of 512 MiB, and returns the number that it prints. */
+function nearTheLimit(work: string): number {
   const program = `
+    import { setTimeout as sleep } from 'node:timers/promises'
     import { getHeapSpaceStatistics } from 'node:v8'
-    const { collectGarbage, limitGarbage } = await import('./build/src/io/garbage.js')
+    import { collectGarbage, limitGarbage, shouldFreeMemory } from './build/src/io/garbage.js'
     globalThis.resident = Buffer.alloc(380 * 2 ** 20, 1)
     limitGarbage(2 ** 29)
+    ${work}`
+  // With these, V8 itself begins no full collection.
+  const flags = ['--no-incremental-marking', '--initial-old-space-size=1024', '--input-type=module']
+  const { stdout, stderr } = spawnSync(process.execPath, [...flags, '-e', program], {
+    encoding: 'utf8',
+  })
+  assert.equal(stderr, '')
+  return Number.parseFloat(stdout)
+}
+
+test('a broker near its 512 MiB collects long-lived garbage early', () => {
+  const peakMib = nearTheLimit(`
     let peak = 0
     for (let i = 0; i < 40; i++) {
+      while (!shouldFreeMemory()) await sleep(5)
       globalThis.kept = new Array(2 ** 19).fill(i)
       collectGarbage('young')
       for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate)
       const large = getHeapSpaceStatistics().find((space) => space.space_name === 'large_object_space')
       peak = Math.max(peak, large.space_used_size / 2 ** 20)
     }
-    console.log(peak)`
-  // With these, V8 itself would keep all 160 MiB.
-  const flags = ['--no-incremental-marking', '--initial-old-space-size=1024', '--input-type=module']
-  const { stdout, stderr } = spawnSync(process.execPath, [...flags, '-e', program], {
-    encoding: 'utf8',
-  })
-  assert.equal(stderr, '')
-  assert.ok(Number(stdout) > 16 && Number(stdout) < 48, stdout)
+    console.log(peak)`)
+  assert.ok(peakMib > 16 && peakMib < 48, `${peakMib} MiB`)
+})
+
+test('a broker that stays near its 512 MiB works four times as long as it has paused', () => {
+  const workedMs = nearTheLimit(`
+    // The clock stands still, except that a pause takes 10 ms.
+    const readings = [0, 0, 10]
+    let nowMs = 10
+    performance.now = () => readings.shift() ?? nowMs
+    collectGarbage('all')
+    while (!shouldFreeMemory()) nowMs++
+    console.log(nowMs - 10)`)
+  assert.equal(workedMs, 40)
 })
