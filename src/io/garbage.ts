@@ -6,6 +6,7 @@ import { PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { observeAllocations } from '../base/slab.ts'
+import { residentBytes } from './resident-size.ts'
 
 /** Long enough for a response to be sent, so that its buffers die young, and twice this is below 64 MiB. */
 const BYTES_PER_COLLECTION = 28 * 1024 * 1024
@@ -55,10 +56,10 @@ export function canPauseForCollection(): boolean {
   return getHeapStatistics().used_heap_size < HEAP_BYTES_MAX
 }
 
-/** Whether the process is near the limit of `limitGarbage`, and may pause again. */
+/** Whether the process may be near the limit of `limitGarbage`, and can pause again. */
 export function shouldFreeMemory(): boolean {
   if (residentBytesMax === Infinity || performance.now() < nextPauseMs) return false
-  return process.memoryUsage.rss() > residentBytesMax
+  return (residentBytes() ?? Infinity) > residentBytesMax
 }
 
 /** For a process that runs only a broker. */

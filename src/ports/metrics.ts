@@ -18,8 +18,8 @@ export interface Metrics {
   family(family: MetricFamily): void
   /** The current value of a gauge; undefined if there is none by that name. */
   readGauge(name: string): number | undefined
-  /** The resident size of the process. Absent in a simulation. */
-  residentBytes?(): number
+  /** The resident size of the process, if it can be read. Absent in a simulation. */
+  residentBytes?(): number | undefined
   /** The CPU time that the process has used. Absent in a simulation. */
   cpuMs?(): number
   /** The time in which the event loop has not waited for events. A simulation may model it. */

@@ -6,6 +6,7 @@ import * as prom from 'prom-client'
 import { HistogramCounts } from '../../base/histogram-counts.ts'
 import { type MetricFamily, renderFamily } from '../../base/metric-family.ts'
 import type { Counter, Histogram, Metrics } from '../../ports/metrics.ts'
+import { residentBytes } from '../resident-size.ts'
 
 /** `processMetrics` adds Node's memory, event loop and GC metrics. Enable it once per process. */
 export function promMetrics(processMetrics: boolean): Metrics {
@@ -35,7 +36,7 @@ export function promMetrics(processMetrics: boolean): Metrics {
     },
     family: (family) => void families.push(family),
     readGauge: (name) => gauges.get(name)?.(),
-    residentBytes: () => process.memoryUsage.rss(),
+    residentBytes,
     cpuMs() {
       const { user, system } = process.cpuUsage()
       return (user + system) / 1000

@@ -15,6 +15,7 @@ import {
   withOnRead,
 } from '../../../src/io/socket-internals.ts'
 import { issue } from '../../support/certificates.ts'
+import { NO_PROC } from '../../support/platform.ts'
 import { deferred, within } from '../../support/time.ts'
 
 async function sockets(t: TestContext) {
@@ -130,26 +131,53 @@ function nearTheLimit(work: string): number {
     ${work}`
   // With these, V8 itself begins no full collection.
   const flags = ['--no-incremental-marking', '--initial-old-space-size=1024', '--input-type=module']
-  const { stdout, stderr } = spawnSync(process.execPath, [...flags, '-e', program], {
+  const command = ['ulimit -n 256 && exec "$@"', 'sh', process.execPath, ...flags, '-e', program]
+  const { stdout, stderr } = spawnSync('sh', ['-c', ...command], {
     encoding: 'utf8',
+    timeout: 120_000,
   })
   assert.equal(stderr, '')
   return Number.parseFloat(stdout)
 }
 
-test('a broker near its 512 MiB collects long-lived garbage early', () => {
-  const peakMib = nearTheLimit(`
-    let peak = 0
-    for (let i = 0; i < 40; i++) {
-      while (!shouldFreeMemory()) await sleep(5)
-      globalThis.kept = new Array(2 ** 19).fill(i)
-      collectGarbage('young')
-      for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate)
-      const large = getHeapSpaceStatistics().find((space) => space.space_name === 'large_object_space')
-      peak = Math.max(peak, large.space_used_size / 2 ** 20)
-    }
-    console.log(peak)`)
-  assert.ok(peakMib > 16 && peakMib < 48, `${peakMib} MiB`)
+const OPEN_ALL_FILES = `
+  const { openSync } = await import('node:fs')
+  try {
+    for (;;) openSync('/dev/null')
+  } catch (error) {
+    if (error.code !== 'EMFILE') throw error
+  }`
+
+for (const [broker, setup] of [
+  ['a broker near its 512 MiB', ''],
+  ['such a broker without a free file descriptor', OPEN_ALL_FILES],
+])
+  test(`${broker} collects long-lived garbage early`, () => {
+    const peakMib = nearTheLimit(`
+      ${setup}
+      let peak = 0
+      for (let i = 0; i < 40; i++) {
+        while (!shouldFreeMemory()) await sleep(5)
+        globalThis.kept = new Array(2 ** 19).fill(i)
+        collectGarbage('young')
+        for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate)
+        const large = getHeapSpaceStatistics().find((space) => space.space_name === 'large_object_space')
+        peak = Math.max(peak, large.space_used_size / 2 ** 20)
+      }
+      console.log(peak)`)
+    assert.ok(peakMib > 16 && peakMib < 48, `${peakMib} MiB`)
+  })
+
+test('without a free file descriptor, the metrics report an unknown resident size', {
+  skip: NO_PROC,
+}, () => {
+  const bytes = nearTheLimit(`
+    const { promMetrics } = await import('./build/src/io/metrics/prom-metrics.js')
+    const metrics = promMetrics(true)
+    ${OPEN_ALL_FILES}
+    await metrics.render()
+    console.log(metrics.residentBytes() ?? -1)`)
+  assert.equal(bytes, -1)
 })
 
 test('a broker that stays near its 512 MiB works four times as long as it has paused', () => {
