@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { SETS } from '../../mutations/sets.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { compiled, filesEndingIn } from '../../support/test-files.ts'
-import { ReleaseCheck, type ReleaseJob, titleOf } from './check.ts'
+import { ReleaseCheck, type ReleaseJob, selectJobs, titleOf } from './check.ts'
 import { releaseJobs } from './plan.ts'
 
 function job(name: string, body: string): ReleaseJob {
@@ -38,12 +38,23 @@ test('a failed job keeps its seed until it passes, and is then flaky unless its 
   const check = new ReleaseCheck(dir, 'two')
   for (const each of [bad, good]) assert.equal((await check.run(each)).seed, seed)
   assert.equal(check.statusOf(good), 'flaky')
-  check.explain(good, 'no Maven')
+  assert.throws(() => check.explain([good], ' '), /the cause is empty/)
+  check.explain([good], 'no Maven')
+  assert.throws(() => check.explain([good, job('b', '')], 'no Java'), /none of these jobs/)
   assert.match(
     new ReleaseCheck(dir, 'two').report([good]),
     /failed, and passed later: g: a .* no Maven\n1 of 1 jobs/,
   )
   assert.notEqual((await new ReleaseCheck(dir, 'three').run(good)).seed, seed)
+})
+
+test('a pasted title selects only its job, and a filter that matches no job is refused', () => {
+  const jobs = ['Node 20', 'Node 26', 'lint'].map((name) => job(name, ''))
+  const select = (...words: string[]) => selectJobs(jobs, words).map(({ name }) => name)
+  assert.deepEqual(select(), ['Node 20', 'Node 26', 'lint'])
+  assert.deepEqual(select('g:', 'Node', '26'), ['Node 26'])
+  assert.deepEqual(select('lint', 'Node 20'), ['Node 20', 'lint'])
+  assert.throws(() => select('Node', 'lnit'), /no job's title contains 'lnit'/)
 })
 
 test('the release check runs every soak file, set of planted bugs and suite of the Makefile', () => {

@@ -34,6 +34,20 @@ export function titleOf({ group, name }: ReleaseJob): string {
   return name === '' ? group : `${group}: ${name}`
 }
 
+/**
+ * The jobs whose title contains a filter. Words that are together part of a title count as one
+ * filter, because make passes a pasted title as several. Throws if a filter matches no job.
+ */
+export function selectJobs(jobs: readonly ReleaseJob[], words: readonly string[]): ReleaseJob[] {
+  const matching = (filter: string): ReleaseJob[] =>
+    jobs.filter((job) => titleOf(job).includes(filter))
+  const together = matching(words.join(' '))
+  if (together.length > 0) return together
+  const unknown = words.find((word) => matching(word).length === 0)
+  if (unknown !== undefined) throw new Error(`no job's title contains '${unknown}'; see --list`)
+  return jobs.filter((job) => words.some((word) => titleOf(job).includes(word)))
+}
+
 export class ReleaseCheck {
   private readonly dir: string
   private readonly file: string
@@ -53,9 +67,13 @@ export class ReleaseCheck {
     return last === 'passed' && this.unexplainedFailures(job).length > 0 ? 'flaky' : last
   }
 
-  /** The job must still pass, and the report shows the cause. */
-  explain(job: ReleaseJob, cause: string): void {
-    for (const run of this.unexplainedFailures(job)) run.cause = cause
+  /** The jobs must still pass, and the report shows the cause. Throws if none has a failure for it. */
+  explain(jobs: readonly ReleaseJob[], cause: string): void {
+    if (cause.trim() === '') throw new Error('the cause is empty')
+    const failures = jobs.flatMap((job) => this.unexplainedFailures(job))
+    if (failures.length === 0)
+      throw new Error('none of these jobs has a failure without a cause on this commit')
+    for (const run of failures) run.cause = cause
     this.save()
   }
 

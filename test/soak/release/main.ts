@@ -4,10 +4,11 @@
 import { execFileSync } from 'node:child_process'
 import { delimiter, resolve } from 'node:path'
 import { Command } from 'commander'
+import { messageOf } from '../../../src/base/errors.ts'
 import { wholeNumber } from '../../../src/cli/commands/arguments.ts'
 import { TOOLS } from '../../system/chart/programs.ts'
 import { missing } from '../../system/monitoring/prometheus.ts'
-import { ReleaseCheck, titleOf } from './check.ts'
+import { ReleaseCheck, selectJobs, titleOf } from './check.ts'
 import { releaseJobs } from './plan.ts'
 
 /** Variables that would narrow a suite, or configure its brokers and clients. */
@@ -17,7 +18,10 @@ const command = new Command('release-check')
   .argument('[filter...]', 'run only the jobs whose title contains a filter')
   .option('--minutes <n>', 'start no job after this time; 0 only prints the table', wholeNumber(0))
   .option('--list', 'print each job with its result, without running any', false)
-  .option('--cause <text>', 'record that the selected jobs failed for a cause outside the project')
+  .option(
+    '--cause <text>',
+    'record that the selected jobs failed for a cause outside the project, and run none',
+  )
   .parse()
 const {
   minutes = Infinity,
@@ -39,19 +43,23 @@ function requireUnchanged(): void {
     command.error('the commit has changed: run make release-check again', { exitCode: 2 })
 }
 
+function orRefuse<T>(step: () => T): T {
+  try {
+    return step()
+  } catch (error) {
+    return command.error(messageOf(error), { exitCode: 2 })
+  }
+}
+
 const all = releaseJobs()
-const selected = all.filter(
-  (job) =>
-    command.args.length === 0 || command.args.some((filter) => titleOf(job).includes(filter)),
-)
-if (selected.length === 0) command.error('no job matches; see --list', { exitCode: 2 })
+const selected = orRefuse(() => selectJobs(all, command.args))
 const check = new ReleaseCheck('.release-check', commit)
 if (cause !== undefined) {
   if (command.args.length === 0) command.error('--cause needs a filter', { exitCode: 2 })
-  for (const job of selected) check.explain(job, cause)
+  orRefuse(() => check.explain(selected, cause))
 }
 
-if (list) {
+if (list || cause !== undefined) {
   for (const job of selected) console.log(`${check.statusOf(job).padEnd(8)} ${titleOf(job)}`)
 } else {
   process.env['PATH'] = [process.env['PATH'], resolve(TOOLS, 'bin'), resolve('build/clients')].join(
