@@ -38,7 +38,10 @@ export function zlib(): typeof NodeZlib {
   return loadedZlib
 }
 
-/** A failed load is not repeated, because each attempt searches the file system. */
+/**
+ * `find` does not repeat a failed load, because each attempt searches the file system. A failed
+ * `get` allows another, because its cause may pass, as a lack of file descriptors does.
+ */
 function addon<Exports>(name: string, purpose: string, load: () => Exports): Addon<Exports> {
   let outcome: { readonly exports?: Exports; readonly cause?: unknown } | undefined
   const find = (): Exports | undefined => {
@@ -55,6 +58,7 @@ function addon<Exports>(name: string, purpose: string, load: () => Exports): Add
       const found = find()
       if (found !== undefined) return found
       const cause = outcome?.cause
+      outcome = undefined
       const [reason] = messageOf(cause).split('\n')
       const message = `${purpose} needs a native addon that cannot be loaded (${reason}): run \`npm install ${name}\` where the program runs`
       throw new EastGuardError('ADDON_MISSING', message, { cause, detail: { package: name } })

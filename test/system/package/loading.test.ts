@@ -63,6 +63,34 @@ console.log(JSON.stringify(steps))`
   ])
 })
 
+test('a codec that could not be loaded for lack of file descriptors is loaded at its next use', () => {
+  const program = `
+import { closeSync, openSync } from 'node:fs'
+import { lz4Addon, snappyAddon } from './build/src/io/compute/addons.js'
+const attempt = (addon) => {
+  try {
+    return typeof addon.get().compress
+  } catch (error) {
+    return error.message
+  }
+}
+const files = []
+try {
+  for (;;) files.push(openSync('/dev/null'))
+} catch {}
+const before = [lz4Addon, snappyAddon].map(attempt)
+for (const file of files) closeSync(file)
+console.log(JSON.stringify({ before, after: [lz4Addon, snappyAddon].map(attempt) }))`
+  const node = [process.execPath, '--input-type=module', '-e', program]
+  const { stdout } = spawnSync('sh', ['-c', 'ulimit -n 256 && exec "$@"', 'sh', ...node], {
+    encoding: 'utf8',
+    timeout: 60_000,
+  })
+  const { before, after } = JSON.parse(stdout)
+  assert.deepEqual(after, ['function', 'function'])
+  for (const message of before) assert.match(message, /too many open files/)
+})
+
 const ADDONS = ['@node-rs/crc32', '@node-rs/xxhash', 'snappy', 'lz4-napi']
 
 test('a broker without one of its addons names it, and does not start', () => {
