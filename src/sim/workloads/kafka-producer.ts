@@ -192,27 +192,36 @@ export class KafkaProducer implements RecordSender {
     return { sends, bytes: builder.finish(sequence) }
   }
 
-  /** A refresh can complete between two batches, so that they go to different brokers. */
+  /**
+   * A refresh can complete between two batches, so that they go to different brokers. As in Java,
+   * a new connection to a broker begins with the batches that were meant for its failed one.
+   */
   private async sendAll(lane: Lane, batches: readonly Batch[]): Promise<Answer[]> {
     if (this.context.nowMs() >= this.refreshAtMs) void this.refresh()
     const answers: Promise<Answer>[] = []
+    const disconnected = new Set<string | undefined>()
     for (const { bytes } of batches) {
-      answers.push(this.produce(lane, bytes))
+      answers.push(this.produce(lane, bytes, disconnected))
       await this.context.sleep(2 * this.ports.random.float())
     }
     return await Promise.all(answers)
   }
 
-  private async produce({ client, partition }: Lane, batch: Uint8Array): Promise<Answer> {
+  private async produce(
+    { client, partition }: Lane,
+    batch: Uint8Array,
+    disconnected: Set<string | undefined>,
+  ): Promise<Answer> {
     const host = this.leaders.get(partition)
     const topicData = [
       { name: this.topic, partitionData: [{ index: partition, records: [batch] }] },
     ]
     const request = { acks: -1, timeoutMs: REQUEST_MS, topicData }
     const response =
-      host === undefined
+      host === undefined || disconnected.has(host)
         ? undefined
         : await answerOf(client.call(host, PRODUCE, 9, request, REQUEST_MS + 500))
+    if (response === undefined) disconnected.add(host)
     const { errorCode = NO_ANSWER, baseOffset = -1 } =
       response?.responses[0]?.partitionResponses[0] ?? {}
     return { host, errorCode, baseOffset }
