@@ -7,6 +7,7 @@
 // The cluster must recover without restarting any broker.
 
 import { type Prng, prng } from '../../../../src/base/prng.ts'
+import { unsettled } from '../../../../src/cli/commands/settled.ts'
 import type { BrokerInfo, ClusterInfo } from '../../../../src/client/api.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
@@ -36,6 +37,7 @@ const LAPSED_MS = 2500
 /** In a brief run, how long full load continues after links change. */
 const RUSH_MS = 500
 const WHOLE_MS = 60_000
+const POLL_MS = 1000
 const LED_MS = 10_000
 /** A leader has lost its lease; a follower names the leader. */
 const BROKERS_REASON = /this broker has no leader lease|is led by node/
@@ -115,6 +117,7 @@ class Run {
   private made = 0
   private values = 0
   private mendedFaults = 0
+  private quietUntilMs = 0
   private calmFromMs = 0
 
   constructor(options: Apart, hosts: Hosts, cluster: LocalCluster, violations: string[]) {
@@ -163,7 +166,7 @@ class Run {
     const mendedMs = performance.now()
     this.calmFromMs = mendedMs + RUSH_MS
     for (const host of hosts.all) await this.writes(host, topic, 'when the links were mended')
-    await this.quietPeriod()
+    this.beginQuietPeriod()
     await this.whole()
     const healed = secondsSince(mendedMs)
     await Promise.all(loads.map((load) => load.stop()))
@@ -180,15 +183,10 @@ class Run {
    * A broker whose links have failed before stays out of new segments for 20 s, and for twice as long
    * after each further fault: see docs/reference/failures.md#slow-brokers.
    */
-  private async quietPeriod(): Promise<void> {
+  private beginQuietPeriod(): void {
     const earlier = this.mendedFaults++
-    const untilMs =
+    this.quietUntilMs =
       performance.now() + (earlier === 0 ? 0 : Math.min(640_000, 10_000 * 2 ** earlier))
-    for (const { place, httpPort } of this.cluster.brokers) {
-      const isOut = async () =>
-        /^eastguard_degraded(\{.*\})? 1$/m.test(await metricsOf(place.host, httpPort, CA))
-      while (performance.now() < untilMs && (await isOut())) await pause(1000)
-    }
   }
 
   /** Resolves when no writer pauses any more. */
@@ -319,12 +317,35 @@ class Run {
     return `, longest gap ${told}`
   }
 
-  /** Settled, as each broker sees it, and with all replicas. */
+  /**
+   * Settled, as each broker sees it, and with all replicas. The limit counts from the end of a quiet
+   * period, which can begin seconds after the links return, and pass from one broker to another.
+   */
   private async whole(): Promise<void> {
     await this.cluster.whole(WHOLE_MS)
-    for (const { name, address } of this.cluster.brokers) {
-      await this.cluster.until(`a settled cluster at ${name}`, WHOLE_MS, undefined, [address])
+    for (let deadlineMs = performance.now() + WHOLE_MS; ; await pause(POLL_MS)) {
+      const problems = await this.problems()
+      if (performance.now() < this.quietUntilMs && (await this.isAnyDegraded()))
+        deadlineMs = performance.now() + WHOLE_MS
+      else if (problems === '') return
+      if (performance.now() > deadlineMs)
+        throw new Error(`not within ${WHOLE_MS} ms: a settled cluster: ${problems}`)
     }
+  }
+
+  /** What keeps the cluster from being settled, as each broker sees it. */
+  private async problems(): Promise<string> {
+    const seen = this.cluster.brokers.map(({ name, address }) =>
+      this.cluster.until(`an answer from ${name}`, WHOLE_MS, () => true, [address]),
+    )
+    return [...new Set((await Promise.all(seen)).flatMap((info) => unsettled(info)))].join('; ')
+  }
+
+  private async isAnyDegraded(): Promise<boolean> {
+    const pages = this.cluster.brokers.map(({ place, httpPort }) =>
+      metricsOf(place.host, httpPort, CA),
+    )
+    return (await Promise.all(pages)).some((page) => /^eastguard_degraded(\{.*\})? 1$/m.test(page))
   }
 
   /** What was acknowledged, from each replica in turn. */
