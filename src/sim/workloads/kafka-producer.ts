@@ -194,7 +194,7 @@ export class KafkaProducer implements RecordSender {
 
   /**
    * A refresh can complete between two batches, so that they go to different brokers. As in Java,
-   * a new connection to a broker begins with the batches that were meant for its failed one.
+   * an idempotent producer begins a new connection with the batches of the one that failed.
    */
   private async sendAll(lane: Lane, batches: readonly Batch[]): Promise<Answer[]> {
     if (this.context.nowMs() >= this.refreshAtMs) void this.refresh()
@@ -221,7 +221,7 @@ export class KafkaProducer implements RecordSender {
       host === undefined || disconnected.has(host)
         ? undefined
         : await answerOf(client.call(host, PRODUCE, 9, request, REQUEST_MS + 500))
-    if (response === undefined) disconnected.add(host)
+    if (response === undefined && this.isIdempotent) disconnected.add(host)
     const { errorCode = NO_ANSWER, baseOffset = -1 } =
       response?.responses[0]?.partitionResponses[0] ?? {}
     return { host, errorCode, baseOffset }
