@@ -322,12 +322,11 @@ class Run {
    * period, which can begin seconds after the links return, and pass from one broker to another.
    */
   private async whole(): Promise<void> {
-    await this.cluster.whole(WHOLE_MS)
     for (let deadlineMs = performance.now() + WHOLE_MS; ; await pause(POLL_MS)) {
       const problems = await this.problems()
       if (performance.now() < this.quietUntilMs && (await this.isAnyDegraded()))
         deadlineMs = performance.now() + WHOLE_MS
-      else if (problems === '') return
+      else if (problems === '') return await this.cluster.whole(WHOLE_MS)
       if (performance.now() > deadlineMs)
         throw new Error(`not within ${WHOLE_MS} ms: a settled cluster: ${problems}`)
     }
