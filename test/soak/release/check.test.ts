@@ -49,12 +49,13 @@ test('a failed job keeps its seed until it passes, and is then flaky unless its 
 })
 
 test('a pasted title selects only its job, and a filter that matches no job is refused', () => {
-  const jobs = ['Node 20', 'Node 26', 'lint'].map((name) => job(name, ''))
+  const jobs = ['Node 2', 'Node 26', 'lint'].map((name) => job(name, ''))
   const select = (...words: string[]) => selectJobs(jobs, words).map(({ name }) => name)
-  assert.deepEqual(select(), ['Node 20', 'Node 26', 'lint'])
-  assert.deepEqual(select('g:', 'Node', '26'), ['Node 26'])
-  assert.deepEqual(select('lint', 'Node 20'), ['Node 20', 'lint'])
+  assert.deepEqual(select(), ['Node 2', 'Node 26', 'lint'])
+  assert.deepEqual(select('g:', 'Node', '2'), ['Node 2'])
+  assert.deepEqual(select('lint', 'Node 26'), ['Node 26', 'lint'])
   assert.throws(() => select('Node', 'lnit'), /no job's title contains 'lnit'/)
+  assert.throws(() => select('g:', 'lint', '26'), /no job's title contains 'g: lint 26'/)
 })
 
 test('the release check runs every soak file, set of planted bugs and suite of the Makefile', () => {

@@ -35,17 +35,21 @@ export function titleOf({ group, name }: ReleaseJob): string {
 }
 
 /**
- * The jobs whose title contains a filter. Words that are together part of a title count as one
- * filter, because make passes a pasted title as several. Throws if a filter matches no job.
+ * The jobs whose title contains a filter; a whole title selects only its job. Words that are together
+ * part of a title are one filter, because make splits a pasted title. Throws if a filter matches no job.
  */
 export function selectJobs(jobs: readonly ReleaseJob[], words: readonly string[]): ReleaseJob[] {
-  const matching = (filter: string): ReleaseJob[] =>
-    jobs.filter((job) => titleOf(job).includes(filter))
-  const together = matching(words.join(' '))
-  if (together.length > 0) return together
-  const unknown = words.find((word) => matching(word).length === 0)
+  const matching = (filter: string): ReleaseJob[] => {
+    const exact = jobs.filter((job) => titleOf(job) === filter)
+    return exact.length > 0 ? exact : jobs.filter((job) => titleOf(job).includes(filter))
+  }
+  const together = words.join(' ')
+  const isOneTitle = matching(together).length > 0 || words.some((word) => word.endsWith(':'))
+  const filters = isOneTitle ? [together] : words
+  const unknown = filters.find((filter) => matching(filter).length === 0)
   if (unknown !== undefined) throw new Error(`no job's title contains '${unknown}'; see --list`)
-  return jobs.filter((job) => words.some((word) => titleOf(job).includes(word)))
+  const selected = new Set(filters.flatMap(matching))
+  return jobs.filter((job) => selected.has(job))
 }
 
 export class ReleaseCheck {

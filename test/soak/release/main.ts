@@ -1,5 +1,5 @@
 // `make release-check`: every suite on one commit. Jobs run one at a time, because many of them judge
-// the clients' pauses. Exits with 0 only if every selected job has passed on the current commit.
+// the clients' pauses. A run exits with 0 only if every selected job has passed on the current commit.
 
 import { execFileSync } from 'node:child_process'
 import { delimiter, resolve } from 'node:path'
@@ -22,6 +22,8 @@ const command = new Command('release-check')
     '--cause <text>',
     'record that the selected jobs failed for a cause outside the project, and run none',
   )
+  // Some titles contain a flag. One that is in no title is refused as a filter.
+  .allowUnknownOption()
   .parse()
 const {
   minutes = Infinity,
