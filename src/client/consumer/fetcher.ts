@@ -15,7 +15,13 @@ import type { Timer } from '../../ports/clock.ts'
 import type { ConsumeData } from '../../wire/native/consume-data.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { mostInformative, retriesTimedOut } from '../network/failures.ts'
-import { addressName, inRequests, type Replica, type TopicRoute } from '../network/route.ts'
+import {
+  addressName,
+  inRequests,
+  type Replica,
+  routeTo,
+  type TopicRoute,
+} from '../network/route.ts'
 import { StallReporter } from '../network/stall-reporter.ts'
 import { unreachableError } from '../network/unreachable-error.ts'
 import { type LogRange, logRange } from '../offsets/lookup.ts'
@@ -81,7 +87,7 @@ export class Fetcher<P extends ReadPartition> {
   /** Starts to read these partitions, which `route` must have. */
   add(route: TopicRoute, states: readonly P[]): void {
     const isFirst = this.route === undefined
-    this.route = route
+    this.setRoute(route)
     const rotation = randomRotation(this.cluster.ports.random)
     for (const state of states)
       this.fetchStates.set(state.partition, newFetchState(state, rotation))
@@ -422,7 +428,18 @@ export class Fetcher<P extends ReadPartition> {
       const message = `the topic '${topic}' was deleted and recreated`
       throw new EastGuardError('UNKNOWN_TOPIC', message)
     }
+    this.setRoute(route)
+  }
+
+  /** A redirect from before a fail-over may name only dead brokers, each of which costs a time-out. */
+  private setRoute(route: TopicRoute): void {
+    const before = this.route
     this.route = route
+    if (before === undefined || before === route) return
+    for (const [partition, fetchState] of this.fetchStates) {
+      const hasRolled = routeTo(route, partition).segment !== routeTo(before, partition).segment
+      if (hasRolled && !isOpen(fetchState)) fetchState.redirectTargets = []
+    }
   }
 
   /** Reloads the route in the background for the next replica selection. */

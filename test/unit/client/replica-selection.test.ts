@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { prng } from '../../../src/base/prng.ts'
 import type { ConsumerOptions } from '../../../src/client/consumer/api.ts'
+import { DEFAULT_CONNECT_TIMEOUT_MS } from '../../../src/client/network/timings.ts'
 import { code } from '../../support/client/error-code.ts'
 import { type ClusterWorld, clusterWorld } from '../../support/client/world.ts'
 import { fc } from '../../support/fast-check.ts'
@@ -161,6 +162,21 @@ test('a reader backs off in a redirect loop and continues once a replica is up t
   await fill(w, '1')
   await w.pass(2000)
   assert.deepEqual(read.values, ['1'])
+})
+
+test('a consumer that was redirected to silent brokers follows a fail-over after one time-out', async () => {
+  await using w = await clusterWorld({ ...SHAPE, brokers: 4, replicationFactor: 1 })
+  w.cluster.moveAndSpread(0, [0])
+  const { values } = reader(w)
+  await w.pass(1000)
+  for (const index of [1, 2, 3]) w.cluster.member(index).broker.setDeaf(true)
+  w.cluster.moveAndSpread(0, [1, 2, 3])
+  await w.pass(1000)
+  assert.deepEqual(readFrom(w), [])
+  w.cluster.moveAndSpread(0, [0])
+  await fill(w, '0')
+  await w.pass(DEFAULT_CONNECT_TIMEOUT_MS)
+  assert.deepEqual(values, ['0'])
 })
 
 test('a consumer switches replicas when its replica goes silent without closing the connection', async () => {
