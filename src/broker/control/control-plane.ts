@@ -119,6 +119,10 @@ export class ControlPlane implements CoordinatorClient {
     return this.coordinator.forceEnd(key, end) ?? this.redirect(key.topicId)
   }
 
+  isReconciling(key: SegmentKey): boolean {
+    return this.coordinator.isReconciling(key)
+  }
+
   resize(topic: Topic, request: ResizeRequest): Promise<readonly number[]> | CoordinatorRedirect {
     return this.coordinator.resize(topic, request) ?? this.redirect(topic.topicId)
   }

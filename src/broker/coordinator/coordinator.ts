@@ -10,7 +10,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import { openOf, rangeByNumber } from '../../core/metadata/lookup.ts'
-import type { Topic } from '../../core/metadata/types.ts'
+import type { Segment, Topic } from '../../core/metadata/types.ts'
 import { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
 import type { Candidates } from '../../core/segment/reconciler-types.ts'
 import { shardOfTopic } from '../../model/cluster/shards.ts'
@@ -223,6 +223,21 @@ export class Coordinator {
     return forceEnd(this.ranges, key, end)
   }
 
+  /** Whether this broker coordinates the open segment, and has yet to learn its state or is rolling it. */
+  isReconciling(key: SegmentKey): boolean {
+    const led = this.ledOfTopic(key.topicId)
+    const open = this.openSegment(key)
+    const leader = open?.replicas[0]
+    if (led === undefined || leader === undefined || open?.segment !== key.segment) return false
+    const reconciler = this.ranges.of(key)?.reconciler
+    if (reconciler?.isEnding === true) {
+      const silent = reconciler.forceable?.silent ?? []
+      return reconciler.isRolling || silent.some((node) => this.brokers.isAlive(node))
+    }
+    // A leader reports its unfit segments with each request for a lease.
+    return this.ranges.isWaiting(key) || !this.grantor.hasConfirmed(led.shard, leader)
+  }
+
   /** Undefined if this broker does not coordinate the topic. */
   resize(topic: Topic, request: ResizeRequest): Promise<readonly number[]> | undefined {
     return this.ledOfTopic(topic.topicId) && this.resizer.run(topic, request)
@@ -426,7 +441,7 @@ export class Coordinator {
     }
     if (message.kind === 'partition-load') return this.autoscaler.onReport(key, message.written)
     this.ticker.wake()
-    if (this.openSegment(key) !== key.segment || this.resizer.receive(message)) return
+    if (this.openSegment(key)?.segment !== key.segment || this.resizer.receive(message)) return
     switch (message.kind) {
       case 'give-end': {
         const { boot, given } = message
@@ -448,11 +463,10 @@ export class Coordinator {
     }
   }
 
-  /** The number of the range's open segment. */
-  private openSegment({ topicId, range }: SegmentKey): number | undefined {
+  private openSegment({ topicId, range }: RangeKey): Segment | undefined {
     const topic = ifPresent(this.options.metadata.topic(topicId))
     const found = topic && rangeByNumber(topic, range)
-    return found && openOf(found)?.segment
+    return found && openOf(found)
   }
 
   // Leases.
@@ -502,7 +516,7 @@ export class Coordinator {
     if (this.brokers.setDiskFull(from, diskFull, this.now) || stops) this.brokersChanged()
     for (const { key, why, waited } of unfit) {
       const led = this.ledOfTopic(key.topicId)
-      if (led === undefined || this.openSegment(key) !== key.segment) continue
+      if (led === undefined || this.openSegment(key)?.segment !== key.segment) continue
       this.ticker.wake()
       this.ranges.enqueue(led, key, waited ? 'blocked' : 'follower', {
         name: `unfit ${from}`,

@@ -111,6 +111,8 @@ export interface CoordinatorClient {
    * Throws END_NOT_FORCED.
    */
   forceEnd(key: SegmentKey, end: number | undefined): Forceable | CoordinatorRedirect
+  /** Whether this broker coordinates the open segment, and has yet to learn its state or is rolling it. */
+  isReconciling(key: SegmentKey): boolean
   /** Splits or merges ranges. Resolves with the children once the change is committed. */
   resize(topic: Topic, request: ResizeRequest): Promise<readonly number[]> | CoordinatorRedirect
   /** Reports a local leader's recent writes to its coordinator. */

@@ -4,19 +4,12 @@ import { EastGuardError } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
 import { nextTurn } from '../../base/timing.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
-import { openOf } from '../../core/metadata/lookup.ts'
-import type { Topic } from '../../core/metadata/types.ts'
-import {
-  type DescribeClusterResponse,
-  FORCE_END_DRY_RUN,
-  type ForceEndRequest,
-  type ForceEndResponse,
-} from '../../model/cluster/admin.ts'
+import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import type { QuorumStatus } from '../../model/cluster/raft-status.ts'
 import { countServers, serverOfPeer } from '../../model/cluster/servers.ts'
 import { FEATURE_LEVEL_2, FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { type RedirectBroker, redirectError, SEGMENT_UNKNOWN } from '../../model/topic/redirect.ts'
+import type { RedirectBroker } from '../../model/topic/redirect.ts'
 import { RESIZE_REQUEST, type ResizeRequest } from '../../model/topic/resize.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ClusterApi } from '../api/cluster.ts'
@@ -36,9 +29,10 @@ import {
 } from '../monitoring/describe-cluster.ts'
 import { quorumProgress } from '../monitoring/quorum-progress.ts'
 import { clusterReports } from '../monitoring/reports.ts'
-import type { CoordinatorClient, CoordinatorRedirect } from '../range/types.ts'
 import { configApi } from './config-service.ts'
 import type { ServiceDeps } from './dependencies.ts'
+import { forceEndCall } from './force-end.ts'
+import { notCoordinator } from './not-coordinator.ts'
 import { procedureApi } from './procedure-service.ts'
 import { processApi } from './process-service.ts'
 import { findFresh } from './topic-lookup.ts'
@@ -134,7 +128,7 @@ export function clusterApi(deps: ServiceDeps, discardProgress: DiscardProgress):
     recoverMetadata: (_context, names, dryRun) => deps.recovery.recover(names, dryRun),
     readOrphans: (_context, from) => deps.recovery.readOrphans(from),
     resumeCollection: () => deps.recovery.resumeCollection(),
-    forceEnd: forceEndCall(deps, reach, discardProgress),
+    forceEnd: forceEndCall({ metadata, control, clock: deps.ports.clock, reach, discardProgress }),
     resizeRanges: ({ routing }, name, request) =>
       routing === 'forward' ? forwardResize(name, request) : resize(name, request),
     async scrub(_context, scrubId, name) {
@@ -206,66 +200,6 @@ function cachedFor<T>(clock: Clock, ms: number, compute: () => T): () => T {
       cached = { value: compute(), untilMs: nowMs + ms }
     return cached.value
   }
-}
-
-/** Discards the groups' progress first, unless a dry run shows that the request will be refused. */
-function forceEndCall(
-  { metadata, control }: ServiceDeps,
-  reach: (node: NodeId) => readonly RedirectBroker[],
-  discardProgress: DiscardProgress,
-): ClusterApi['forceEnd'] {
-  return async (_context, request) => {
-    const topic = await findFresh(metadata, { name: request.topic })
-    const range = topic.active.find((each) => each.range === request.range)
-    if (range && request.end !== FORCE_END_DRY_RUN && request.segment === openOf(range)?.segment) {
-      const { answers } = forceEnd(topic, { ...request, end: FORCE_END_DRY_RUN }, control, reach)
-      if (answers.some(({ end }) => end >= request.end)) await discardProgress(topic, range)
-    }
-    return forceEnd(topic, request, control, reach)
-  }
-}
-
-/** Finds the range's open segment and passes the request to the topic's coordinator. */
-export function forceEnd(
-  topic: Topic,
-  request: ForceEndRequest,
-  control: Pick<CoordinatorClient, 'forceEnd'>,
-  reach: (node: NodeId) => readonly RedirectBroker[],
-): ForceEndResponse {
-  const { range: number, end } = request
-  const range = topic.active.find((other) => other.range === number)
-  const segment = range === undefined ? undefined : openOf(range)?.segment
-  if (segment === undefined) {
-    const message = `topic ${request.topic} has no active range ${number}`
-    throw new EastGuardError('END_NOT_FORCED', message, { hint: 'describe-topic shows its ranges' })
-  }
-  if (end !== FORCE_END_DRY_RUN && request.segment !== segment) {
-    const message = `segment ${request.segment} of range ${number} is not the open one: that is ${segment}`
-    throw new EastGuardError('END_NOT_FORCED', message)
-  }
-  const key = { topicId: topic.topicId, range: number, segment }
-  const known = control.forceEnd(key, end === FORCE_END_DRY_RUN ? undefined : end)
-  if ('answers' in known) return { segment, ...known }
-  throw notCoordinator(topic.name, known, reach)
-}
-
-/** The error for a request that only a topic's coordinator can serve. */
-function notCoordinator(
-  topic: string,
-  { coordinator }: CoordinatorRedirect,
-  reach: (node: NodeId) => readonly RedirectBroker[],
-): EastGuardError {
-  if (coordinator === undefined) {
-    return new EastGuardError(
-      'METADATA_UNAVAILABLE',
-      `topic ${topic} currently has no shard leader`,
-    )
-  }
-  const message = `topic ${topic} is coordinated by node ${coordinator}`
-  return redirectError('NOT_LEADER', message, {
-    segment: SEGMENT_UNKNOWN,
-    brokers: reach(coordinator),
-  })
 }
 
 /**

@@ -53,6 +53,11 @@ export class LeaseGrantor {
     return { shards: confirmed, stuck }
   }
 
+  /** Whether this coordinator has confirmed the broker's lease since its election. */
+  hasConfirmed(shard: number, node: NodeId): boolean {
+    return this.shards.get(shard)?.last.has(node) === true
+  }
+
   /** The latest time at which any coordinator can have confirmed the broker's lease. */
   lastConfirmedMs(shard: number, node: NodeId): number {
     const led = this.shards.get(shard)

@@ -58,12 +58,8 @@ test('an operator can discard records lost by every replica while keeping all ea
     await Promise.all(cluster.brokers.map((broker) => broker.end('SIGKILL')))
     for (const broker of cluster.brokers) spoil(broker)
     await Promise.all(cluster.brokers.map((broker) => cluster.start(broker)))
-    // A new coordinator asks the replicas again, and until then the end cannot be forced.
-    await cluster.until('the shard leaders are spread', WITHIN_MS, (info) => {
-      const leads = info.brokers.map((broker) => broker.leads)
-      return info.shardsLed === info.shards && Math.max(...leads) - Math.min(...leads) <= 1
-    })
 
+    // Shard leaders move for a few seconds after the restart, and any call below may meet that.
     await within(WITHIN_MS, 'nobody is sure', async () => {
       const { answers = [] } = (await forceable(admin)) ?? {}
       return answers.length === 3 && answers.every(({ unsure }) => unsure !== undefined)

@@ -3,11 +3,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
-import { forceEnd } from '../../../../src/broker/service/cluster-service.ts'
-import type { Topic } from '../../../../src/core/metadata/types.ts'
+import type { RequestContext } from '../../../../src/broker/api/request-context.ts'
+import { FORCE_END_WAIT_MS } from '../../../../src/broker/coordinator/timings.ts'
+import { forceEndCall } from '../../../../src/broker/service/force-end.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import { redirectIn } from '../../../../src/model/topic/redirect.ts'
 import { node } from '../../../support/metadata.ts'
+import { driven } from '../../../support/virtual-time.ts'
 import { World, withTopic } from './world.ts'
 
 const DOUBT = 'part of its log is lost'
@@ -25,19 +27,25 @@ async function stuck(): Promise<{ world: World; topicId: TopicId }> {
   return { world, topicId }
 }
 
-/** As a broker answers it. */
-function force(world: World, number: number, topicId: TopicId, segment: number, end: number) {
-  const topic = world.state.topics.get(topicId) as Topic
-  const asked = { topic: topic.name, range: 0, segment, end }
-  const control = world.machine(number).control ?? { forceEnd: () => ({ coordinator: undefined }) }
-  return forceEnd(topic, asked, control, (nodeId) => {
-    return [{ nodeId, address: { host: 'there', port: 7 } }]
+/** Sends a broker the request, without advancing the clock. */
+function request(world: World, number: number, segment: number, end: number) {
+  const call = forceEndCall({
+    metadata: world.metadataOf(world.machine(number)),
+    control: world.machine(number).control ?? assert.fail(),
+    clock: world.clock,
+    discardProgress: () => Promise.resolve(),
+    reach: (nodeId) => [{ nodeId, address: { host: 'there', port: 7 } }],
   })
+  return call({} as RequestContext, { topic: 'a', range: 0, segment, end })
 }
 
-function refusal(run: () => unknown): EastGuardError {
+function force(world: World, number: number, segment: number, end: number) {
+  return driven(world.clock, () => request(world, number, segment, end))
+}
+
+async function refusal(response: Promise<unknown>): Promise<EastGuardError> {
   try {
-    run()
+    await response
   } catch (error) {
     if (error instanceof EastGuardError) return error
     throw error
@@ -47,8 +55,8 @@ function refusal(run: () => unknown): EastGuardError {
 
 describe('a forced end', () => {
   it('without an end entry reports the state of the replicas and changes nothing', async () => {
-    const { world, topicId } = await stuck()
-    assert.deepEqual(force(world, 1, topicId, -1, -1), {
+    const { world } = await stuck()
+    assert.deepEqual(await force(world, 1, -1, -1), {
       segment: 1,
       answers: [{ node: node(2), end: 7, unsure: DOUBT }],
       silent: [node(3)],
@@ -60,20 +68,19 @@ describe('a forced end', () => {
 
   it('seals the segment at the entry that the operator gives', async () => {
     const { world, topicId } = await stuck()
-    assert.equal(force(world, 1, topicId, 1, 5).segment, 1)
-    await world.run(100)
+    assert.equal((await force(world, 1, 1, 5)).segment, 1)
     assert.equal(world.sealed(topicId)?.endEntry, 5)
     assert.deepEqual(world.replicasOf(topicId)[0], 2)
-    const again = refusal(() => force(world, 1, topicId, 1, 5))
+    const again = await refusal(force(world, 1, 1, 5))
     assert.match(again.message, /segment 1 of range 0 is not the open one: that is 2/)
   })
 
   it('is rejected past the end of every replica, or for another segment or range', async () => {
-    const { world, topicId } = await stuck()
-    const beyond = refusal(() => force(world, 1, topicId, 1, 8))
+    const { world } = await stuck()
+    const beyond = await refusal(force(world, 1, 1, 8))
     assert.equal(beyond.code, 'END_NOT_FORCED')
     assert.match(beyond.message, /no reachable replica has 8 entries/)
-    assert.match(refusal(() => force(world, 1, topicId, 2, 5)).message, /is not the open one/)
+    assert.match((await refusal(force(world, 1, 2, 5))).message, /is not the open one/)
     await world.run(1000)
     assert.deepEqual(world.rolls, [])
   })
@@ -83,23 +90,66 @@ describe('a forced end', () => {
     world.machine(3).entries.set(`${topicId}/0/1`, 7)
     world.lose(2)
     while (world.rolls.length === 0) {
-      assert.equal(refusal(() => force(world, 1, topicId, 1, 5)).code, 'END_NOT_FORCED')
+      assert.equal((await refusal(force(world, 1, 1, 5))).code, 'END_NOT_FORCED')
       await world.run(50)
     }
     assert.equal(world.sealed(topicId)?.endEntry, 7)
   })
 
   it('is refused for a healthy range', async () => {
-    const { world, topicId } = await withTopic(2, [2, 1])
-    assert.equal(refusal(() => force(world, 1, topicId, -1, -1)).code, 'END_NOT_FORCED')
-    assert.equal(refusal(() => force(world, 1, topicId, 1, 0)).code, 'END_NOT_FORCED')
+    const { world } = await withTopic(2, [2, 1])
+    assert.equal((await refusal(force(world, 1, -1, -1))).code, 'END_NOT_FORCED')
+    assert.equal((await refusal(force(world, 1, 1, 0))).code, 'END_NOT_FORCED')
     await world.run(500)
     assert.deepEqual(world.rolls, [])
   })
 
-  it('is decided by the coordinator of the topic; other brokers redirect to it', async () => {
+  it('is previewed by a new coordinator once it has asked the replicas', async () => {
+    const { world } = await stuck()
+    const before = await force(world, 1, -1, -1)
+    world.elect(2)
+    assert.deepEqual(await force(world, 2, -1, -1), before)
+  })
+
+  it('is accepted by a new coordinator that has yet to notice the dead leader', async () => {
+    const { world, topicId } = await withTopic(3, [3, 2])
+    world.machine(2).entries.set(`${topicId}/0/1`, 7)
+    world.machine(2).doubts.set(`${topicId}/0/1`, DOUBT)
+    world.cut.add(node(3))
+    world.elect(2)
+    const { silent } = await force(world, 2, 1, 5)
+    assert.deepEqual([silent, world.sealed(topicId)?.endEntry], [[node(3)], 5])
+  })
+
+  it('is redirected if the coordinator changes before the roll', async () => {
     const { world, topicId } = await stuck()
-    const elsewhere = refusal(() => force(world, 2, topicId, 1, 5))
+    world.machine(2).stageMs = 200
+    const refused = refusal(request(world, 1, 1, 5))
+    await world.run(100)
+    world.elect(2)
+    assert.equal((await driven(world.clock, () => refused)).code, 'NOT_LEADER')
+    await force(world, 2, 1, 5)
+    assert.equal(world.sealed(topicId)?.endEntry, 5)
+  })
+
+  it('is confirmed after a limited wait if the roll is slow', async () => {
+    const { world, topicId } = await stuck()
+    world.machine(2).stageMs = 10 * FORCE_END_WAIT_MS
+    assert.equal((await force(world, 1, 1, 5)).segment, 1)
+    assert.equal(world.sealed(topicId)?.state, 'open')
+  })
+
+  it('is refused for a healthy range as soon as a new coordinator hears its leader', async () => {
+    const { world } = await withTopic(2, [2, 1])
+    world.elect(2)
+    const electedMs = world.clock.monotonic()
+    assert.equal((await refusal(force(world, 2, -1, -1))).code, 'END_NOT_FORCED')
+    assert.ok(world.clock.monotonic() - electedMs <= 1000)
+  })
+
+  it('is decided by the coordinator of the topic; other brokers redirect to it', async () => {
+    const { world } = await stuck()
+    const elsewhere = await refusal(force(world, 2, 1, 5))
     assert.equal(elsewhere.code, 'NOT_LEADER')
     assert.deepEqual(redirectIn(elsewhere).brokers, [
       { nodeId: node(1), address: { host: 'there', port: 7 } },
@@ -115,9 +165,9 @@ describe('a range that cannot be sealed automatically', () => {
       .map((trouble) => trouble.stuck)
 
   it('is reported by every broker until it is ended', async () => {
-    const { world, topicId } = await stuck()
+    const { world } = await stuck()
     assert.deepEqual([stuckAt(world, 1), stuckAt(world, 2)], [[true], [true]])
-    force(world, 1, topicId, 1, 5)
+    await force(world, 1, 1, 5)
     await world.run(1200)
     assert.deepEqual(stuckAt(world, 2), [])
     const { sent } = world.machine(1)

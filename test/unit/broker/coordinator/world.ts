@@ -367,7 +367,7 @@ export class World {
     return { appliedIndex: this.state.appliedIndex, state } as never
   }
 
-  private metadataOf(machine: Machine): MetadataLog {
+  metadataOf(machine: Machine): MetadataLog {
     const listeners = this.listeners.get(machine.node) ?? new Set()
     const own: Pick<MetadataLog, 'propose' | 'shardOf' | 'appliedOf' | 'onChange' | 'close'> = {
       propose: (command, term) => this.propose(machine, command, term),
