@@ -110,6 +110,7 @@ export class Hosts {
   /** "from to". */
   private readonly cuts = new Set<string>()
   private readonly blocked: Blocked[] = []
+  private readonly failedLinks = new Set<string>()
 
   static async make(count: number): Promise<Hosts> {
     await run('ip', ['link', 'set', 'lo', 'up'])
@@ -129,6 +130,7 @@ export class Hosts {
   async cut(from: Host, to: Host): Promise<void> {
     if (this.cuts.has(key(from, to))) return
     this.cuts.add(key(from, to))
+    this.failedLinks.add(linkOf(from, to))
     await from.ip('neigh', 'replace', to.host, 'lladdr', NOBODY, 'dev', 'eth0', 'nud', 'permanent')
   }
 
@@ -140,6 +142,7 @@ export class Hosts {
   /** Nothing more arrives at a TCP port of `to` that `from` sends. */
   async block(from: Host, to: Host, port: number): Promise<void> {
     this.blocked.push({ from, to, port })
+    this.failedLinks.add(linkOf(from, to))
     await from.ip('rule', 'add', ...ruleOf(to, port))
   }
 
@@ -153,6 +156,13 @@ export class Hosts {
       await from.ip('rule', 'del', ...ruleOf(to, port))
     }
     for (const from of this.all) for (const to of this.all) await this.mend(from, to)
+  }
+
+  /** The pairs of hosts between which anything was cut or blocked since the last call. */
+  takeFailedLinks(): readonly string[] {
+    const links = [...this.failedLinks]
+    this.failedLinks.clear()
+    return links
   }
 
   isCut(from: Host, to: Host): boolean {
@@ -174,4 +184,8 @@ function ruleOf(to: Host, port: number): readonly string[] {
 
 function key(from: Host, to: Host): string {
   return `${from.number} ${to.number}`
+}
+
+function linkOf(a: Host, b: Host): string {
+  return a.number < b.number ? key(a, b) : key(b, a)
 }

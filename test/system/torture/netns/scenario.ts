@@ -20,6 +20,7 @@ import { cut, DATA_PORT, type Fault, last, type Roles } from './faults.ts'
 import { type Host, Hosts } from './hosts.ts'
 import { IsolatedClient, TOLD_MS, type Told, type Way } from './isolated-client.ts'
 import { THINK_MS, TopicLoad } from './load.ts'
+import { QuietPeriods } from './quiet-periods.ts'
 
 const BROKERS = 3
 /** Topics per round, with leaders spread over the brokers. */
@@ -116,8 +117,7 @@ class Run {
   private readonly told = new Map<string, Told[]>()
   private made = 0
   private values = 0
-  private mendedFaults = 0
-  private quietUntilMs = 0
+  private readonly quiet = new QuietPeriods()
   private calmFromMs = 0
 
   constructor(options: Apart, hosts: Hosts, cluster: LocalCluster, violations: string[]) {
@@ -166,7 +166,7 @@ class Run {
     const mendedMs = performance.now()
     this.calmFromMs = mendedMs + RUSH_MS
     for (const host of hosts.all) await this.writes(host, topic, 'when the links were mended')
-    this.beginQuietPeriod()
+    this.quiet.onMended(hosts.takeFailedLinks(), fault === 'flapping', performance.now())
     await this.whole()
     const healed = secondsSince(mendedMs)
     await Promise.all(loads.map((load) => load.stop()))
@@ -177,16 +177,6 @@ class Run {
     this.options.print(
       `round ${n}, ${fault}: ${acknowledged} acknowledged${gap}${islander}, whole again after ${healed} s`,
     )
-  }
-
-  /**
-   * A broker whose links have failed before stays out of new segments for 20 s, and for twice as long
-   * after each further fault: see docs/reference/failures.md#slow-brokers.
-   */
-  private beginQuietPeriod(): void {
-    const earlier = this.mendedFaults++
-    this.quietUntilMs =
-      performance.now() + (earlier === 0 ? 0 : Math.min(640_000, 10_000 * 2 ** earlier))
   }
 
   /** Resolves when no writer pauses any more. */
@@ -324,7 +314,7 @@ class Run {
   private async whole(): Promise<void> {
     for (let deadlineMs = performance.now() + WHOLE_MS; ; await pause(POLL_MS)) {
       const problems = await this.problems()
-      if (performance.now() < this.quietUntilMs && (await this.isAnyDegraded()))
+      if (performance.now() < this.quiet.untilMs && (await this.isAnyDegraded()))
         deadlineMs = performance.now() + WHOLE_MS
       else if (problems === '') return await this.cluster.whole(WHOLE_MS)
       if (performance.now() > deadlineMs)
