@@ -438,7 +438,7 @@ export class Fetcher<P extends ReadPartition> {
     if (before === undefined || before === route) return
     for (const [partition, fetchState] of this.fetchStates) {
       const hasRolled = routeTo(route, partition).segment !== routeTo(before, partition).segment
-      if (hasRolled && !isOpen(fetchState)) fetchState.redirectTargets = []
+      if (hasRolled) fetchState.redirectTargets = []
     }
   }
 
