@@ -119,8 +119,8 @@ export class ControlPlane implements CoordinatorClient {
     return this.coordinator.forceEnd(key, end) ?? this.redirect(key.topicId)
   }
 
-  isReconciling(key: SegmentKey): boolean {
-    return this.coordinator.isReconciling(key)
+  isForcingEnd(key: SegmentKey): boolean {
+    return this.coordinator.isForcingEnd(key)
   }
 
   resize(topic: Topic, request: ResizeRequest): Promise<readonly number[]> | CoordinatorRedirect {

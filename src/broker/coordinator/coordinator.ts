@@ -217,25 +217,32 @@ export class Coordinator {
     return [...this.ranges.alerts(), ...this.sealed.alerts()]
   }
 
-  /** Undefined: this broker does not coordinate the topic, or not yet. Throws END_NOT_FORCED. */
+  /**
+   * Undefined: this broker does not coordinate the topic, or not yet. Throws END_NOT_FORCED, or
+   * METADATA_UNAVAILABLE while it has yet to learn whether the segment is stuck.
+   */
   forceEnd(key: SegmentKey, end: number | undefined): Forceable | undefined {
-    if (this.ledOfTopic(key.topicId) === undefined) return undefined
+    const led = this.ledOfTopic(key.topicId)
+    if (led === undefined) return undefined
+    if (this.awaitsReplicas(led, key)) {
+      const message = `the shard leader is waiting for the replicas of range ${key.range}`
+      throw new EastGuardError('METADATA_UNAVAILABLE', message)
+    }
     return forceEnd(this.ranges, key, end)
   }
 
-  /** Whether this broker coordinates the open segment, and has yet to learn its state or is rolling it. */
-  isReconciling(key: SegmentKey): boolean {
-    const led = this.ledOfTopic(key.topicId)
-    const open = this.openSegment(key)
-    const leader = open?.replicas[0]
-    if (led === undefined || leader === undefined || open?.segment !== key.segment) return false
+  private awaitsReplicas(led: LedShard, key: RangeKey): boolean {
     const reconciler = this.ranges.of(key)?.reconciler
-    if (reconciler?.isEnding === true) {
-      const silent = reconciler.forceable?.silent ?? []
-      return reconciler.isRolling || silent.some((node) => this.brokers.isAlive(node))
-    }
+    if (reconciler?.isLeaseWithheld === true) return reconciler.awaitsFenceAnswers
     // A leader reports its unfit segments with each request for a lease.
-    return this.ranges.isWaiting(key) || !this.grantor.hasConfirmed(led.shard, leader)
+    const leader = this.openSegment(key)?.replicas[0]
+    return leader !== undefined && !this.grantor.hasConfirmed(led.shard, leader)
+  }
+
+  /** Whether this broker holds a forced end of the segment that is not committed yet. */
+  isForcingEnd(key: SegmentKey): boolean {
+    const task = this.ledOfTopic(key.topicId) && this.ranges.of(key)
+    return task?.open.segment === key.segment && task.reconciler.isForced
   }
 
   /** Undefined if this broker does not coordinate the topic. */

@@ -184,10 +184,6 @@ export class RangeReconcileQueue {
     return this.tasks.get(topicId)?.get(range)
   }
 
-  isWaiting(key: RangeKey): boolean {
-    return this.waiting.get(textOf(key)) !== undefined
-  }
-
   /** The fenced segments that the broker leads, whose leases must not be renewed. */
   withheldFrom(leader: NodeId): readonly SegmentKey[] {
     const withheld: SegmentKey[] = []
@@ -469,7 +465,7 @@ export class RangeReconcileQueue {
     else this.onRollEnded(task)
     if (idle || isRolling) return
     // A queued range is stepped when its turn comes.
-    if (isEnding || !this.isWaiting(task.key)) this.watching.add(task)
+    if (isEnding || this.waiting.get(textOf(task.key)) === undefined) this.watching.add(task)
   }
 }
 

@@ -32,12 +32,11 @@ export const SEALED_RECONCILER_STALL_MS = 180_000
 /** The time constant of the average rate of moves. One segment can take a minute. */
 export const MOVE_RATE_SMOOTHING_MS = 120_000
 
-/** How long `force-end` waits for the replicas' answers, and then again for its roll. */
-export const FORCE_END_WAIT_MS = 5000
-assert(
-  SEGMENT_TIMING.leaseGraceMs + SEGMENT_TIMING.fenceWaitMs < FORCE_END_WAIT_MS,
-  'a new coordinator can fence the segment of a dead leader within the wait',
-)
+/**
+ * A request to force an end waits for the roll until this long after its arrival. The SDK repeats a
+ * request after 3 s, and would then be told that the segment is not open.
+ */
+export const FORCE_END_WAIT_MS = 2000
 export const FORCE_END_POLL_MS = 50
 
 // Placement

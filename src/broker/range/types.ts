@@ -108,11 +108,11 @@ export interface CoordinatorClient {
   hasAllLeases(): boolean
   /**
    * Describes an open segment that only an operator can seal. With `end`, also seals it there.
-   * Throws END_NOT_FORCED.
+   * Throws END_NOT_FORCED or METADATA_UNAVAILABLE.
    */
   forceEnd(key: SegmentKey, end: number | undefined): Forceable | CoordinatorRedirect
-  /** Whether this broker coordinates the open segment, and has yet to learn its state or is rolling it. */
-  isReconciling(key: SegmentKey): boolean
+  /** Whether this broker holds a forced end of the segment that is not committed yet. */
+  isForcingEnd(key: SegmentKey): boolean
   /** Splits or merges ranges. Resolves with the children once the change is committed. */
   resize(topic: Topic, request: ResizeRequest): Promise<readonly number[]> | CoordinatorRedirect
   /** Reports a local leader's recent writes to its coordinator. */

@@ -1,6 +1,5 @@
 // Implements ClusterApi.
 
-import { EastGuardError } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
 import { nextTurn } from '../../base/timing.ts'
 import { featureLevel } from '../../core/metadata/features.ts'

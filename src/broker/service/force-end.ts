@@ -1,12 +1,11 @@
 // Serves `force-end` and its dry run.
 //
-// The replicas' answers and the operator's decision are only in the coordinator's memory, and shard
-// leaders often move after the restarts that lead here. So a request waits while a new coordinator
-// asks the replicas again, and is answered once its roll is committed.
+// The operator's decision is only in the coordinator's memory until its roll is committed, and shard
+// leaders often move after the restarts that lead here. So the response waits for the roll.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { deadlineIn, remainingMs, sleep } from '../../base/timing.ts'
-import { openOf } from '../../core/metadata/lookup.ts'
+import { openOf, rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Topic } from '../../core/metadata/types.ts'
 import {
   FORCE_END_DRY_RUN,
@@ -27,38 +26,36 @@ import { findFresh } from './topic-lookup.ts'
 
 interface ForceEndDeps {
   readonly metadata: MetadataLog
-  readonly control: Pick<CoordinatorClient, 'forceEnd' | 'isReconciling'>
+  readonly control: Pick<CoordinatorClient, 'forceEnd' | 'isForcingEnd'>
   readonly clock: Clock
   readonly discardProgress: DiscardProgress
   readonly reach: (node: NodeId) => readonly RedirectBroker[]
 }
 
 export function forceEndCall(deps: ForceEndDeps): ClusterApi['forceEnd'] {
-  const { metadata, control, clock } = deps
-  /** Reads the topic once this broker has no work in progress on the segment, or the wait is over. */
-  const whenReconciled = async (name: string, key: SegmentKey): Promise<Topic> => {
-    const deadline = deadlineIn(clock, FORCE_END_WAIT_MS)
-    while (control.isReconciling(key) && remainingMs(clock, deadline) > 0)
-      await sleep(clock, FORCE_END_POLL_MS)
-    return await findFresh(metadata, { name })
-  }
+  const { metadata, control, clock, discardProgress, reach } = deps
   return async (_context, request) => {
-    const { key } = targetOf(await findFresh(metadata, { name: request.topic }), request)
-    const topic = await whenReconciled(request.topic, key)
-    const report = forceEnd(topic, { ...request, end: FORCE_END_DRY_RUN }, deps)
+    const deadline = deadlineIn(clock, FORCE_END_WAIT_MS)
+    const topic = await findFresh(metadata, { name: request.topic })
+    const { range, key } = targetOf(topic, request)
+    const forceEnd = (end: number | undefined): ForceEndResponse => {
+      const known = control.forceEnd(key, end)
+      if ('answers' in known) return { segment: key.segment, ...known }
+      throw notCoordinator(topic.name, known, reach)
+    }
+    const report = forceEnd(undefined)
     if (request.end === FORCE_END_DRY_RUN) return report
-    const { range } = targetOf(topic, request)
     // The groups' progress is discarded first, unless the request is going to be refused.
-    if (report.answers.some(({ end }) => end >= request.end))
-      await deps.discardProgress(topic, range)
-    const response = forceEnd(topic, request, deps)
-    const after = await whenReconciled(request.topic, key)
-    const isOpen = after.active.some(
-      (each) => each.range === key.range && openOf(each)?.segment === key.segment,
-    )
-    // If the coordinator has changed, this redirects the client, which repeats its request there.
-    if (isOpen) forceEnd(after, request, deps)
-    return response
+    if (report.answers.some(({ end }) => end >= request.end)) await discardProgress(topic, range)
+    const response = forceEnd(request.end)
+    while (control.isForcingEnd(key)) {
+      if (remainingMs(clock, deadline) <= 0) return response
+      await sleep(clock, FORCE_END_POLL_MS)
+    }
+    const after = rangeByNumber(await findFresh(metadata, { topicId: key.topicId }), key.range)
+    if (after === undefined || openOf(after)?.segment !== key.segment) return response
+    const message = `the shard leader changed before segment ${key.segment} was sealed`
+    throw new EastGuardError('METADATA_UNAVAILABLE', message)
   }
 }
 
@@ -76,16 +73,4 @@ function targetOf(topic: Topic, request: ForceEndRequest): { range: Range; key: 
     throw new EastGuardError('END_NOT_FORCED', message)
   }
   return { range, key: { topicId: topic.topicId, range: number, segment } }
-}
-
-/** Passes the request to the topic's coordinator. */
-function forceEnd(
-  topic: Topic,
-  request: ForceEndRequest,
-  { control, reach }: ForceEndDeps,
-): ForceEndResponse {
-  const { key } = targetOf(topic, request)
-  const known = control.forceEnd(key, request.end === FORCE_END_DRY_RUN ? undefined : request.end)
-  if ('answers' in known) return { segment: key.segment, ...known }
-  throw notCoordinator(topic.name, known, reach)
 }

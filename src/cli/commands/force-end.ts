@@ -222,8 +222,11 @@ interface Forced {
 
 async function report(context: CommandContext, forced: Forced): Promise<void> {
   const { out } = context
-  const { topic, number, segment, end, known, losses } = forced
+  const { topic, number, segment, known } = forced
   const range = await waitForNextSegment(context, forced)
+  // A complete replica may have returned before the forced end took effect.
+  const end = range?.segments.find((other) => other.segment === segment)?.endEntry ?? forced.end
+  const losses = end === forced.end ? forced.losses : []
   const next = range?.segments.find((other) => other.segment === segment + 1)
   const first = range?.firstPartition ?? 0
   const kept = (next?.firstOffsets ?? []).map((offset, i) => ({ partition: first + i, offset }))
@@ -253,6 +256,12 @@ async function report(context: CommandContext, forced: Forced): Promise<void> {
     return
   }
   await out.line(`segment ${segment} has ended after ${plural(end, 'entry', 'entries')}`)
+  if (end !== forced.end) {
+    await out.line(
+      'it was sealed without this force-end, most likely because a complete replica returned',
+    )
+    return
+  }
   await out.table(
     ['partition', 'lost from offset'],
     kept.map(({ partition, offset }) => [partition, offset]),

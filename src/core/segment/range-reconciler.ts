@@ -227,6 +227,17 @@ export class RangeReconciler {
     return this.candidates === undefined ? undefined : this.open.forceable(this.candidates)
   }
 
+  /** Whether the segment is fenced, and neither known to be stuck nor to have a safe end. */
+  get awaitsFenceAnswers(): boolean {
+    const isDecided =
+      this.stuck || this.open.stuck || this.staging !== undefined || this.failures > 0
+    return this.isLeaseWithheld && !isDecided
+  }
+
+  get isForced(): boolean {
+    return this.open.forcedEnd !== undefined
+  }
+
   /** Forces the end, discarding entries from `end` on. Returns the reason if refused. */
   force(end: number): string | undefined {
     const known = this.forceable

@@ -60,9 +60,9 @@ test('an operator can discard records lost by every replica while keeping all ea
     await Promise.all(cluster.brokers.map((broker) => cluster.start(broker)))
 
     // Shard leaders move for a few seconds after the restart, and any call below may meet that.
-    await within(WITHIN_MS, 'nobody is sure', async () => {
-      const { answers = [] } = (await forceable(admin)) ?? {}
-      return answers.length === 3 && answers.every(({ unsure }) => unsure !== undefined)
+    const known = await within(WITHIN_MS, 'every replica has answered', async () => {
+      const found = await forceable(admin)
+      return found?.answers.length === 3 && found
     })
     for (const { address, name } of cluster.brokers) {
       await cluster.until(
@@ -72,15 +72,13 @@ test('an operator can discard records lost by every replica while keeping all ea
         [address],
       )
     }
-    const known = await forceable(admin)
-    assert.ok(known !== undefined)
-    const { segment } = known
+    const { segment } = await admin.describeForcedEnd('t', 0)
     assert.deepEqual(
       known.answers.map(({ end }) => end),
       [LOST, LOST, LOST],
     )
     assert.ok(known.highWatermark > LOST, 'what is lost was readable')
-    assert.ok(known.answers.every(({ unsure = '' }) => unsure.length < 500))
+    assert.ok(known.answers.every(({ unsure }) => unsure !== undefined && unsure.length < 500))
     const owner = await claimAll(client)
     await owner.commit(3, waitingAt([3], { position: RECORDS }))
     await forceable(admin)

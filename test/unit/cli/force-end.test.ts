@@ -96,6 +96,17 @@ test('force-end by default keeps all records of one broker, and shows the first 
   assert.match(out, /7 .* 64/)
 })
 
+test('force-end reports no loss if a complete replica returned before the seal', async () => {
+  const words = ['force-end', 't', '2', '--end', '10', '--yes']
+  const [forPeople, forPrograms] = [await stuck(), await stuck()]
+  for (const { client } of [forPeople, forPrograms]) client.safeEnd = 16
+  const { out } = await forPeople.run(words)
+  assert.match(out, /has ended after 16 entries\nit was sealed without this force-end/)
+  assert.doesNotMatch(out, /lost from offset/)
+  const told = JSON.parse((await forPrograms.run(['--json', ...words])).out)
+  assert.deepEqual([told.end_entry, told.lost], [16, []])
+})
+
 test('force-end --json reports the end entry, the losses, silent brokers and next offsets', async () => {
   const rig = await stuck()
   const { code, out } = await rig.run(['--json', 'force-end', 't', '2', '--end', '0', '--yes'])

@@ -3,9 +3,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
+import { hasCode } from '../../../../src/base/has-code.ts'
+import { sleep } from '../../../../src/base/timing.ts'
 import type { RequestContext } from '../../../../src/broker/api/request-context.ts'
-import { FORCE_END_WAIT_MS } from '../../../../src/broker/coordinator/timings.ts'
 import { forceEndCall } from '../../../../src/broker/service/force-end.ts'
+import { BROKER_ATTEMPT_MS } from '../../../../src/client/network/timings.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import { redirectIn } from '../../../../src/model/topic/redirect.ts'
 import { node } from '../../../support/metadata.ts'
@@ -39,8 +41,18 @@ function request(world: World, number: number, segment: number, end: number) {
   return call({} as RequestContext, { topic: 'a', range: 0, segment, end })
 }
 
+/** Repeats the request after a retriable error, as the SDK does. */
 function force(world: World, number: number, segment: number, end: number) {
-  return driven(world.clock, () => request(world, number, segment, end))
+  return driven(world.clock, async () => {
+    for (let tries = 1; ; tries++) {
+      try {
+        return await request(world, number, segment, end)
+      } catch (error) {
+        if (!hasCode(error, 'METADATA_UNAVAILABLE') || tries === 60) throw error
+        await sleep(world.clock, 50)
+      }
+    }
+  })
 }
 
 async function refusal(response: Promise<unknown>): Promise<EastGuardError> {
@@ -121,22 +133,47 @@ describe('a forced end', () => {
     assert.deepEqual([silent, world.sealed(topicId)?.endEntry], [[node(3)], 5])
   })
 
-  it('is redirected if the coordinator changes before the roll', async () => {
+  it('must be repeated if the coordinator changes before the roll', async () => {
     const { world, topicId } = await stuck()
     world.machine(2).stageMs = 200
     const refused = refusal(request(world, 1, 1, 5))
     await world.run(100)
     world.elect(2)
-    assert.equal((await driven(world.clock, () => refused)).code, 'NOT_LEADER')
+    assert.equal((await driven(world.clock, () => refused)).code, 'METADATA_UNAVAILABLE')
     await force(world, 2, 1, 5)
     assert.equal(world.sealed(topicId)?.endEntry, 5)
   })
 
-  it('is confirmed after a limited wait if the roll is slow', async () => {
+  it('is confirmed before the SDK would repeat it, and logged once, if the roll is slow', async () => {
     const { world, topicId } = await stuck()
-    world.machine(2).stageMs = 10 * FORCE_END_WAIT_MS
+    world.machine(2).stageMs = 4000
+    const sentMs = world.clock.monotonic()
     assert.equal((await force(world, 1, 1, 5)).segment, 1)
+    assert.ok(world.clock.monotonic() - sentMs < BROKER_ATTEMPT_MS)
     assert.equal(world.sealed(topicId)?.state, 'open')
+    await world.run(4000)
+    assert.equal(world.sealed(topicId)?.endEntry, 5)
+    const logged = world
+      .machine(1)
+      .log.lines.filter(({ message }) => /operator forced/.test(message))
+    assert.equal(logged.length, 1)
+  })
+
+  it('is confirmed if its holder fails, because it applies when the holder returns', async () => {
+    const { world, topicId } = await stuck()
+    world.machine(2).stageMs = 200
+    const response = request(world, 1, 1, 5)
+    await world.run(100)
+    world.lose(2)
+    assert.equal((await driven(world.clock, () => response)).segment, 1)
+    assert.equal(world.sealed(topicId)?.state, 'open')
+  })
+
+  it('is previewed at once although a live replica does not answer', async () => {
+    const { world } = await stuck()
+    world.dead.delete(node(3))
+    await world.run(20_000)
+    assert.deepEqual((await request(world, 1, -1, -1)).silent, [node(3)])
   })
 
   it('is refused for a healthy range as soon as a new coordinator hears its leader', async () => {
