@@ -226,7 +226,9 @@ export class Coordinator {
     if (led === undefined) return undefined
     if (this.awaitsReplicas(led, key)) {
       const message = `the shard leader is waiting for the replicas of range ${key.range}`
-      throw new EastGuardError('METADATA_UNAVAILABLE', message)
+      throw new EastGuardError('METADATA_UNAVAILABLE', message, {
+        hint: 'try again in a few seconds',
+      })
     }
     return forceEnd(this.ranges, key, end)
   }

@@ -22,7 +22,7 @@ import type { DiscardProgress } from '../groups/progress-discard.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import { notCoordinator } from './not-coordinator.ts'
-import { findFresh } from './topic-lookup.ts'
+import { findFresh, findKnown } from './topic-lookup.ts'
 
 interface ForceEndDeps {
   readonly metadata: MetadataLog
@@ -52,10 +52,16 @@ export function forceEndCall(deps: ForceEndDeps): ClusterApi['forceEnd'] {
       if (remainingMs(clock, deadline) <= 0) return response
       await sleep(clock, FORCE_END_POLL_MS)
     }
-    const after = rangeByNumber(await findFresh(metadata, { topicId: key.topicId }), key.range)
-    if (after === undefined || openOf(after)?.segment !== key.segment) return response
+    const isSealedIn = (latest: Topic): boolean => {
+      const after = rangeByNumber(latest, key.range)
+      return after === undefined || openOf(after)?.segment !== key.segment
+    }
+    // A roll that was proposed just before a change of leader may not be applied here yet.
+    const ref = { topicId: key.topicId }
+    if (isSealedIn(await findKnown(metadata, ref)) || isSealedIn(await findFresh(metadata, ref)))
+      return response
     const message = `the shard leader changed before segment ${key.segment} was sealed`
-    throw new EastGuardError('METADATA_UNAVAILABLE', message)
+    throw new EastGuardError('METADATA_UNAVAILABLE', message, { hint: 'repeat the request' })
   }
 }
 

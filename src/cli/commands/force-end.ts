@@ -5,7 +5,7 @@
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
-import type { ForceableEnd } from '../../client/api.ts'
+import type { CallOptions, ForceableEnd } from '../../client/api.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { BrokerView, RangeView } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
@@ -94,19 +94,29 @@ async function forceEnd(
   ) {
     throw new Error(`${what} was not ended`)
   }
-  const force = (): Promise<unknown> => admin.forceEnd(topic, number, { segment, end }, call)
-  await force().catch(async (error: unknown) => {
-    if (!hasCode(error, 'END_NOT_FORCED')) throw error
-    // The coordinator may have changed during the question. The consent covers only the same loss.
+  // The consent covers only the loss that was shown, and a replica may have returned since.
+  const requireSameLoss = async (): Promise<void> => {
     const again = await describeWhenStuck(context, topic, number)
-    if (again.segment !== segment || !sameLosses(lossesOf(again, end, brokers), losses)) {
-      throw new EastGuardError('END_NOT_FORCED', `the replicas of ${what} have changed`, {
-        hint: 'run force-end again to see what would be lost now',
-      })
-    }
+    if (again.segment === segment && sameLosses(lossesOf(again, end, brokers), losses)) return
+    throw new EastGuardError('END_NOT_FORCED', `the replicas of ${what} have changed`, {
+      hint: 'run force-end again to see what would be lost now',
+    })
+  }
+  const force = (): Promise<unknown> =>
+    admin.forceEnd(topic, number, { segment, end }, patientCall(context))
+  await requireSameLoss()
+  await force().catch(async (error: unknown) => {
+    // A new coordinator of release 0.4.0 refuses until it has asked the replicas.
+    if (!hasCode(error, 'END_NOT_FORCED')) throw error
+    await requireSameLoss()
     await force()
   })
-  await report(context, { topic, number, segment, end, known, losses })
+  await report(context, { topic, number, segment, end, known, brokers })
+}
+
+/** For calls that the SDK repeats while a new coordinator asks the replicas. */
+function patientCall({ call }: CommandContext): CallOptions {
+  return { ...call, timeoutMs: RANGE_STUCK_WITHIN_MS }
 }
 
 function sameLosses(a: readonly string[], b: readonly string[]): boolean {
@@ -119,11 +129,11 @@ async function describeWhenStuck(
   topic: string,
   number: number,
 ): Promise<ForceableEnd> {
-  const { client, call, out, signal } = context
+  const { client, out, signal } = context
   const deadline = performance.now() + RANGE_STUCK_WITHIN_MS
   for (let first = true; ; first = false) {
     try {
-      return await client.admin().describeForcedEnd(topic, number, call)
+      return await client.admin().describeForcedEnd(topic, number, patientCall(context))
     } catch (error) {
       if (!hasCode(error, 'END_NOT_FORCED') || performance.now() >= deadline) throw error
       if (!(await mayBeStuck(context, topic, number))) throw error
@@ -217,16 +227,18 @@ interface Forced {
   readonly segment: number
   readonly end: number
   readonly known: ForceableEnd
-  readonly losses: readonly string[]
+  readonly brokers: readonly BrokerView[]
 }
 
 async function report(context: CommandContext, forced: Forced): Promise<void> {
   const { out } = context
-  const { topic, number, segment, known } = forced
+  const { topic, number, segment, known, brokers } = forced
   const range = await waitForNextSegment(context, forced)
-  // A complete replica may have returned before the forced end took effect.
   const end = range?.segments.find((other) => other.segment === segment)?.endEntry ?? forced.end
-  const losses = end === forced.end ? forced.losses : []
+  if (end !== forced.end) {
+    const cause = 'a complete replica has returned, or another force-end came first'
+    out.warn(`segment ${segment} was sealed at entry ${end} instead of ${forced.end}: ${cause}`)
+  }
   const next = range?.segments.find((other) => other.segment === segment + 1)
   const first = range?.firstPartition ?? 0
   const kept = (next?.firstOffsets ?? []).map((offset, i) => ({ partition: first + i, offset }))
@@ -243,7 +255,7 @@ async function report(context: CommandContext, forced: Forced): Promise<void> {
         unsure: answer.unsure ?? null,
       })),
       silent: [...known.silent],
-      lost: [...losses],
+      lost: [...lossesOf(known, end, brokers)],
       ended: next !== undefined,
       next_offsets: next === undefined ? null : kept,
     })
@@ -256,12 +268,6 @@ async function report(context: CommandContext, forced: Forced): Promise<void> {
     return
   }
   await out.line(`segment ${segment} has ended after ${plural(end, 'entry', 'entries')}`)
-  if (end !== forced.end) {
-    await out.line(
-      'it was sealed without this force-end, most likely because a complete replica returned',
-    )
-    return
-  }
   await out.table(
     ['partition', 'lost from offset'],
     kept.map(({ partition, offset }) => [partition, offset]),

@@ -256,7 +256,7 @@ export interface Admin extends BackupAdmin, ConfigAdmin, RecoveryAdmin {
   describeForcedEnd(topic: string, range: number, options?: CallOptions): Promise<ForceableEnd>
   /**
    * Seals the open segment after its first `end` entries, which a live replica must have. Later
-   * entries are lost, even if acknowledged. Resolves once the next segment is open, or after 2 s
+   * entries are lost, even if acknowledged. Resolves once the next segment is open, or after 2.5 s
    * if it is still being prepared.
    */
   forceEnd(

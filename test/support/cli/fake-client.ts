@@ -52,7 +52,7 @@ export class FakeClient implements Client {
   /** Of the last segment of any range; undefined: no end is to be forced. */
   forceable: ForceableEnd | undefined
   /** The end at which a segment is sealed instead of the forced one. */
-  safeEnd: number | undefined
+  otherEnd: number | undefined
   readonly forced: string[] = []
   /** The brokers that keep records are away. */
   recordsAway = false
@@ -269,7 +269,7 @@ export class FakeClient implements Client {
       forceEnd: async (name, number, { segment, end }) => {
         const known = this.known()
         this.forced.push(`${name}/${number}/${segment} at ${end}`)
-        this.topics.set(name, succeeded(find(name), this.safeEnd ?? end))
+        this.topics.set(name, succeeded(find(name), this.otherEnd ?? end))
         return known
       },
       listOffsets: async (name) => {

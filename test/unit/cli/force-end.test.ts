@@ -96,15 +96,36 @@ test('force-end by default keeps all records of one broker, and shows the first 
   assert.match(out, /7 .* 64/)
 })
 
-test('force-end reports no loss if a complete replica returned before the seal', async () => {
-  const words = ['force-end', 't', '2', '--end', '10', '--yes']
-  const [forPeople, forPrograms] = [await stuck(), await stuck()]
-  for (const { client } of [forPeople, forPrograms]) client.safeEnd = 16
-  const { out } = await forPeople.run(words)
-  assert.match(out, /has ended after 16 entries\nit was sealed without this force-end/)
-  assert.doesNotMatch(out, /lost from offset/)
-  const told = JSON.parse((await forPrograms.run(['--json', ...words])).out)
-  assert.deepEqual([told.end_entry, told.lost], [16, []])
+test('force-end reports the real end if the segment was sealed elsewhere', async () => {
+  for (const [end, committedLosses] of [
+    [16, 0],
+    [9, 1],
+  ] as const) {
+    const rig = await stuck()
+    rig.client.otherEnd = end
+    const { out, err } = await rig.run(['--json', 'force-end', 't', '2', '--end', '10', '--yes'])
+    assert.match(err, new RegExp(`sealed at entry ${end} instead of 10`))
+    const told = JSON.parse(out)
+    assert.equal(told.end_entry, end)
+    assert.equal(told.lost.filter((loss: string) => /committed/.test(loss)).length, committedLosses)
+  }
+})
+
+test('force-end changes nothing if a replica with more entries returns after the loss was shown', async (t) => {
+  const rig = await stuck()
+  const admin = rig.client.admin()
+  const shown = rig.client.forceable ?? assert.fail()
+  const returned = { node: THREE ?? assert.fail(), end: 20, unsure: 'its log is damaged' }
+  rig.client.forceable = { ...shown, answers: [...shown.answers, returned], silent: [] }
+  const describeForcedEnd = t.mock.fn(
+    () => admin.describeForcedEnd('t', 2),
+    () => Promise.resolve(shown),
+    { times: 1 },
+  )
+  t.mock.method(rig.client, 'admin', () => ({ ...admin, describeForcedEnd }))
+  const { code, err } = await rig.run(['force-end', 't', '2', '--yes'])
+  assert.deepEqual([code, rig.client.forced], [1, []])
+  assert.match(err, /the replicas of segment 4 .* have changed/)
 })
 
 test('force-end --json reports the end entry, the losses, silent brokers and next offsets', async () => {

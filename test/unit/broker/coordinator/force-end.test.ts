@@ -6,6 +6,7 @@ import { EastGuardError } from '../../../../src/base/errors.ts'
 import { hasCode } from '../../../../src/base/has-code.ts'
 import { sleep } from '../../../../src/base/timing.ts'
 import type { RequestContext } from '../../../../src/broker/api/request-context.ts'
+import { PROGRESS_DISCARD_MS } from '../../../../src/broker/groups/timings.ts'
 import { forceEndCall } from '../../../../src/broker/service/force-end.ts'
 import { BROKER_ATTEMPT_MS } from '../../../../src/client/network/timings.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
@@ -30,13 +31,14 @@ async function stuck(): Promise<{ world: World; topicId: TopicId }> {
 }
 
 /** Sends a broker the request, without advancing the clock. */
-function request(world: World, number: number, segment: number, end: number) {
+function request(world: World, number: number, segment: number, end: number, changes = {}) {
   const call = forceEndCall({
     metadata: world.metadataOf(world.machine(number)),
     control: world.machine(number).control ?? assert.fail(),
     clock: world.clock,
     discardProgress: () => Promise.resolve(),
     reach: (nodeId) => [{ nodeId, address: { host: 'there', port: 7 } }],
+    ...changes,
   })
   return call({} as RequestContext, { topic: 'a', range: 0, segment, end })
 }
@@ -157,6 +159,22 @@ describe('a forced end', () => {
       .machine(1)
       .log.lines.filter(({ message }) => /operator forced/.test(message))
     assert.equal(logged.length, 1)
+  })
+
+  it('waits for the roll although the offsets topic does not answer', async () => {
+    const { world, topicId } = await stuck()
+    const discardProgress = () => sleep(world.clock, PROGRESS_DISCARD_MS)
+    await driven(world.clock, () => request(world, 1, 1, 5, { discardProgress }))
+    assert.equal(world.sealed(topicId)?.endEntry, 5)
+  })
+
+  it('is confirmed although the shard loses its leader just after the roll', async () => {
+    const { world } = await stuck()
+    const metadata = world.metadataOf(world.machine(1))
+    metadata.readBarrier = (ref) =>
+      world.rolls.length === 0 ? metadata.load(ref) : Promise.reject(new Error('no leader'))
+    const response = await driven(world.clock, () => request(world, 1, 1, 5, { metadata }))
+    assert.equal(response.segment, 1)
   })
 
   it('is confirmed if its holder fails, because it applies when the holder returns', async () => {
