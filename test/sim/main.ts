@@ -2,7 +2,7 @@
 //                [--keep STEPS] [--trace]            run one seed, or part of its plan
 //                [--save FILE] [--plan FILE]         save a minimised plan, or run a saved one
 //
-// On the first violation, minimises the plan, prints its trace and a replay command, and exits 1.
+// On the first violation, shortens the plan for a few minutes, prints its trace and a replay command, and exits 1.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { Command, InvalidArgumentError } from 'commander'
@@ -20,6 +20,7 @@ interface Options {
   readonly workers?: number
   readonly keep?: readonly number[]
   readonly trace: boolean
+  readonly shrinkMinutes: number
   readonly save?: string
   readonly plan?: string
 }
@@ -59,9 +60,11 @@ async function runAndShrink(plan: Plan, options: Options): Promise<number> {
     return 0
   }
   console.log(`seed ${plan.seed}: ${violations[0]}`)
+  const deadline = performance.now() + options.shrinkMinutes * 60_000
   const kept = await shrink(
     plan.steps.map((_, i) => i),
-    async (steps) => (await run(only(plan, steps))).violations.length > 0,
+    async (steps) =>
+      performance.now() < deadline && (await run(only(plan, steps))).violations.length > 0,
   )
   const short = only(plan, kept)
   const shortened = await run(short)
@@ -103,6 +106,12 @@ const command = new Command('sim')
     text === 'none' ? [] : text.split(',').map(wholeNumber(0)),
   )
   .option('--trace', 'print the events of the run', false)
+  .option(
+    '--shrink-minutes <number>',
+    'stop shortening a failed plan after this time',
+    wholeNumber(0),
+    5,
+  )
   .option('--save <file>', 'keep the shortened plan')
   .option('--plan <file>', 'run a plan that was kept')
   .allowExcessArguments(false)
