@@ -217,9 +217,9 @@ export class LogConsumer implements Consumer {
     return next !== undefined && records < (this.settings.mergedRecordsMax ?? 0)
   }
 
-  private unpack(from: FeedPartition, batch: Uint8Array): BatchDecoder | Promise<BatchDecoder> {
+  private unpack(batch: Uint8Array, filter: RecordFilter): BatchDecoder | Promise<BatchDecoder> {
     const { ports, decompression } = this.cluster
-    return unpack(batch, this.filterOf(from), ports.compute, decompression)
+    return unpack(batch, filter, ports.compute, decompression)
   }
 
   private filterOf({ partition, position, end }: FeedPartition): RecordFilter {
@@ -261,8 +261,8 @@ export class LogConsumer implements Consumer {
       const decoded = { from, epoch, records, nextOffset, highWatermark }
       if (!whole || !this.canMerge(taken, records.length)) return decoded
       const { mergedRecordsMax = 0 } = this.settings
-      const merged = await mergeFollowing(taken, decoded, mergedRecordsMax, (batch) =>
-        this.unpack(from, batch),
+      const merged = await mergeFollowing(taken, decoded, mergedRecordsMax, (batch, offset) =>
+        this.unpack(batch, { ...this.filterOf(from), from: offset }),
       )
       if (from.epoch === epoch) return { from, epoch, ...merged }
     }
@@ -286,7 +286,7 @@ export class LogConsumer implements Consumer {
     if (lost !== undefined) return await this.skipOrFail(taken, lost)
     if (batch === undefined || taken.hiddenFrom !== Infinity) return { taken, decoder: undefined }
     try {
-      const unpacking = this.unpack(from, batch)
+      const unpacking = this.unpack(batch, this.filterOf(from))
       return { taken, decoder: unpacking instanceof Promise ? await unpacking : unpacking }
     } catch (error) {
       return await this.skipOrFail(taken, error)

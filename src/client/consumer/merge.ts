@@ -9,6 +9,8 @@ import type { FetchedBatch } from './feed.ts'
 /** Merging stops once the keys and values have this size. */
 const BYTES_MAX = 1024 * 1024
 
+type Unpack = (batch: Uint8Array, fromOffset: number) => BatchDecoder | Promise<BatchDecoder>
+
 export interface Merged {
   readonly records: readonly ConsumerRecord[]
   readonly nextOffset: number
@@ -25,7 +27,7 @@ export async function mergeFollowing(
   taken: FetchedBatch,
   first: Merged,
   recordsMax: number,
-  unpack: (batch: Uint8Array) => BatchDecoder | Promise<BatchDecoder>,
+  unpack: Unpack,
 ): Promise<Merged> {
   const { from } = taken
   const records = [...first.records]
@@ -39,7 +41,8 @@ export async function mergeFollowing(
       hiddenOffsets += Math.min(next.nextOffset, from.end) - Math.max(next.hiddenFrom, nextOffset)
     else if (batch !== undefined) {
       if (bytes >= BYTES_MAX || records.length + recordCount(batch) > recordsMax) break
-      const more = await decodeAll(batch, unpack).catch(() => undefined)
+      // Compaction can join records that are already merged with later ones into one batch.
+      const more = await decodeAll(batch, nextOffset, unpack).catch(() => undefined)
       if (more === undefined) break
       for (const record of more) records.push(record)
       bytes += bytesOf(more)
@@ -53,9 +56,10 @@ export async function mergeFollowing(
 
 async function decodeAll(
   batch: Uint8Array,
-  unpack: (batch: Uint8Array) => BatchDecoder | Promise<BatchDecoder>,
+  fromOffset: number,
+  unpack: Unpack,
 ): Promise<ConsumerRecord[]> {
-  const decoder = await unpack(batch)
+  const decoder = await unpack(batch, fromOffset)
   let records = decoder.next()
   while (!decoder.done) records = records.concat(decoder.next())
   return records

@@ -3,6 +3,8 @@ import { test } from 'node:test'
 import { xxh32 } from '../../../src/base/checksum.ts'
 import { prng } from '../../../src/base/prng.ts'
 import type { Consumer, ConsumerOptions, ConsumerRecord } from '../../../src/client/api.ts'
+import { LogConsumer } from '../../../src/client/consumer/consumer.ts'
+import { consumerSettings } from '../../../src/client/consumer/settings.ts'
 import { code } from '../../support/client/error-code.ts'
 import type { FakePartition } from '../../support/client/fake-log.ts'
 import { ADDRESS, topicWorld, type World, world } from '../../support/client/world.ts'
@@ -54,6 +56,31 @@ async function nextText(w: World, next: Promise<IteratorResult<ConsumerRecord>>)
 function textOf(record: ConsumerRecord): string {
   return Buffer.from(record.value ?? []).toString()
 }
+
+for (const mergedRecordsMax of [0, 100])
+  test(`a compacted batch that overlaps prefetched ones repeats nothing, with merging up to ${mergedRecordsMax} records`, async () => {
+    await using w = await topicWorld(2)
+    const [log, compacted] = w.topic.partitions as [FakePartition, FakePartition]
+    await fill(w, 't', 0, [['a'], ['b'], ['c']])
+    await fill(w, 't', 1, [['a', 'b', 'c', 'd', 'e']])
+    const settings = { ...consumerSettings({ topic: 't', partitions: [0] }), mergedRecordsMax }
+    const consumer = new LogConsumer(w.client['cluster'], settings, () => {})
+    const values: string[] = []
+    const readBatch = async (): Promise<void> => {
+      const { value } = await w.until(consumer.nextBatch())
+      values.push(...(value?.records.map(textOf) ?? []))
+    }
+    await readBatch()
+    await fill(w, 't', 0, [['d']])
+    await w.pass(100)
+    log.batches.splice(0, Infinity, ...compacted.batches)
+    log.end = compacted.end
+    w.broker.streams.pump()
+    await w.pass(100)
+    while (!values.includes('e')) await readBatch()
+    assert.deepEqual(values, ['a', 'b', 'c', 'd', 'e'])
+    await consumer.close()
+  })
 
 test('a consumer with stopAtEnd reads all partitions up to the end offsets at its start', async () => {
   await using w = await topicWorld(3)
