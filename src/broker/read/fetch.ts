@@ -370,6 +370,10 @@ export class Fetch implements Watcher {
       cursor.seek(endOf(partition.entries))
       const next = await this.readPartition(cursor, needsRecord ? 1 : maxBytes - bytesRead)
       const { entries, error } = next
+      if (overlaps(entries, partition.entries)) {
+        blocked = true
+        break
+      }
       if (error !== undefined && this.limits.skipsGaps === true && !hasRecords(partition))
         partition = next
       const total = bytesRead + bytesOf(entries)
@@ -455,6 +459,15 @@ function awaitsStore(fetched: FetchedPartition | undefined): boolean {
 
 function hasRecords({ entries }: FetchedPartition): boolean {
   return entries.some(({ batch }) => recordCount(batch) > 0)
+}
+
+/**
+ * Whether `next` begins before the end of the records that were read, because compaction has joined
+ * their batches meanwhile. Clients filter a response only by the offset that they asked for.
+ */
+function overlaps([next]: readonly Entry[], read: readonly Entry[]): boolean {
+  const last = read.findLast(({ batch }) => recordCount(batch) > 0)
+  return next !== undefined && last !== undefined && next.baseOffset < endOf([last])
 }
 
 function bytesOf(entries: readonly Entry[]): number {

@@ -116,3 +116,26 @@ test('a fetch that has records does not wait for the budget of a lagging partiti
   )
   assert.deepEqual(counts, [1, 0, 1])
 })
+
+test('a fetch does not add a batch that compaction has joined with the one that it has read', async () => {
+  const model = new Model()
+  const old = { ...model.make(0, 1000), baseOffset: 106, recordCount: 4 }
+  const compacted = { ...model.make(0, 1000), baseOffset: 0, recordCount: 124 }
+  const cursor = {
+    offset: 106,
+    logStart: 0,
+    highWatermark: () => 124,
+    next: () => (cursor.offset === 106 ? [old] : [compacted]),
+    seek(offset: number) {
+      cursor.offset = offset
+    },
+    advance: () => {},
+    unwatch: () => {},
+  }
+  const limits = { minBytes: 1 << 20, maxBytes: 1 << 20, maxWaitMs: 0 }
+  const parts = [{ cursor: cursor as unknown as PartitionReader, maxBytes: limits.maxBytes }]
+  const results: (readonly Entry[] | undefined)[] = []
+  new Fetch(new SimClock(), parts, limits, ([only]) => results.push(only?.entries)).start()
+  await turn()
+  assert.deepEqual(results, [[old]])
+})
