@@ -3,7 +3,6 @@
 import { assert } from '../../base/assert.ts'
 import { SHORT_LIVED_SEGMENT_MS } from '../../core/segment/timings.ts'
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'
-import { PROGRESS_DISCARD_MS } from '../groups/timings.ts'
 import { WRITE_RATE_SMOOTHING_MS } from '../range/timings.ts'
 
 // The state of the brokers
@@ -32,17 +31,6 @@ assert(
 export const SEALED_RECONCILER_STALL_MS = 180_000
 /** The time constant of the average rate of moves. One segment can take a minute. */
 export const MOVE_RATE_SMOOTHING_MS = 120_000
-
-/**
- * A request to force an end waits for the roll until this long after its arrival. The SDK repeats a
- * request after 3 s, and would then be told that the segment is not open.
- */
-export const FORCE_END_WAIT_MS = 2500
-assert(
-  PROGRESS_DISCARD_MS < FORCE_END_WAIT_MS,
-  'time is left for the roll although the offsets topic does not answer',
-)
-export const FORCE_END_POLL_MS = 50
 
 // Placement
 

@@ -17,11 +17,11 @@ import type { SegmentKey } from '../../model/segment/key.ts'
 import type { RedirectBroker } from '../../model/topic/redirect.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ClusterApi } from '../api/cluster.ts'
-import { FORCE_END_POLL_MS, FORCE_END_WAIT_MS } from '../coordinator/timings.ts'
 import type { DiscardProgress } from '../groups/progress-discard.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import { notCoordinator } from './not-coordinator.ts'
+import { FORCE_END_POLL_MS, FORCE_END_WAIT_MS } from './timings.ts'
 import { findFresh, findKnown } from './topic-lookup.ts'
 
 interface ForceEndDeps {
