@@ -236,7 +236,7 @@ export class Coordinator {
   private awaitsReplicas(led: LedShard, key: RangeKey): boolean {
     const reconciler = this.ranges.of(key)?.reconciler
     if (reconciler?.isLeaseWithheld === true) return reconciler.awaitsFenceAnswers
-    // A leader reports its unfit segments with each request for a lease.
+    // A leader reports its unfit segments with its regular requests for a lease.
     const leader = this.openSegment(key)?.replicas[0]
     return leader !== undefined && !this.grantor.hasConfirmed(led.shard, leader)
   }

@@ -7,6 +7,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { deadlineIn, remainingMs, sleep } from '../../base/timing.ts'
 import { openOf, rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Topic } from '../../core/metadata/types.ts'
+import { SEGMENT_TIMING } from '../../core/segment/types.ts'
 import {
   FORCE_END_DRY_RUN,
   type ForceEndRequest,
@@ -21,7 +22,7 @@ import type { DiscardProgress } from '../groups/progress-discard.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import { notCoordinator } from './not-coordinator.ts'
-import { FORCE_END_POLL_MS, FORCE_END_WAIT_MS } from './timings.ts'
+import { FORCE_END_WAIT_MS } from './timings.ts'
 import { findFresh, findKnown } from './topic-lookup.ts'
 
 interface ForceEndDeps {
@@ -50,7 +51,7 @@ export function forceEndCall(deps: ForceEndDeps): ClusterApi['forceEnd'] {
     const response = forceEnd(request.end)
     while (control.isForcingEnd(key)) {
       if (remainingMs(clock, deadline) <= 0) return response
-      await sleep(clock, FORCE_END_POLL_MS)
+      await sleep(clock, SEGMENT_TIMING.retryMs)
     }
     const isSealedIn = (latest: Topic): boolean => {
       const after = rangeByNumber(latest, key.range)
