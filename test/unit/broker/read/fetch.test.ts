@@ -125,6 +125,8 @@ test('a fetch does not add a batch that compaction has joined with the one that 
     offset: 106,
     logStart: 0,
     highWatermark: () => 124,
+    committedEnd: () => 124,
+    watch: () => {},
     next: () => (cursor.offset === 106 ? [old] : [compacted]),
     seek(offset: number) {
       cursor.offset = offset
@@ -132,7 +134,7 @@ test('a fetch does not add a batch that compaction has joined with the one that 
     advance: () => {},
     unwatch: () => {},
   }
-  const limits = { minBytes: 1 << 20, maxBytes: 1 << 20, maxWaitMs: 0 }
+  const limits = { minBytes: 1 << 20, maxBytes: 1 << 20, maxWaitMs: 1000 }
   const parts = [{ cursor: cursor as unknown as PartitionReader, maxBytes: limits.maxBytes }]
   const results: (readonly Entry[] | undefined)[] = []
   new Fetch(new SimClock(), parts, limits, ([only]) => results.push(only?.entries)).start()
