@@ -60,9 +60,9 @@ test('an operator can discard records lost by every replica while keeping all ea
     await Promise.all(cluster.brokers.map((broker) => cluster.start(broker)))
 
     // Shard leaders move for a few seconds after the restart, and any call below may meet that.
-    const known = await within(WITHIN_MS, 'every replica has answered', async () => {
-      const found = await forceable(admin)
-      return found?.answers.length === 3 && found
+    await within(WITHIN_MS, 'nobody is sure', async () => {
+      const { answers = [] } = (await forceable(admin)) ?? {}
+      return answers.length === 3 && answers.every(({ unsure }) => unsure !== undefined)
     })
     for (const { address, name } of cluster.brokers) {
       await cluster.until(
@@ -72,7 +72,8 @@ test('an operator can discard records lost by every replica while keeping all ea
         [address],
       )
     }
-    const { segment } = await admin.describeForcedEnd('t', 0)
+    const known = await admin.describeForcedEnd('t', 0)
+    const { segment } = known
     assert.deepEqual(
       known.answers.map(({ end }) => end),
       [LOST, LOST, LOST],
