@@ -17,6 +17,7 @@
 import { PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { SMALL_BELOW_BYTES } from '../../app/config/memory.ts'
+import { returnFreedBuffers } from '../../io/malloc.ts'
 import { MIB } from '../../model/topic/policy.ts'
 
 const FLAG = '--heap-growing-percent'
@@ -53,7 +54,10 @@ export function tuneHeap(nodeFlags: readonly string[], memoryBytes: number): voi
   const isSmall = memoryBytes < SMALL_BELOW_BYTES
   if (!hasOwn && process.versions.node.startsWith('26.'))
     for (const flag of isSmall ? SMALL_FLAGS : BUFFER_FLAGS) setFlagsFromString(flag)
-  if (isSmall) limitYoungGeneration()
+  if (isSmall) {
+    limitYoungGeneration()
+    returnFreedBuffers()
+  }
   if (nodeFlags.some((flag) => flag.startsWith(FLAG))) return
   let current = 0
   const update = (): void => {

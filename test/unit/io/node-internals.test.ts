@@ -120,6 +120,41 @@ test('the young generation of a broker with 512 MiB stops doubling at 32 MiB [lo
   assert.ok(Number(stdout) > 8 && Number(stdout) < 48, stdout)
 })
 
+/** How many MiB stay resident after a broker with 512 MiB has freed 100 buffers of 1 MiB. */
+function freeBuffers(flags: readonly string[]) {
+  const program = `
+    const { tuneHeap } = await import('./build/src/cli/server/heap.js')
+    tuneHeap([], 2 ** 29)
+    // After this, glibc by default takes all smaller buffers from its heap.
+    Buffer.alloc(2 ** 24, 1)
+    gc()
+    gc()
+    const before = process.memoryUsage.rss()
+    const buffers = Array.from({ length: 101 }, () => Buffer.alloc(2 ** 20, 1))
+    globalThis.last = buffers.pop()
+    buffers.length = 0
+    gc()
+    gc()
+    console.log((process.memoryUsage.rss() - before) / 2 ** 20)`
+  const args = [...flags, '--expose-gc', '--input-type=module', '-e', program]
+  const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+  assert.equal(stderr, '')
+  return Number.parseFloat(stdout)
+}
+
+const NO_FFI = Number.parseInt(process.versions.node, 10) < 26 && 'node:ffi came with Node 26'
+
+test('a broker with 512 MiB returns freed buffers to the system', {
+  skip: NO_PROC || NO_FFI,
+}, () => {
+  const keptMib = freeBuffers([])
+  assert.ok(keptMib < 20, `${keptMib} MiB`)
+})
+
+test('a broker with 512 MiB goes on without node:ffi', { skip: NO_FFI }, () => {
+  assert.ok(Number.isFinite(freeBuffers(['--no-experimental-ffi'])))
+})
+
 /** Runs `work` in a process that is near a limit of 512 MiB, and returns the number that it prints. */
 function nearTheLimit(work: string): number {
   const program = `
