@@ -66,9 +66,11 @@ export function forceEndCall(deps: ForceEndDeps): ClusterApi['forceEnd'] {
   }
 }
 
-/** The open segment that the request is about. Throws END_NOT_FORCED. */
+/** The open segment that the request is about. Throws END_NOT_FORCED or INVALID_ARGUMENT. */
 function targetOf(topic: Topic, request: ForceEndRequest): { range: Range; key: SegmentKey } {
   const { range: number, end } = request
+  if (end < FORCE_END_DRY_RUN)
+    throw new EastGuardError('INVALID_ARGUMENT', `the end cannot be negative, but it is ${end}`)
   const range = topic.active.find((other) => other.range === number)
   const segment = range && openOf(range)?.segment
   if (range === undefined || segment === undefined) {

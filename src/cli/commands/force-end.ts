@@ -106,8 +106,10 @@ async function forceEnd(
     admin.forceEnd(topic, number, { segment, end }, patientCall(context))
   await requireSameLoss()
   await force().catch(async (error: unknown) => {
-    // A new coordinator of release 0.4.0 refuses until it has asked the replicas.
     if (!hasCode(error, 'END_NOT_FORCED')) throw error
+    // The SDK repeats a request whose response was lost, and the segment is then no longer open.
+    if (hasSuccessor(await rangeOf(context, topic, number), segment)) return
+    // A new coordinator may refuse until it has heard from the replicas.
     await requireSameLoss()
     await force()
   })
@@ -284,10 +286,14 @@ async function waitForNextSegment(
   const deadline = performance.now() + SEGMENT_OPENS_WITHIN_MS
   while (performance.now() < deadline) {
     const range = await rangeOf(context, topic, number)
-    if (range.segments.some((other) => other.segment > segment)) return range
+    if (hasSuccessor(range, segment)) return range
     await sleepUnlessInterrupted(SEGMENT_OPENS_POLL_MS, signal)
   }
   return undefined
+}
+
+function hasSuccessor({ segments }: RangeView, segment: number): boolean {
+  return segments.some((other) => other.segment > segment)
 }
 
 async function rangeOf(

@@ -244,6 +244,10 @@ export class RangeReconciler {
     if (known === undefined) return 'the segment can be sealed without forcing'
     const isAvailable = known.answers.some((answer) => answer.end >= end)
     if (!isAvailable) return `no reachable replica has ${end} entries`
+    const { forcedEnd } = this.open
+    if (forcedEnd === end) return undefined
+    if (forcedEnd !== undefined && (this.staging ?? this.proposal) !== undefined)
+      return `the segment is already being ended after ${forcedEnd} entries`
     this.open.forcedEnd = end
     reportForcedEnd(this.report, this.open, end)
     return undefined

@@ -189,3 +189,17 @@ test('after a change of coordinator, force-end goes on only if the loss is the s
     assert.deepEqual(rig.client.forced, forced)
   }
 })
+
+test('force-end reports the loss if it took effect and only its repeat was refused', async (t) => {
+  const rig = await stuck()
+  const admin = rig.client.admin()
+  const forceEnd: typeof admin.forceEnd = async (...request) => {
+    await admin.forceEnd(...request)
+    rig.client.forceable = undefined
+    return await notStuck()
+  }
+  t.mock.method(rig.client, 'admin', () => ({ ...admin, forceEnd }))
+  const { code, out } = await rig.run(['force-end', 't', '2', '--yes', '--end', '10'])
+  assert.deepEqual([code, rig.client.forced], [0, ['t/2/4 at 10']])
+  assert.match(out, /segment 4 has ended after 10 entries\n.*lost from offset/s)
+})

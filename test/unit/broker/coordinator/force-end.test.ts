@@ -67,6 +67,10 @@ async function refusal(response: Promise<unknown>): Promise<EastGuardError> {
   throw new Error('it was not refused')
 }
 
+function forcedLines(world: World) {
+  return world.machine(1).log.lines.filter(({ message }) => /operator forced/.test(message))
+}
+
 describe('a forced end', () => {
   it('without an end entry reports the state of the replicas and changes nothing', async () => {
     const { world } = await stuck()
@@ -155,10 +159,40 @@ describe('a forced end', () => {
     assert.equal(world.sealed(topicId)?.state, 'open')
     await world.run(4000)
     assert.equal(world.sealed(topicId)?.endEntry, 5)
-    const logged = world
-      .machine(1)
-      .log.lines.filter(({ message }) => /operator forced/.test(message))
-    assert.equal(logged.length, 1)
+    assert.equal(forcedLines(world).length, 1)
+  })
+
+  it('cannot be changed while its roll is in progress, and is logged once if repeated', async () => {
+    const { world, topicId } = await stuck()
+    world.machine(2).stageMs = 8000
+    await force(world, 1, 1, 5)
+    const other = await refusal(force(world, 1, 1, 7))
+    assert.equal(other.code, 'END_NOT_FORCED')
+    assert.match(other.message, /already being ended after 5 entries/)
+    await force(world, 1, 1, 5)
+    await world.run(30_000)
+    assert.equal(world.sealed(topicId)?.endEntry, 5)
+    assert.equal(forcedLines(world).length, 1)
+  })
+
+  it('can be lowered if no reachable replica has the first end any more', async () => {
+    const { world, topicId } = await stuck()
+    world.machine(2).stageMs = 200
+    const first = request(world, 1, 1, 7)
+    await world.run(100)
+    world.machine(2).entries.set(`${topicId}/0/1`, 4)
+    world.restart(world.machine(2))
+    await driven(world.clock, () => first)
+    await world.run(20_000)
+    await force(world, 1, 1, 4)
+    assert.equal(world.sealed(topicId)?.endEntry, 4)
+  })
+
+  it('is rejected if it is negative, before any progress is discarded', async () => {
+    const { world } = await stuck()
+    const discardProgress = () => assert.fail('progress was discarded')
+    const refused = await refusal(request(world, 1, 1, -2, { discardProgress }))
+    assert.equal(refused.code, 'INVALID_ARGUMENT')
   })
 
   it('waits for the roll although the offsets topic does not answer', async () => {
