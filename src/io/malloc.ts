@@ -19,7 +19,7 @@ interface Ffi {
 
 /** Each large buffer then costs page faults. Does nothing without glibc or Node 26's `node:ffi`. */
 export function returnFreedBuffers(): void {
-  const { emitWarning } = process
+  const emitWarning = process.emitWarning.bind(process)
   try {
     // Node warns that the module is experimental, in a line that is not in the log's format.
     process.emitWarning = () => {}
