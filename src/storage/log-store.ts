@@ -44,7 +44,7 @@ import {
   topicDir,
 } from './segment/paths.ts'
 import type { SegmentEngine, StoredSegment } from './segment/types.ts'
-import { isIntactUpTo } from './segment/verifier.ts'
+import { countIntact } from './segment/verifier.ts'
 import { StagedFiles } from './staging/files.ts'
 import { StagedLog } from './staging/log.ts'
 import { listStaged } from './staging/staged.ts'
@@ -459,9 +459,12 @@ class Store implements LogStore {
 
   async clearDamageIfIntact(key: SegmentKey, end: number): Promise<boolean> {
     const segment = this.segments.get(key)
-    if (segment === undefined || !(await isIntactUpTo(segment, end))) return false
+    if (segment === undefined || (await countIntact(segment, end)) < end) return false
+    // A seal can cut committed entries from the file, but not from the cache.
+    if (segment.highWatermark > Math.max(end, segment.flushedEnd)) await this.engine.flush()
+    if (segment.highWatermark > Math.max(end, segment.flushedEnd)) return false
     await this.failOnDiskError(this.forgetDamage(key))
-    segment.clearDamage()
+    segment.clearDamage(end)
     return true
   }
 

@@ -70,7 +70,7 @@ export class Segment implements StoredSegment {
   repairable = false
   /** See SegmentEngine.create. */
   pathFree: Promise<unknown> | undefined
-  /** The greatest high watermark in envelopes that were recovered. */
+  /** The greatest high watermark in envelopes that were recovered, or before a forced end. */
   private recoveredHighWatermark = 0
   /** The oldest uncommitted entry at the last stall check, unchanged since `openSinceMs`. */
   private oldestOpen: number | undefined
@@ -374,8 +374,9 @@ export class Segment implements StoredSegment {
     return this.reads.scan(fromEntry, true)
   }
 
-  /** Clears the damage mark once the loss is known to be beyond the segment's end. */
-  clearDamage(): void {
+  clearDamage(end: number): void {
+    this.recoveredHighWatermark = this.knownHighWatermark
+    this.highWatermark = Math.min(this.highWatermark, end)
     this.verifier.fault = undefined
     this.damage = undefined
   }

@@ -73,7 +73,7 @@ export interface SegmentLog {
   readonly end: number
   /** Entries below it are synced in the WAL or in the segment file. */
   readonly durableEnd: number
-  /** Entries below it are committed and may be read and flushed. Only `advance` raises it. */
+  /** Entries below it are committed and may be read and flushed. Only a forced end lowers it. */
   readonly highWatermark: number
   /** Size of all entries, envelopes included. */
   readonly bytes: number

@@ -10,6 +10,7 @@ import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
 import type { EndReason, FenceAnswer, InspectAnswer } from '../../model/segment/ends.ts'
 import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import { contentsOf } from '../../storage/segment/digest.ts'
+import { countIntact } from '../../storage/segment/verifier.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { RangeRate, ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
@@ -89,7 +90,9 @@ export class LocalReplicas implements Replicas {
       replica.role instanceof RangeFollower ? replica.role.segment.answer?.highWatermark : 0
     return {
       boot,
-      end: log?.durableEnd ?? 0,
+      // An operator can force the end only where the entries before it are readable.
+      end:
+        log?.damage === undefined ? (log?.durableEnd ?? 0) : await countIntact(log, log.durableEnd),
       highWatermark: Math.max(log?.knownHighWatermark ?? 0, leaderHighWatermark ?? 0),
       unsure: log?.damage ?? replica.fault?.message,
     }

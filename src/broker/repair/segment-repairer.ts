@@ -528,7 +528,7 @@ function isLost(log: SegmentLog, end: number): boolean {
  * or an open handle can still serve the entries.
  */
 async function mayBeWhole(log: SegmentLog, end: number, throttle: Throttle): Promise<boolean> {
-  if (isPastForcedEnd(log, end) || log.durableEnd < end) return false
+  if (log.durableEnd < end) return false
   if (log.verifier.fault === undefined) await log.verifier.verify(throttle)
   return (log.verifier.fault?.validEntries ?? end) >= end
 }

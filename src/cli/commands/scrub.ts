@@ -96,7 +96,7 @@ function repairHint({ brokers }: ScrubReport, full: readonly number[]): string {
   )
   if (waiting.length < affected.length) {
     hints.push(
-      "start any replica that is down; if there is no healthy one, stop the broker and run 'eastguard repair <data_dir>'",
+      "start any replica that is down; for a topic with one replica, stop the broker and run 'eastguard repair <data_dir>'; for a range that stays unavailable, see 'force-end --help'",
     )
   }
   if (brokers.some((broker) => objectsWith(broker, 'unrepaired') > 0))

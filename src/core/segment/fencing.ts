@@ -39,8 +39,9 @@ export class Fencing {
   onAnswer(from: NodeId, answer: FenceAnswer, nowMs: number): boolean {
     if (!this.replicas.includes(from)) return false
     const earlier = this.answers.get(from)
-    // A replica's end only grows within a boot, so a lower one is a reordered response.
-    if (earlier?.answer.boot === answer.boot && earlier.answer.end > answer.end) return true
+    // Only damage lowers a replica's end within a boot, so any other lower one is a reordered response.
+    const isLower = earlier?.answer.boot === answer.boot && earlier.answer.end > answer.end
+    if (isLower && answer.unsure === undefined) return true
     this.answers.set(from, { answer, firstMs: earlier?.firstMs ?? nowMs })
     return true
   }

@@ -109,8 +109,8 @@ export interface StoredSegment extends SegmentLog, WalTarget {
   cut(end: number): Promise<void>
   /** Takes the segment out of service. Reasons from repeated calls accumulate. */
   markDamaged(what: string): void
-  /** Clears the damage mark. */
-  clearDamage(): void
+  /** Clears the damage mark, if the loss is beyond the final `end`. No later entry is served. */
+  clearDamage(end: number): void
   /** Stops background work and releases memory, WAL and handles. The caller removes the files. */
   retire(): Promise<void>
 }

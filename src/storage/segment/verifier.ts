@@ -127,16 +127,17 @@ async function retryRead<T>(read: () => Promise<T>): Promise<T | string> {
   }
 }
 
-/** Whether all entries below `end` are present and valid. */
-export async function isIntactUpTo(segment: SegmentLog, end: number): Promise<boolean> {
-  if (segment.durableEnd < end) return false
+/** How many entries from the first on are present and valid. Reads no block beyond `end`. */
+export async function countIntact(segment: SegmentLog, end: number): Promise<number> {
+  let count = 0
+  if (end === 0) return count
   try {
     for await (const entries of segment.salvage(0)) {
-      if ((entries.at(-1)?.entryNumber ?? 0) + 1 >= end) break
+      count += entries.length
+      if (count >= end) return end
     }
   } catch (error) {
-    if (error instanceof EastGuardError && error.code === 'DAMAGED') return false
-    throw error
+    if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
   }
-  return true
+  return count
 }

@@ -10,6 +10,7 @@ import type { Entry } from '../../../src/model/segment/entry.ts'
 import type { SegmentKey } from '../../../src/model/segment/key.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import { type DiskImage, type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
+import type { StoredSegment } from '../../../src/storage/segment/types.ts'
 import type { LogStore, SegmentLog } from '../../../src/storage/types.ts'
 import { manualClock, settle } from '../../support/storage/ports.ts'
 import { assertHolds, batchOf, LISTENER, plain, scanAll } from '../../support/storage/segments.ts'
@@ -264,6 +265,38 @@ test("a damaged segment's remaining entries can be salvaged, and sealing at thei
   assert.equal(again.find(KEY)?.damage, undefined)
   await assertHolds(again.find(KEY) as SegmentLog, entries().slice(0, 30))
   await again.close()
+})
+
+test('a damaged segment can end below its high watermark, although later entries are not flushed', async () => {
+  // Inside a block, and where the damaged one begins.
+  for (const end of [10, 26]) {
+    const disk = simDisk()
+    const store = await open(disk, OPEN)
+    const log = store.create(KEY, LISTENER)
+    for (const upTo of [20, 40, ENTRIES]) {
+      await store.flush()
+      for (const entry of entries().slice(log.end, upTo)) log.append(entry)
+      store.commit()
+      await settle()
+      log.advance(Math.min(upTo, 50))
+    }
+    disk.flipBit(LOG, disk.bytesOf(LOG).length - 5000, 3)
+    await log.verifier.verify(() => Promise.resolve())
+    log.verifier.markDamaged()
+    assert.deepEqual(
+      [log.verifier.fault?.validEntries, (log as StoredSegment).flushedEnd],
+      [26, 40],
+    )
+    assert.equal(await store.clearDamageIfIntact(KEY, end), true)
+    assert.equal((await log.read(0, 0, 2 ** 20)).at(-1)?.entryNumber, end - 1)
+    await log.seal(end)
+    await assertHolds(log, entries().slice(0, end))
+    assert.equal(disk.paths().filter((path) => path.startsWith('quarantine/')).length, 1)
+    disk.crash(CUT)
+    const again = await open(disk, { endEntry: end, hasOtherReplicas: true })
+    await assertHolds(again.find(KEY) as SegmentLog, entries().slice(0, end))
+    await again.close()
+  }
 })
 
 test('a damage mark is not cleared if an entry below the requested end is corrupt', async () => {

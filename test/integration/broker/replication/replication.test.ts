@@ -510,7 +510,7 @@ test('a forced end on a damaged sole replica keeps its intact entries readable',
   withReplicas({ minInsyncReplicas: 1 }, async (cluster) => {
     await restartWithDamage(cluster, 3)
     const answer = await brokerAt(cluster, A).replicas.fence(keyOf(cluster))
-    assert.equal(answer.end, 4)
+    assert.equal(answer.end, 3)
     assert.match(answer.unsure ?? '', /checksum/)
     await assert.rejects(sealAt(cluster, A, 4, [A]), /staging failed/)
     const log = storeAt(cluster, A).find(keyOf(cluster)) ?? assert.fail()

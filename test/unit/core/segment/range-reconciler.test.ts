@@ -64,6 +64,14 @@ test("a later fence response may raise a replica's log end, but a reordered one 
   assert.equal(script.last('stage').to, idOf('B'))
 })
 
+test('a replica that has found damage since its first fence response no longer sets the end', () => {
+  const script = fenced()
+  script.answers('B', 6)
+  script.answers('B', 2, { unsure: 'damage' })
+  for (const name of ['A', 'C']) script.answers(name, 4)
+  assert.equal(script.last('stage').end, 4)
+})
+
 test('the coordinator seals an empty segment at 0, but only after its replicas respond', () => {
   const script = fenced()
   script.passes(2000)
