@@ -17,8 +17,8 @@
 import { PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { SMALL_BELOW_BYTES } from '../../app/config/memory.ts'
-import { returnFreedBuffers } from '../../io/malloc.ts'
 import { MIB } from '../../model/topic/policy.ts'
+import { returnFreedBuffers } from './malloc.ts'
 
 const FLAG = '--heap-growing-percent'
 const PERCENT_MAX = 300
