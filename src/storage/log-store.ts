@@ -460,8 +460,8 @@ class Store implements LogStore {
   async clearDamageIfIntact(key: SegmentKey, end: number): Promise<boolean> {
     const segment = this.segments.get(key)
     if (segment === undefined || (await countIntact(segment, end)) < end) return false
+    await this.quarantine(key, end)
     // A seal can cut committed entries from the file, but not from the cache.
-    if (segment.highWatermark > Math.max(end, segment.flushedEnd)) await this.engine.flush()
     if (segment.highWatermark > Math.max(end, segment.flushedEnd)) return false
     await this.failOnDiskError(this.forgetDamage(key))
     segment.clearDamage(end)

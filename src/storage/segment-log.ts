@@ -70,7 +70,7 @@ export class Segment implements StoredSegment {
   repairable = false
   /** See SegmentEngine.create. */
   pathFree: Promise<unknown> | undefined
-  /** The greatest high watermark in envelopes that were recovered, or before a forced end. */
+  /** The greatest high watermark in envelopes that were recovered. */
   private recoveredHighWatermark = 0
   /** The oldest uncommitted entry at the last stall check, unchanged since `openSinceMs`. */
   private oldestOpen: number | undefined
@@ -375,7 +375,7 @@ export class Segment implements StoredSegment {
   }
 
   clearDamage(end: number): void {
-    this.recoveredHighWatermark = this.knownHighWatermark
+    this.recoveredHighWatermark = Math.min(this.recoveredHighWatermark, end)
     this.highWatermark = Math.min(this.highWatermark, end)
     this.verifier.fault = undefined
     this.damage = undefined

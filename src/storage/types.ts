@@ -261,8 +261,8 @@ export interface LogStore {
    */
   receiveFile(key: SegmentKey, transfer: FileTransfer): Promise<SegmentLog>
   /**
-   * Clears a segment's damage mark if all entries below its final `end` are present and valid.
-   * Returns false otherwise.
+   * Clears a segment's damage mark if all entries below its final `end` are present and valid,
+   * and returns false otherwise. Later committed entries are quarantined first.
    */
   clearDamageIfIntact(key: SegmentKey, end: number): Promise<boolean>
   /**

@@ -90,9 +90,7 @@ export class LocalReplicas implements Replicas {
       replica.role instanceof RangeFollower ? replica.role.segment.answer?.highWatermark : 0
     return {
       boot,
-      // An operator can force the end only where the entries before it are readable.
-      end:
-        log?.damage === undefined ? (log?.durableEnd ?? 0) : await countIntact(log, log.durableEnd),
+      end: log?.damage === undefined ? (log?.durableEnd ?? 0) : await intactEnd(log),
       highWatermark: Math.max(log?.knownHighWatermark ?? 0, leaderHighWatermark ?? 0),
       unsure: log?.damage ?? replica.fault?.message,
     }
@@ -286,4 +284,9 @@ async function fenceLive(replica: RangeReplica): Promise<void> {
 function notReplicaError({ topicId, range, segment }: SegmentKey): EastGuardError {
   const what = `segment ${segment} of range ${range} of the topic with the id ${topicId}`
   return new EastGuardError('METADATA_CONFLICT', `this broker has no replica of ${what}`)
+}
+
+/** The greatest end that an operator can force on a damaged copy. The cache may hide a fault in its file. */
+function intactEnd(log: SegmentLog): Promise<number> {
+  return countIntact(log, Math.min(log.durableEnd, log.verifier.fault?.validEntries ?? Infinity))
 }

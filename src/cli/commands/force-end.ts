@@ -15,6 +15,7 @@ import {
   LEADER_PROBE_MS,
   RANGE_STUCK_POLL_MS,
   RANGE_STUCK_WITHIN_MS,
+  REPLICAS_ANSWER_WITHIN_MS,
   SEGMENT_OPENS_POLL_MS,
   SEGMENT_OPENS_WITHIN_MS,
 } from '../timings.ts'
@@ -56,12 +57,11 @@ async function forceEnd(
   number: number,
   { end: requested, yes }: Options,
 ): Promise<void> {
-  const { client, call, confirm, signal, out } = context
+  const { client, confirm, signal, out } = context
   const admin = client.admin()
-  const known = await describeWhenStuck(context, topic, number)
+  const { known, brokers } = await describeWhenAnswered(context, topic, number)
   const { segment } = known
   const range = await rangeOf(context, topic, number)
-  const { brokers } = await admin.describeCluster(call)
   const what = `segment ${segment} of topic ${topic}, range ${number}`
   if (known.answers.length === 0) {
     const missing = namesOf(known.silent, brokers)
@@ -123,6 +123,26 @@ function patientCall({ call }: CommandContext): CallOptions {
 
 function sameLosses(a: readonly string[], b: readonly string[]): boolean {
   return a.toSorted().join() === b.toSorted().join()
+}
+
+/** A damaged replica answers only after it has read its copy, so the best one tends to be the last. */
+async function describeWhenAnswered(
+  context: CommandContext,
+  topic: string,
+  number: number,
+): Promise<{ known: ForceableEnd; brokers: readonly BrokerView[] }> {
+  const { client, call, out, signal } = context
+  const deadline = performance.now() + REPLICAS_ANSWER_WITHIN_MS
+  for (let first = true; ; first = false) {
+    const known = await describeWhenStuck(context, topic, number)
+    const { brokers } = await client.admin().describeCluster(call)
+    const awaited = known.silent.filter((node) =>
+      brokers.some(({ nodeId, state }) => nodeId === node && state === 'alive'),
+    )
+    if (awaited.length === 0 || performance.now() >= deadline) return { known, brokers }
+    if (first) out.note(`waiting for ${namesOf(awaited, brokers)} to examine the segment`)
+    await sleepUnlessInterrupted(RANGE_STUCK_POLL_MS, signal)
+  }
 }
 
 /** A new coordinator has to ask the replicas before it knows that the range is stuck. */

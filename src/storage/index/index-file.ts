@@ -108,6 +108,12 @@ export class IndexSlot {
     return this.loading
   }
 
+  /** Rejects with DAMAGED if `rebuild` would, but keeps the index. */
+  async checkHeaders(fileBytes: () => number): Promise<void> {
+    const index = new SegmentIndex()
+    while (index.fileEnd < fileBytes()) index.add(await this.nextBlock(index, fileBytes))
+  }
+
   /** Discards the index file and rebuilds it from the segment file. */
   async rebuild(fileBytes: () => number): Promise<SegmentIndex> {
     await this.loading?.catch(() => undefined)
@@ -160,13 +166,7 @@ export class IndexSlot {
     const start = this.writtenBytes
     this.writtenBytes = undefined
     while (index.fileEnd < fileBytes()) {
-      const block = await this.logFile.readBlockHeader(index.fileEnd, this.seed)
-      if (block === undefined || !index.follows(block) || blockEnd(block) > fileBytes()) {
-        throw new EastGuardError(
-          'DAMAGED',
-          `${this.logFile.path} has no valid block at byte ${index.fileEnd}`,
-        )
-      }
+      const block = await this.nextBlock(index, fileBytes)
       index.add(block)
       const header = new Uint8Array(block.headerBytes)
       putBlockHeader(header, block, this.seed)
@@ -178,6 +178,14 @@ export class IndexSlot {
     if (start !== undefined) this.writtenBytes = start + missingBytes
     if (start !== undefined && missingBytes > 0) await this.repair(missing, start)
     return index
+  }
+
+  /** Reads the header that follows `index` from the segment file. Rejects with DAMAGED. */
+  private async nextBlock(index: SegmentIndex, fileBytes: () => number): Promise<BlockHeader> {
+    const block = await this.logFile.readBlockHeader(index.fileEnd, this.seed)
+    if (block !== undefined && index.follows(block) && blockEnd(block) <= fileBytes()) return block
+    const message = `${this.logFile.path} has no valid block at byte ${index.fileEnd}`
+    throw new EastGuardError('DAMAGED', message)
   }
 
   private async repair(missing: readonly Uint8Array[], at: number): Promise<void> {

@@ -198,6 +198,8 @@ export class SegmentReads {
         return await run(await this.index(), log)
       } catch (error) {
         if (!(error instanceof BadFile) || this.segment.retired) throw error
+        // The blocks before a corrupt header can be salvaged only with the present index.
+        await index.checkHeaders(this.fileBytes)
         return await run(await index.rebuild(this.fileBytes), log)
       }
     } catch (error) {

@@ -26,7 +26,12 @@ async function stuck(): Promise<Rig> {
   const ranges = [{ ...range, segments: [open], parents: [], children: [] }]
   rig.client.topics.set('t', { ...topic, ranges })
   rig.client.brokers = replicas.map((id, i) =>
-    brokerInfo(i + 1, { nodeId: id, displayName: `b${i + 1}`, clientPort: 2921 }),
+    brokerInfo(i + 1, {
+      nodeId: id,
+      displayName: `b${i + 1}`,
+      clientPort: 2921,
+      state: id === THREE ? 'dead' : 'alive',
+    }),
   )
   rig.client.forceable = {
     segment: 4,
@@ -202,4 +207,22 @@ test('force-end reports the loss if it took effect and only its repeat was refus
   const { code, out } = await rig.run(['force-end', 't', '2', '--yes', '--end', '10'])
   assert.deepEqual([code, rig.client.forced], [0, ['t/2/4 at 10']])
   assert.match(out, /segment 4 has ended after 10 entries\n.*lost from offset/s)
+})
+
+test('force-end waits for a running replica that is still reading its copy', async (t) => {
+  const rig = await stuck()
+  rig.client.brokers = rig.client.brokers.map((broker) => ({ ...broker, state: 'alive' }))
+  const admin = rig.client.admin()
+  const early = rig.client.forceable ?? assert.fail()
+  const late = { node: THREE ?? assert.fail(), end: 20, unsure: 'its log is damaged' }
+  rig.client.forceable = { ...early, answers: [...early.answers, late], silent: [] }
+  const describeForcedEnd = t.mock.fn(
+    () => admin.describeForcedEnd('t', 2),
+    () => Promise.resolve(early),
+    { times: 2 },
+  )
+  t.mock.method(rig.client, 'admin', () => ({ ...admin, describeForcedEnd }))
+  const { code, err } = await rig.run(['force-end', 't', '2', '--yes'])
+  assert.deepEqual([code, rig.client.forced], [0, ['t/2/4 at 20']])
+  assert.match(err, /^waiting for broker 3 \(b3\)/)
 })

@@ -14,6 +14,7 @@ import {
   idsOf,
   keyOf,
   pauseRolls,
+  placeOn,
   produce,
   segmentsIn,
   storeAt,
@@ -24,9 +25,15 @@ import {
 
 const ENTRIES = 6
 
-/** Corrupts the entry with the number `corrupt[i]` on broker i. */
-async function writeAndCorrupt(cluster: Cluster, corrupt: readonly number[]): Promise<void> {
+/** Corrupts the entry with the number `corrupt[i]` on broker i, or the header of its block. */
+async function writeAndCorrupt(
+  cluster: Cluster,
+  corrupt: readonly number[],
+  part: 'entry' | 'header' = 'entry',
+): Promise<void> {
+  const blockStarts: number[] = []
   for (let i = 0; i < ENTRIES; i++) {
+    blockStarts.push(storeAt(cluster, A).find(keyOf(cluster))?.verifier.fileBytes ?? 0)
     await produce(cluster, A, `entry ${i}`)
     // Damage costs a whole block, so each entry gets its own.
     for (const at of corrupt.keys()) {
@@ -37,7 +44,11 @@ async function writeAndCorrupt(cluster: Cluster, corrupt: readonly number[]): Pr
   for (const [at, entry] of corrupt.entries()) {
     const { disk } = cluster.machine(at)
     const path = disk.paths().findLast((each) => each.endsWith('.log')) ?? assert.fail()
-    disk.flipBit(path, Buffer.from(disk.bytesOf(path)).indexOf(`entry ${entry}`), 0)
+    const position =
+      part === 'header'
+        ? (blockStarts[entry] ?? assert.fail()) + 9
+        : Buffer.from(disk.bytesOf(path)).indexOf(`entry ${entry}`)
+    disk.flipBit(path, position, 0)
   }
 }
 
@@ -96,3 +107,32 @@ for (const [corrupt, end] of [
       await forceAndRead(cluster, [A, B, C], end)
     }))
 }
+
+for (const hasIndex of [true, false]) {
+  test(`a forced end keeps the blocks before a corrupt header, with ${hasIndex ? 'a valid' : 'a corrupt'} index`, () =>
+    withReplicas({}, async (cluster) => {
+      await writeAndCorrupt(cluster, [3, 3, 3], 'header')
+      for (const { disk } of hasIndex ? [] : cluster.machines)
+        disk.flipBit(
+          disk.paths().findLast((path) => path.endsWith('.index')) ?? assert.fail(),
+          9,
+          0,
+        )
+      await restartAll(cluster)
+      assert.deepEqual(await previewedEnds(cluster, [A, B, C]), [3, 3, 3])
+      await forceAndRead(cluster, [A, B, C], 3)
+    }))
+}
+
+test('a forced end does not keep entries that are intact only in the cache', () =>
+  withReplicas({ minInsyncReplicas: 1 }, async (cluster) => {
+    await writeAndCorrupt(cluster, [3, 3, 3])
+    const { verifier } = storeAt(cluster, B).find(keyOf(cluster)) ?? assert.fail()
+    await verifier.verify(() => Promise.resolve())
+    verifier.markDamaged()
+    for (const at of [A, C]) cluster.kill(at)
+    placeOn(cluster, [B])
+    assert.deepEqual(await previewedEnds(cluster, [B]), [3])
+    await forceEnd(cluster, 3)
+    await untilReadable(cluster, B, 3)
+  }))
