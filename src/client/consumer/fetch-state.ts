@@ -32,7 +32,7 @@ export interface FetchState<P extends ReadPartition> {
   knownEnd: number
   /** Redirect targets, tried before the replicas of the open segment. */
   redirectTargets: readonly Replica[]
-  /** The brokers that have refused the read since data was last received, least recent first. */
+  /** The brokers that have refused the read since the last data or roll, least recent first. */
   refusedBy: readonly string[]
   /** Broker switches since data was last received. */
   hops: number

@@ -431,14 +431,15 @@ export class Fetcher<P extends ReadPartition> {
     this.setRoute(route)
   }
 
-  /** A redirect from before a fail-over may name only dead brokers, each of which costs a time-out. */
+  /** Redirects and refusals from before a fail-over lead to dead brokers, and each costs a time-out. */
   private setRoute(route: TopicRoute): void {
     const before = this.route
     this.route = route
     if (before === undefined || before === route) return
     for (const [partition, fetchState] of this.fetchStates) {
-      const hasRolled = routeTo(route, partition).segment !== routeTo(before, partition).segment
-      if (hasRolled) fetchState.redirectTargets = []
+      if (routeTo(route, partition).segment === routeTo(before, partition).segment) continue
+      fetchState.redirectTargets = []
+      fetchState.refusedBy = []
     }
   }
 

@@ -179,6 +179,26 @@ test('a consumer that was redirected to silent brokers follows a fail-over after
   assert.deepEqual(values, ['0'])
 })
 
+test('after a fail-over, a consumer asks a replica that had refused it before it tries a dead one', async () => {
+  const shape = { ...SHAPE, brokers: 5, replicationFactor: 1 }
+  await using w = await clusterWorld(shape, 1, { hostLabel: 'host 1' })
+  w.cluster.member(1).lags = true
+  w.cluster.moveAndSpread(0, [4, 1, 2, 3])
+  await fill(w, '0')
+  await w.cluster.down(4)
+  for (const index of [2, 3]) {
+    w.cluster.member(index).broker.setDeaf(true)
+    w.cluster.member(index).up = false
+  }
+  const { values } = reader(w, { from: { offset: 0 } })
+  await w.pass(1000)
+  assert.deepEqual(values, [])
+  w.cluster.member(1).lags = false
+  w.cluster.moveAndSpread(0, [0])
+  await w.pass(DEFAULT_CONNECT_TIMEOUT_MS)
+  assert.deepEqual(values, ['0'])
+})
+
 test('a consumer switches replicas when its replica goes silent without closing the connection', async () => {
   await using w = await clusterWorld(SHAPE, 1, { hostLabel: 'host 1' })
   const { values } = reader(w)
