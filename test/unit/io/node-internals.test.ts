@@ -121,7 +121,7 @@ test('the young generation of a broker with 512 MiB stops doubling at 32 MiB [lo
 })
 
 /** How many MiB stay resident after a broker with 512 MiB has freed 100 buffers of 1 MiB. */
-function freeBuffers(flags: readonly string[]) {
+function freeBuffers(flags: readonly string[], variables: Record<string, string> = {}) {
   const program = `
     const { tuneHeap } = await import('./build/src/cli/server/heap.js')
     tuneHeap([], 2 ** 29)
@@ -137,22 +137,25 @@ function freeBuffers(flags: readonly string[]) {
     gc()
     console.log((process.memoryUsage.rss() - before) / 2 ** 20)`
   const args = [...flags, '--expose-gc', '--input-type=module', '-e', program]
-  const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+  const env = { ...process.env, ...variables }
+  const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
   assert.equal(stderr, '')
   return Number.parseFloat(stdout)
 }
 
-const NO_FFI = Number.parseInt(process.versions.node, 10) < 26 && 'node:ffi came with Node 26'
+const HAS_FFI = Number.parseInt(process.versions.node, 10) >= 26
+/** What platforms.md asks for before Node 26. */
+const MALLOC_VARIABLE = { MALLOC_MMAP_THRESHOLD_: '131072' }
 
-test('a broker with 512 MiB returns freed buffers to the system', {
-  skip: NO_PROC || NO_FFI,
+test('a broker with 512 MiB returns freed buffers to the system, before Node 26 with a variable', {
+  skip: NO_PROC,
 }, () => {
-  const keptMib = freeBuffers([])
+  const keptMib = freeBuffers([], HAS_FFI ? {} : MALLOC_VARIABLE)
   assert.ok(keptMib < 20, `${keptMib} MiB`)
 })
 
-test('a broker with 512 MiB goes on without node:ffi', { skip: NO_FFI }, () => {
-  assert.ok(Number.isFinite(freeBuffers(['--no-experimental-ffi'])))
+test('a broker with 512 MiB goes on without node:ffi', () => {
+  assert.ok(Number.isFinite(freeBuffers(HAS_FFI ? ['--no-experimental-ffi'] : [])))
 })
 
 /** Runs `work` in a process that is near a limit of 512 MiB, and returns the number that it prints. */
