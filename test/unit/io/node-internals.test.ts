@@ -143,11 +143,11 @@ function freeBuffers(flags: readonly string[], variables: Record<string, string>
   return Number.parseFloat(stdout)
 }
 
-const HAS_FFI = Number.parseInt(process.versions.node, 10) >= 26
-/** What platforms.md asks for before Node 26. */
+const HAS_FFI = process.versions.node.localeCompare('26.9.0', 'en', { numeric: true }) >= 0
+/** What platforms.md asks for before Node 26.9. */
 const MALLOC_VARIABLE = { MALLOC_MMAP_THRESHOLD_: '131072' }
 
-test('a broker with 512 MiB returns freed buffers to the system, before Node 26 with a variable', {
+test('a broker with 512 MiB returns freed buffers to the system, before Node 26.9 with a variable', {
   skip: NO_PROC,
 }, () => {
   const keptMib = freeBuffers([], HAS_FFI ? {} : MALLOC_VARIABLE)
