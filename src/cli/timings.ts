@@ -58,7 +58,7 @@ assert(
 
 /** How long a new coordinator may take to find that a range is stuck. */
 export const RANGE_STUCK_WITHIN_MS = 15_000
-/** How long a running replica may take to read its damaged copy of a full segment. */
+/** How long a running replica may take to load its copy of a full segment. */
 export const REPLICAS_ANSWER_WITHIN_MS = 30_000
 /** How often the command asks whether the range is stuck. */
 export const RANGE_STUCK_POLL_MS = 250

@@ -130,8 +130,8 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     replace: 'void replica.openLog().fence();',
     also: {
       file: 'src/broker/control/local-replicas.js',
-      find: '(log?.durableEnd ?? 0) :',
-      replace: '(log?.end ?? 0) :',
+      find: 'end: log?.durableEnd ?? 0,',
+      replace: 'end: log?.end ?? 0,',
     },
   },
   ofSegments('trust a fence response from a replica that may have lost entries'),

@@ -177,12 +177,14 @@ export class ControlPlane implements CoordinatorClient {
       case 'ask-end':
       case 'end-refused':
       case 'fence':
+      case 'count-intact':
       case 'stage-order':
       case 'inspect':
         return this.requestHandler.receive(from, message)
       case 'lease-request':
       case 'give-end':
       case 'fence-answer':
+      case 'intact-count':
       case 'stage-report':
       case 'partition-load':
       case 'work-move':

@@ -1,8 +1,8 @@
 // Serves coordinator requests on the local replicas and sends their reports.
 //
-//   ask-end, end-refused, fence, stage-order, inspect ──> Replicas
-//     ├─> fence-answer, inspect-answer    to the requester
-//     └─> give-end, stage-report          to the topic's current coordinator
+//   ask-end, end-refused, fence, count-intact, stage-order, inspect ──> Replicas
+//     ├─> fence-answer, intact-count, inspect-answer    to the requester
+//     └─> give-end, stage-report                        to the topic's current coordinator
 
 import { EastGuardError } from '../../base/errors.ts'
 import { shardOfTopic } from '../../model/cluster/shards.ts'
@@ -17,7 +17,9 @@ import type { ReplicaHooks, Replicas } from '../range/types.ts'
 /** Messages from a coordinator to a replica. */
 export type CoordinatorRequest = Extract<
   SegmentMessage,
-  { readonly kind: 'ask-end' | 'end-refused' | 'fence' | 'stage-order' | 'inspect' }
+  {
+    readonly kind: 'ask-end' | 'end-refused' | 'fence' | 'count-intact' | 'stage-order' | 'inspect'
+  }
 >
 
 export class CoordinatorRequestHandler {
@@ -26,7 +28,7 @@ export class CoordinatorRequestHandler {
   private readonly boot: number
   private readonly log: Log
   private readonly send: (to: NodeId, message: SegmentMessage) => void
-  /** Fences and inspections in progress, so that a retry does not start a duplicate. */
+  /** Requests in progress, so that a retry does not start a duplicate. */
   private readonly inFlight = new Set<string>()
 
   constructor(options: ControlOptions, send: (to: NodeId, message: SegmentMessage) => void) {
@@ -61,6 +63,11 @@ export class CoordinatorRequestHandler {
         return this.answer(from, message, async () => {
           const answer = await replicas.fence(key)
           return { kind: 'fence-answer', key, answer }
+        })
+      case 'count-intact':
+        return this.answer(from, message, async () => {
+          const entries = await replicas.countIntact(key)
+          return { kind: 'intact-count', key, boot, entries }
         })
       case 'inspect':
         if (this.inFlight.has(nameOf(from, message))) {

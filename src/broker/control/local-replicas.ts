@@ -10,7 +10,7 @@ import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
 import type { EndReason, FenceAnswer, InspectAnswer } from '../../model/segment/ends.ts'
 import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import { contentsOf } from '../../storage/segment/digest.ts'
-import { countIntact } from '../../storage/segment/verifier.ts'
+import { countIntact, verifiedEnd } from '../../storage/segment/verifier.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { RangeRate, ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
@@ -90,10 +90,17 @@ export class LocalReplicas implements Replicas {
       replica.role instanceof RangeFollower ? replica.role.segment.answer?.highWatermark : 0
     return {
       boot,
-      end: log?.damage === undefined ? (log?.durableEnd ?? 0) : await intactEnd(log),
+      end: log?.durableEnd ?? 0,
       highWatermark: Math.max(log?.knownHighWatermark ?? 0, leaderHighWatermark ?? 0),
       unsure: log?.damage ?? replica.fault?.message,
     }
+  }
+
+  async countIntact(key: SegmentKey): Promise<number> {
+    const log = this.options.context.store.find(key)
+    if (log === undefined) return 0
+    // The range is unavailable, so this read does not wait for the background budget.
+    return countIntact(log, await verifiedEnd(log, () => Promise.resolve()))
   }
 
   /** Reports the fence in lease requests, so that a new coordinator also learns of it. */
@@ -284,9 +291,4 @@ async function fenceLive(replica: RangeReplica): Promise<void> {
 function notReplicaError({ topicId, range, segment }: SegmentKey): EastGuardError {
   const what = `segment ${segment} of range ${range} of the topic with the id ${topicId}`
   return new EastGuardError('METADATA_CONFLICT', `this broker has no replica of ${what}`)
-}
-
-/** The greatest end that an operator can force on a damaged copy. The cache may hide a fault in its file. */
-function intactEnd(log: SegmentLog): Promise<number> {
-  return countIntact(log, Math.min(log.durableEnd, log.verifier.fault?.validEntries ?? Infinity))
 }

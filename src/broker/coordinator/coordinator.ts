@@ -14,7 +14,7 @@ import type { Segment, Topic } from '../../core/metadata/types.ts'
 import { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
 import type { Candidates } from '../../core/segment/reconciler-types.ts'
 import { shardOfTopic } from '../../model/cluster/shards.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_2, FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { SMALL_SNAPSHOT_BYTES_MAX } from '../../model/limits.ts'
 import type { Forceable } from '../../model/segment/ends.ts'
@@ -66,6 +66,7 @@ export type Report = Extract<
       | 'lease-request'
       | 'give-end'
       | 'fence-answer'
+      | 'intact-count'
       | 'stage-report'
       | 'inspect-answer'
       | 'partition-load'
@@ -136,6 +137,7 @@ export class Coordinator {
       sharesSyncs: (bytes) =>
         featureLevel(metadata.state) >= FEATURE_LEVEL_2 && bytes <= 2 * SMALL_SNAPSHOT_BYTES_MAX,
       isOverloaded: () => this.isOverloaded,
+      canCountIntact: () => featureLevel(metadata.state) >= FEATURE_LEVEL_5,
       random: ports.random,
       perform: (task, effect) => effects.range(task, effect),
     })
@@ -219,7 +221,7 @@ export class Coordinator {
 
   /**
    * Undefined: this broker does not coordinate the topic, or not yet. Throws END_NOT_FORCED, or
-   * METADATA_UNAVAILABLE while it has yet to learn whether the segment is stuck.
+   * METADATA_UNAVAILABLE while it has yet to learn whether the segment is stuck, and what can be kept.
    */
   forceEnd(key: SegmentKey, end: number | undefined): Forceable | undefined {
     const led = this.ledOfTopic(key.topicId)
@@ -228,6 +230,13 @@ export class Coordinator {
       const message = `the shard leader is waiting for the replicas of range ${key.range}`
       throw new EastGuardError('METADATA_UNAVAILABLE', message, {
         hint: 'try again in a few seconds',
+      })
+    }
+    const reading = this.ranges.of(key)?.reconciler.uncountedReplicas ?? []
+    if (reading.length > 0) {
+      const message = `the damaged copies of range ${key.range} are still being read on ${reading.join(', ')}`
+      throw new EastGuardError('METADATA_UNAVAILABLE', message, {
+        hint: 'try again; if a broker cannot read its disk, stop it to go on without its copy',
       })
     }
     return forceEnd(this.ranges, key, end)
@@ -464,6 +473,10 @@ export class Coordinator {
       case 'fence-answer':
         return this.ranges.notify(key, (reconciler, nowMs) => {
           reconciler.onFenceAnswer(from, message.answer, nowMs)
+        })
+      case 'intact-count':
+        return this.ranges.notify(key, (reconciler) => {
+          reconciler.onIntactCount(from, message.boot, message.entries)
         })
       case 'stage-report':
         return this.ranges.notify(key, (reconciler, nowMs) => {

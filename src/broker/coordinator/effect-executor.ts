@@ -87,6 +87,9 @@ export class EffectExecutor {
         this.counters.fences.add(1)
         for (const to of effect.to) this.send(to, { kind: 'fence', key })
         return
+      case 'count-intact':
+        for (const to of effect.to) this.send(to, { kind: 'count-intact', key })
+        return
       case 'stage': {
         const { token, end, tailFrom, replicas } = effect
         this.counters.stageOrders.add(1)

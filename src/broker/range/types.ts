@@ -36,6 +36,8 @@ export interface Replicas {
    * May be repeated. Rejects with an EastGuardError if the segment is unknown or not ready.
    */
   fence(key: SegmentKey): Promise<FenceAnswer>
+  /** Reads the local copy, and returns the greatest end that an operator can force on it. */
+  countIntact(key: SegmentKey): Promise<number>
   /** Asks the local leader, if any, to roll. It proposes the end through `ReplicaHooks`. */
   requestRoll(key: SegmentKey, attempt: number, why: EndReason): void
   /** The coordinator cannot roll the segment. Waiting produce requests fail with this error. */

@@ -19,6 +19,7 @@ import type { Entry } from '../../model/segment/entry.ts'
 import { keyText, type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import type { LogFields } from '../../ports/log.ts'
+import { verifiedEnd } from '../../storage/segment/verifier.ts'
 import type { SegmentLog, Throttle } from '../../storage/types.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
 import { changedSegments } from '../metadata/changed-segments.ts'
@@ -523,14 +524,9 @@ function isLost(log: SegmentLog, end: number): boolean {
   return log.damage !== undefined || isPastForcedEnd(log, end)
 }
 
-/**
- * Whether a damaged copy may be intact up to `end`. A fault in the file counts even while the cache
- * or an open handle can still serve the entries.
- */
+/** Whether a damaged copy may be intact up to `end`. */
 async function mayBeWhole(log: SegmentLog, end: number, throttle: Throttle): Promise<boolean> {
-  if (log.durableEnd < end) return false
-  if (log.verifier.fault === undefined) await log.verifier.verify(throttle)
-  return (log.verifier.fault?.validEntries ?? end) >= end
+  return log.durableEnd >= end && (await verifiedEnd(log, throttle)) >= end
 }
 
 function repairReason(log: SegmentLog | undefined, end: number): string {

@@ -125,7 +125,7 @@ function sameLosses(a: readonly string[], b: readonly string[]): boolean {
   return a.toSorted().join() === b.toSorted().join()
 }
 
-/** A damaged replica answers only after it has read its copy, so the best one tends to be the last. */
+/** A restarted replica answers once it has loaded its copy, so the best one tends to be the last. */
 async function describeWhenAnswered(
   context: CommandContext,
   topic: string,

@@ -8,6 +8,9 @@
 // least. If any replica saw a high watermark above that end, readable entries are missing and no
 // end is chosen.
 //
+// A damaged replica responds without reading its copy, because the coordinator may not wait long for
+// its high watermark. Its intact entries are counted later, and only if the segment is stuck.
+//
 // A response is valid only while its sender is alive and has not restarted.
 
 import type { NodeId } from '../../model/ids.ts'
@@ -27,6 +30,7 @@ export interface FencedEnd {
 export class Fencing {
   readonly sinceMs: number
   private readonly answers = new Map<NodeId, Answered>()
+  private readonly intactCounts = new Map<NodeId, number>()
   private readonly replicas: readonly NodeId[]
   private readonly sent = new Map<NodeId, { atMs: number; times: number }>()
 
@@ -46,6 +50,18 @@ export class Fencing {
     return true
   }
 
+  /** Records how many entries a replica can read. It must come from the boot that responded. */
+  onIntactCount(from: NodeId, entries: number): void {
+    if (this.answers.has(from)) this.intactCounts.set(from, entries)
+  }
+
+  /** The unsure replicas whose end may include unreadable entries. */
+  uncounted(): readonly NodeId[] {
+    return this.replicas.filter(
+      (node) => this.answers.get(node)?.answer.unsure !== undefined && !this.intactCounts.has(node),
+    )
+  }
+
   has(node: NodeId): boolean {
     return this.answers.has(node)
   }
@@ -55,6 +71,7 @@ export class Fencing {
     const stored = this.answers.get(node)
     if (stored === undefined || stored.answer.boot >= boot) return
     this.answers.delete(node)
+    this.intactCounts.delete(node)
     this.sent.delete(node)
   }
 
@@ -96,11 +113,11 @@ export class Fencing {
     return { end, holders }
   }
 
-  /** The reported ends, including unsure ones. */
+  /** The reported ends, including unsure ones, without the entries that were found unreadable. */
   reportedEnds(counts: (node: NodeId) => boolean): Forceable['answers'] {
     return [...this.answers].flatMap(([node, { answer }]) => {
-      const { end, unsure } = answer
-      return counts(node) ? [{ node, end, unsure }] : []
+      const end = Math.min(answer.end, this.intactCounts.get(node) ?? Infinity)
+      return counts(node) ? [{ node, end, unsure: answer.unsure }] : []
     })
   }
 

@@ -128,6 +128,10 @@ export class OpenSegment {
     if (from === this.leader) this.leaderStopped = true
   }
 
+  onIntactCount(from: NodeId, boot: number, entries: number): void {
+    if (this.observeBoot(from, boot)) this.fencing?.onIntactCount(from, entries)
+  }
+
   /** CancelEnd was applied: an end under an attempt before this one can never commit. */
   setAttempt(attempt: number): void {
     this.attempt = attempt
@@ -199,6 +203,12 @@ export class OpenSegment {
     const answers = fencing.reportedEnds((node) => candidates.alive(node))
     const silent = this.replicas.filter((node) => answers.every((answer) => answer.node !== node))
     return { answers, silent, highWatermark }
+  }
+
+  /** The live replicas that must read their copies before an operator can choose an end. */
+  uncounted(candidates: Candidates): readonly NodeId[] {
+    if (this.fencing === undefined || this.forceable(candidates) === undefined) return []
+    return this.fencing.uncounted().filter((node) => candidates.alive(node))
   }
 
   /** Whether the end covers every entry that was readable. */

@@ -38,6 +38,7 @@ import { findRollReason, type RollReason, RollRequester } from './roll-requester
 import { Staging } from './staging.ts'
 import type { SuccessorPlan } from './successor.ts'
 import {
+  INTACT_COUNT_RETRY_MS,
   PROPOSAL_OUTCOME_TIMEOUT_MS,
   PROPOSAL_RETRY_MS,
   ROLL_REFUSAL_REPEAT_MS,
@@ -63,6 +64,8 @@ export interface RangeReconcilerOptions {
   readonly mayAsk?: (reason: RollReason) => boolean
   /** Limits concurrent stagings. A denied staging is retried later. Default: no limit. */
   readonly mayStage?: () => boolean
+  /** Whether all brokers can count their intact entries. Default: false. */
+  readonly canCountIntact?: () => boolean
   /** Reports the duration of a completed or timed-out staging, and the bytes it is known to move. */
   readonly onStagingEnd?: (ms: number, bytes: number) => void
 }
@@ -86,6 +89,7 @@ export class RangeReconciler {
   /** Number of stagings of this segment that timed out. */
   private stagingTimeouts = 0
   private nextTryMs = 0
+  private nextCountMs = 0
   /** The roll is blocked until more brokers are available. */
   private stuck = false
 
@@ -193,6 +197,10 @@ export class RangeReconciler {
     this.open.onFenceAnswer(from, answer, nowMs)
   }
 
+  onIntactCount(from: NodeId, boot: number, entries: number): void {
+    this.open.onIntactCount(from, boot, entries)
+  }
+
   onStageReport(from: NodeId, token: string, report: StageReport, nowMs: number): void {
     const { staging } = this
     if (staging === undefined || staging.token !== token || staging.plan.holder !== from) return
@@ -225,6 +233,12 @@ export class RangeReconciler {
   /** The replica state shown before a force-end; undefined if none is needed. */
   get forceable(): Forceable | undefined {
     return this.candidates === undefined ? undefined : this.open.forceable(this.candidates)
+  }
+
+  /** The replicas of a stuck segment that are still reading their copies. */
+  get uncountedReplicas(): readonly NodeId[] {
+    const uncounted = this.candidates === undefined ? [] : this.open.uncounted(this.candidates)
+    return uncounted.length > 0 && this.options.canCountIntact?.() === true ? uncounted : []
   }
 
   /** Whether the segment is fenced, and neither known to be stuck nor to have a safe end. */
@@ -268,8 +282,16 @@ export class RangeReconciler {
     else if (this.open.reportedEnd !== undefined || this.isLeaseWithheld) {
       this.planRoll(candidates, nowMs, out)
     } else this.watch(candidates, nowMs, out)
+    if (this.isLeaseWithheld) this.askForIntactCounts(nowMs, out)
     out.push(...this.report.take())
     return out
+  }
+
+  private askForIntactCounts(nowMs: number, out: ReconcilerEffect[]): void {
+    const to = nowMs < this.nextCountMs ? [] : this.uncountedReplicas
+    if (to.length === 0) return
+    this.nextCountMs = nowMs + INTACT_COUNT_RETRY_MS
+    out.push({ kind: 'count-intact', to })
   }
 
   private fenceIfFailed(candidates: Candidates, nowMs: number): void {
@@ -510,6 +532,7 @@ export class RangeReconciler {
     this.failures = 0
     this.stagingTimeouts = 0
     this.nextTryMs = 0
+    this.nextCountMs = 0
     this.stuck = false
     this.report.fault = undefined
   }

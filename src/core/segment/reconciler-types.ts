@@ -133,6 +133,7 @@ export type ReconcilerEffect =
       readonly why: EndReason
     }
   | { readonly kind: 'fence'; readonly to: readonly NodeId[] }
+  | { readonly kind: 'count-intact'; readonly to: readonly NodeId[] }
   | {
       readonly kind: 'stage'
       /** The holder: the replica that sends the snapshot. */

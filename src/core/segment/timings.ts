@@ -118,3 +118,6 @@ export const REPLICA_CHANGE_RETRY_MS = 500
  * report every slow response.
  */
 export const REPAIR_STALL_REPORT_MS_MIN = 10_000
+
+/** How often a replica of a stuck segment is asked again for its number of intact entries. */
+export const INTACT_COUNT_RETRY_MS = 1000

@@ -37,9 +37,7 @@ export class FileVerifier implements SegmentVerifier {
     const { disk, log } = segment.context.env
     const file = new LogFile(new OpenFiles(disk), files.log.path, 'read')
     try {
-      const fault =
-        (await checkSize(file, fileBytes)) ??
-        (throttle === undefined ? undefined : await this.checkContents(file, fileBytes, throttle))
+      const fault = await this.findFault(file, fileBytes, throttle)
       if (this.changedSince(truncations)) return
       // Only a full verification can clear an earlier fault.
       if (fault !== undefined || throttle !== undefined) this.fault = fault
@@ -47,6 +45,19 @@ export class FileVerifier implements SegmentVerifier {
     } finally {
       await file.close()
     }
+  }
+
+  private async findFault(
+    file: LogFile,
+    fileBytes: number,
+    throttle: Throttle | undefined,
+  ): Promise<FileFault | undefined> {
+    const size = await sizeOf(file)
+    if (size === undefined) return { message: `${file.path} is missing`, validEntries: 0 }
+    const fault = throttle && (await this.checkContents(file, fileBytes, throttle))
+    if (size >= fileBytes) return fault
+    const message = `${file.path} has only ${size} of ${fileBytes} bytes`
+    return { message, validEntries: fault?.validEntries ?? 0 }
   }
 
   /** The broker itself truncated or removed the file, so a mismatch is not damage. */
@@ -105,15 +116,13 @@ export class FileVerifier implements SegmentVerifier {
   }
 }
 
-/** Other failures to open the file, such as running out of descriptors, are not damage. */
-async function checkSize(file: LogFile, expected: number): Promise<FileFault | undefined> {
+/** Undefined if the file is missing. Other failures, such as running out of descriptors, are not damage. */
+async function sizeOf(file: LogFile): Promise<number | undefined> {
   try {
-    const size = await file.size()
-    if (size >= expected) return undefined
-    return { message: `${file.path} has only ${size} of ${expected} bytes`, validEntries: 0 }
+    return await file.size()
   } catch (error) {
     if (!(error instanceof DiskError) || error.fault !== 'not-found') throw error
-    return { message: `${file.path} is missing`, validEntries: 0 }
+    return undefined
   }
 }
 
@@ -125,6 +134,17 @@ async function retryRead<T>(read: () => Promise<T>): Promise<T | string> {
     if (error instanceof DiskError && error.fault === 'io') return error.message
     throw error
   }
+}
+
+/**
+ * The number of durable entries before the file's first fault, which counts even while the cache or
+ * an open handle can still serve them.
+ */
+export async function verifiedEnd(segment: SegmentLog, throttle: Throttle): Promise<number> {
+  const { verifier } = segment
+  // A check of the size alone has verified no entry.
+  if ((verifier.fault?.validEntries ?? 0) === 0) await verifier.verify(throttle)
+  return Math.min(segment.durableEnd, verifier.fault?.validEntries ?? Infinity)
 }
 
 /** How many entries from the first on are present and valid. Reads no block beyond `end`. */

@@ -311,6 +311,10 @@ export const SEGMENT_MESSAGES = {
     /** Recent clean stops, of which gossip tells nothing to a broker that starts later. */
     stopped: s.list(s.struct({ node: NODE_ID, boot: VARINT, forMs: VARINT })),
   }),
+  /** Asks an unsure replica of a stuck segment to read its copy, for a force-end. */
+  'count-intact': s.variant(42, { key: KEY }),
+  /** The number of entries before the copy's first fault. */
+  'intact-count': s.variant(43, { key: KEY, boot: VARINT, entries: VARINT }),
 }
 
 export type SegmentMessage = s.Union<'kind', typeof SEGMENT_MESSAGES>

@@ -257,6 +257,13 @@ const SEGMENT: {
     text,
   }),
   fence: fc.record({ kind: fc.constant('fence'), key }),
+  'count-intact': fc.record({ kind: fc.constant('count-intact'), key }),
+  'intact-count': fc.record({
+    kind: fc.constant('intact-count'),
+    key,
+    boot: whole,
+    entries: whole,
+  }),
   'fence-answer': fc.record({
     kind: fc.constant('fence-answer'),
     key,

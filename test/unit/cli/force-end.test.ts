@@ -209,7 +209,7 @@ test('force-end reports the loss if it took effect and only its repeat was refus
   assert.match(out, /segment 4 has ended after 10 entries\n.*lost from offset/s)
 })
 
-test('force-end waits for a running replica that is still reading its copy', async (t) => {
+test('force-end waits for a running replica that is still loading its copy', async (t) => {
   const rig = await stuck()
   rig.client.brokers = rig.client.brokers.map((broker) => ({ ...broker, state: 'alive' }))
   const admin = rig.client.admin()

@@ -11,6 +11,7 @@ import type { SegmentKey } from '../../../src/model/segment/key.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import { type DiskImage, type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
 import type { StoredSegment } from '../../../src/storage/segment/types.ts'
+import { countIntact, verifiedEnd } from '../../../src/storage/segment/verifier.ts'
 import type { LogStore, SegmentLog } from '../../../src/storage/types.ts'
 import { manualClock, settle } from '../../support/storage/ports.ts'
 import { assertHolds, batchOf, LISTENER, plain, scanAll } from '../../support/storage/segments.ts'
@@ -332,4 +333,28 @@ test("a segment's fence is recovered from the WAL after a power cut", async () =
   const store = await open(disk, OPEN)
   assert.equal(store.find(KEY)?.fencedAt, 1)
   await store.close()
+})
+
+test('a file that is cut at any length keeps the blocks before the cut', async () => {
+  const disk = simDisk()
+  const store = await open(disk, OPEN)
+  const log = store.create(KEY, LISTENER)
+  const blockEnds: number[] = []
+  for (const entry of entries().slice(0, 4)) {
+    log.append(entry)
+    store.commit()
+    await settle()
+    log.advance(log.end)
+    await store.flush()
+    blockEnds.push(log.verifier.fileBytes)
+  }
+  const whole = disk.bytesOf(LOG)
+  for (let length = log.verifier.fileBytes - 1; length >= 0; length -= 7) {
+    disk.replace(LOG, whole.subarray(0, length))
+    await log.verifier.verify()
+    const end = await verifiedEnd(log, () => Promise.resolve())
+    assert.match(log.verifier.fault?.message ?? '', new RegExp(`has only ${length} of`))
+    const expected = blockEnds.filter((blockEnd) => blockEnd <= length).length
+    assert.equal(await countIntact(log, end), expected, `${length} bytes`)
+  }
 })

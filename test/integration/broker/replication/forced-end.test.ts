@@ -1,4 +1,4 @@
-// Forced ends of an open segment whose file has a corrupt block on every replica.
+// How an open segment ends if its replicas' files are damaged.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -6,11 +6,15 @@ import { hasCode } from '../../../../src/base/has-code.ts'
 import { requestContext } from '../../../../src/broker/api.ts'
 import { FORCE_END_DRY_RUN, type ForceEndResponse } from '../../../../src/model/cluster/admin.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { holdWal } from '../../../support/broker/faults.ts'
+import { atLevel } from '../../../support/setups.ts'
+import { deferred } from '../../../support/time.ts'
 import {
   A,
   B,
   brokerAt,
   C,
+  cutReplication,
   idsOf,
   keyOf,
   pauseRolls,
@@ -108,6 +112,19 @@ for (const [corrupt, end] of [
     }))
 }
 
+test('at feature level 4, the preview includes unreadable entries, and a lower end can be forced', () =>
+  withReplicas(
+    {},
+    async (cluster) => {
+      await writeAndCorrupt(cluster, [3, 3, 3])
+      await restartAll(cluster)
+      await cluster.sleep(5000)
+      assert.deepEqual(await previewedEnds(cluster, [A, B, C]), [ENTRIES, ENTRIES, ENTRIES])
+      await forceAndRead(cluster, [A, B, C], 3)
+    },
+    atLevel(4),
+  ))
+
 for (const hasIndex of [true, false]) {
   test(`a forced end keeps the blocks before a corrupt header, with ${hasIndex ? 'a valid' : 'a corrupt'} index`, () =>
     withReplicas({}, async (cluster) => {
@@ -135,4 +152,66 @@ test('a forced end does not keep entries that are intact only in the cache', () 
     assert.deepEqual(await previewedEnds(cluster, [B]), [3])
     await forceEnd(cluster, 3)
     await untilReadable(cluster, B, 3)
+  }))
+
+/** Lets the broker load the range. Later reads of its file wait until the returned function is called. */
+async function holdReads(cluster: Cluster, at: number): Promise<() => void> {
+  await brokerAt(cluster, at).replicas.fence(keyOf(cluster))
+  const [released, release] = deferred()
+  cluster.machine(at).disk.before = ({ kind, path }) =>
+    kind === 'read' && path.endsWith('.log') ? released : undefined
+  return release
+}
+
+test('a forced end keeps the blocks that a shortened file still has', () =>
+  withReplicas({ minInsyncReplicas: 1 }, async (cluster) => {
+    await writeAndCorrupt(cluster, [5, 5, 5])
+    const { disk } = cluster.machine(B)
+    const path = disk.paths().findLast((each) => each.endsWith('.log')) ?? assert.fail()
+    const bytes = disk.bytesOf(path)
+    disk.replace(path, bytes.subarray(0, Buffer.from(bytes).indexOf('entry 4')))
+    const { verifier } = storeAt(cluster, B).find(keyOf(cluster)) ?? assert.fail()
+    await verifier.verify()
+    verifier.markDamaged()
+    for (const at of [A, C]) cluster.kill(at)
+    placeOn(cluster, [B])
+    assert.deepEqual(await previewedEnds(cluster, [B]), [4])
+    await forceEnd(cluster, 4)
+    await untilReadable(cluster, B, 4)
+  }))
+
+test('no end is shown or forced while the best copy is still being read', () =>
+  withReplicas({}, async (cluster) => {
+    await writeAndCorrupt(cluster, [1, 1, 5])
+    await restartAll(cluster)
+    const resumeRolls = pauseRolls(cluster)
+    const release = await holdReads(cluster, C)
+    resumeRolls()
+    await cluster.sleep(5000)
+    for (const end of [FORCE_END_DRY_RUN, 1])
+      await assert.rejects(forceEnd(cluster, end), { code: 'METADATA_UNAVAILABLE' })
+    release()
+    assert.deepEqual(await previewedEnds(cluster, [A, B, C]), [1, 1, 5])
+  }))
+
+test('a damaged replica with a slow disk stops a fail-over that would drop committed entries', () =>
+  withReplicas({ minInsyncReplicas: 1 }, async (cluster) => {
+    const empty = cluster.machine(C).disk.snapshot()
+    await writeAndCorrupt(cluster, [3])
+    const resumeRolls = pauseRolls(cluster)
+    cluster.kill(C)
+    cluster.machine(C).disk.restore(empty)
+    for (const other of [A, B]) cutReplication(cluster, C, other)
+    await cluster.start(C)
+    await cluster.start(A)
+    await holdReads(cluster, A)
+    const releaseWal = holdWal(cluster.machine(B))
+    placeOn(cluster, [C])
+    resumeRolls()
+    await cluster.sleep(5000)
+    assert.equal(segmentsIn(cluster)[0]?.endEntry, undefined)
+    placeOn(cluster, [B])
+    releaseWal()
+    await cluster.until('the segment is sealed', () => segmentsIn(cluster).length > 1)
+    assert.equal(segmentsIn(cluster)[0]?.endEntry, ENTRIES)
   }))

@@ -510,8 +510,9 @@ test('a forced end on a damaged sole replica keeps its intact entries readable',
   withReplicas({ minInsyncReplicas: 1 }, async (cluster) => {
     await restartWithDamage(cluster, 3)
     const answer = await brokerAt(cluster, A).replicas.fence(keyOf(cluster))
-    assert.equal(answer.end, 3)
+    assert.equal(answer.end, 4)
     assert.match(answer.unsure ?? '', /checksum/)
+    assert.equal(await brokerAt(cluster, A).replicas.countIntact(keyOf(cluster)), 3)
     await assert.rejects(sealAt(cluster, A, 4, [A]), /staging failed/)
     const log = storeAt(cluster, A).find(keyOf(cluster)) ?? assert.fail()
     const bytesBefore = log.bytes

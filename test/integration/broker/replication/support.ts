@@ -48,8 +48,9 @@ const SETTINGS: Settings = {
 export function withReplicas(
   changes: Partial<TopicPolicy>,
   body: (cluster: Cluster) => Promise<void>,
+  settings: Settings = {},
 ): Promise<void> {
-  return simulate({ settings: SETTINGS }, async (cluster) => {
+  return simulate({ settings: SETTINGS }, { settings }, async (cluster) => {
     overridePlacement(cluster)
     await brokerAt(cluster, B).api.topics.create(requestContext(), {
       name: 't',

@@ -89,6 +89,7 @@ export class Machine {
         const unsure = this.doubts.get(text)
         return Promise.resolve({ boot, end, highWatermark: end, unsure })
       },
+      countIntact: (key) => Promise.resolve(this.entries.get(keyText(key)) ?? 0),
       resumeQueued: () => {},
       onNewCoordinator: () => {},
       requestRoll: (key, attempt, why) => this.giveEnd(key, attempt, why),

@@ -383,6 +383,43 @@ test('an operator can force-seal a segment with an uncertain end, and the loss i
   assert.equal(script.last('roll').why, 'forced')
 })
 
+test('a damaged replica is not asked to read its copy while the segment has a safe end', () => {
+  const script = fenced()
+  script.canCountIntact = true
+  script.answers('A', 9, { unsure: 'damage', highWatermark: 7 })
+  script.answers('B', 9)
+  script.passes(2000)
+  assert.equal(script.last('stage').end, 9)
+  assert.deepEqual(script.all('count-intact'), [])
+})
+
+test('the live damaged replicas of a stuck segment are asked until each has counted in its current boot', () => {
+  const script = fenced()
+  script.canCountIntact = true
+  const damaged = { unsure: 'damage', highWatermark: 7 }
+  const ends = () => script.reconciler.forceable?.answers.map(({ end }) => end)
+  for (const name of ['A', 'B', 'C']) script.answers(name, 9, damaged)
+  script.passes(600)
+  script.counts('A', 2)
+  script.dies('C')
+  script.passes(1000)
+  assert.deepEqual(
+    script.all('count-intact').map(({ to }) => names(to)),
+    ['ABC', 'B'],
+  )
+  script.counts('B', 5)
+  script.answers('B', 9, damaged)
+  assert.deepEqual([ends(), script.reconciler.uncountedReplicas], [[2, 5], []])
+  assert.match(script.reconciler.force(6) ?? '', /no reachable replica has 6 entries/)
+
+  script.lives('B', true)
+  script.answers('B', 9, damaged)
+  script.counts('B', 5, 1)
+  assert.equal(names(script.reconciler.uncountedReplicas), 'B')
+  script.counts('B', 4)
+  assert.deepEqual(ends(), [2, 4])
+})
+
 test('a forced end is abandoned if an undamaged replica responds during staging', () => {
   const script = fenced()
   script.answers('A', 9, { unsure: 'damage', highWatermark: 7 })

@@ -42,6 +42,7 @@ export class ReconcilerScript {
   /** All that was ever wanted. */
   readonly effects: ReconcilerEffect[] = []
   nowMs = 0
+  canCountIntact = false
   reconciler: RangeReconciler
   view: ReconcilerView
   private readonly names: string[]
@@ -79,6 +80,7 @@ export class ReconcilerScript {
       timing: SEGMENT_TIMING,
       confirmedMs: this.nowMs,
       token: () => `token${++this.tokens}`,
+      canCountIntact: () => this.canCountIntact,
     })
     reconciler.updateBrokers(this.candidates())
     return reconciler
@@ -197,6 +199,12 @@ export class ReconcilerScript {
     this.tick()
   }
 
+  counts(name: string, entries: number, boot: number = this.bootOf(name)): void {
+    this.line(`${name} has ${entries} intact entries, in start ${boot}`)
+    this.reconciler.onIntactCount(idOf(name), boot, entries)
+    this.tick()
+  }
+
   unfit(name: string, why: EndReason): void {
     this.line(`${name} cannot go on: ${why}`)
     this.reconciler.onReplicaUnfit(idOf(name), this.bootOf(name), why)
@@ -295,6 +303,8 @@ function tell(effect: ReconcilerEffect): string {
       return `-> ${nameOf(effect.to)}: give an end under attempt ${effect.attempt}, ${effect.why}`
     case 'fence':
       return `-> ${effect.to.map(nameOf).join(', ')}: take nothing more`
+    case 'count-intact':
+      return `-> ${effect.to.map(nameOf).join(', ')}: count the intact entries`
     case 'stage': {
       const { to, token, end, tailFrom, replicas } = effect
       return `-> ${nameOf(to)}: stage ${token} at ${end}, tail from ${tailFrom}, with ${replicas.map(nameOf).join('')}`

@@ -217,6 +217,7 @@ export class Coordinator {
         return this.roll(number, effect)
       case 'cancel':
         return this.propose({ ...target(number), kind: 'CancelEnd', attempt: effect.attempt })
+      case 'count-intact':
       case 'end-refused':
         return
       case 'log':
