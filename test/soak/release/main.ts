@@ -38,9 +38,12 @@ const commit = git('rev-parse', 'HEAD')
 function requireUnchanged(): void {
   const changes = git('status', '--short')
   if (changes !== '')
-    command.error(`results belong to a commit, so commit these changes first:\n${changes}`, {
-      exitCode: 2,
-    })
+    command.error(
+      `results belong to a commit, so commit, stash or remove these changes:\n${changes}`,
+      {
+        exitCode: 2,
+      },
+    )
   if (git('rev-parse', 'HEAD') !== commit)
     command.error('the commit has changed: run make release-check again', { exitCode: 2 })
 }
@@ -71,6 +74,8 @@ if (list || cause !== undefined) {
     if (CHANGES_TESTS.test(name)) delete process.env[name]
   // Also after Ctrl-C.
   process.once('exit', (code) => code !== 2 && console.log(`\n${check.report(all)}`))
+  // Even if no job remains, so that changes do not seem to have passed.
+  if (minutes > 0) requireUnchanged()
   const remaining = check.remaining(selected)
   // Such a job would run for many minutes, skip one test, and not count.
   const problem =
