@@ -17,7 +17,7 @@ interface Ffi {
   ): { functions: { mallopt(parameter: number, value: number): number } }
 }
 
-/** Each large buffer then costs page faults. Does nothing without glibc or Node 26's `node:ffi`. */
+/** Each large buffer then costs page faults. Does nothing without glibc, or before Node 26.9. */
 export function returnFreedBuffers(): void {
   const emitWarning = process.emitWarning.bind(process)
   try {
