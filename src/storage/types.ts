@@ -21,7 +21,7 @@ export interface SegmentListener {
 
 export interface FileFault {
   readonly message: string
-  /** Entries below this number were verified before the fault was reached. */
+  /** Entries below this number were verified. A check of the size alone verifies none. */
   readonly validEntries: number
 }
 
@@ -47,6 +47,11 @@ export interface SegmentVerifier {
    * Rejects if an existing file cannot be opened.
    */
   verify(throttle?: Throttle): Promise<void>
+  /**
+   * Reads the file at full speed, and counts the durable entries before its first bad block.
+   * Leaves `fault` as it is. Rejects like `verify`.
+   */
+  countValid(): Promise<number>
   /** Takes the segment out of service if it has a fault. */
   markDamaged(): void
   /** Like `SegmentLog.scan`, but a sealed segment's flushed entries come from its file. */

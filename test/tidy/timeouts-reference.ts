@@ -297,6 +297,11 @@ const ROLLS: readonly Row[] = [
     `**${alert('RangesUnavailable')} fires**`,
   ],
   [
+    'a damaged replica to count its intact entries, for `force-end`',
+    'none',
+    'until it has, or its broker is dead, the command fails with `METADATA_UNAVAILABLE`',
+  ],
+  [
     "the next replicas to store the range's state",
     `${time(SEGMENT.stageTimeoutMs)} without progress, doubling after repeated time-outs up to ${time(SEGMENT.stageTimeoutMs * 2 ** segment.STAGING_DOUBLINGS_MAX)}; longer for a large state`,
     'a new attempt starts',

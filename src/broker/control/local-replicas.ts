@@ -9,8 +9,8 @@ import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
 import type { EndReason, FenceAnswer, InspectAnswer } from '../../model/segment/ends.ts'
 import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
+import { DiskError } from '../../ports/disk.ts'
 import { contentsOf } from '../../storage/segment/digest.ts'
-import { countIntact, verifiedEnd } from '../../storage/segment/verifier.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { RangeRate, ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
@@ -32,6 +32,7 @@ export interface LocalReplicasOptions {
     | 'blockedLeaders'
     | 'budget'
     | 'clock'
+    | 'log'
     | 'metadata'
     | 'replicaIndex'
     | 'nodeId'
@@ -97,10 +98,18 @@ export class LocalReplicas implements Replicas {
   }
 
   async countIntact(key: SegmentKey): Promise<number> {
-    const log = this.options.context.store.find(key)
+    const { context } = this.options
+    const log = context.store.find(key)
     if (log === undefined) return 0
-    // The range is unavailable, so this read does not wait for the background budget.
-    return countIntact(log, await verifiedEnd(log, () => Promise.resolve()))
+    try {
+      return await log.verifier.countValid()
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      // Too high a count cannot be staged, whereas too low a count would discard entries.
+      const text = 'could not count the intact entries of a copy, so force-end shows all of them'
+      context.log.warn(text, { ...key, why: error.message })
+      return log.durableEnd
+    }
   }
 
   /** Reports the fence in lease requests, so that a new coordinator also learns of it. */

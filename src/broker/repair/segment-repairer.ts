@@ -19,7 +19,6 @@ import type { Entry } from '../../model/segment/entry.ts'
 import { keyText, type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import type { LogFields } from '../../ports/log.ts'
-import { verifiedEnd } from '../../storage/segment/verifier.ts'
 import type { SegmentLog, Throttle } from '../../storage/types.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
 import { changedSegments } from '../metadata/changed-segments.ts'
@@ -524,9 +523,14 @@ function isLost(log: SegmentLog, end: number): boolean {
   return log.damage !== undefined || isPastForcedEnd(log, end)
 }
 
-/** Whether a damaged copy may be intact up to `end`. */
+/**
+ * Whether a damaged copy may be intact up to `end`. A fault in the file counts even while the cache
+ * or an open handle can still serve the entries.
+ */
 async function mayBeWhole(log: SegmentLog, end: number, throttle: Throttle): Promise<boolean> {
-  return log.durableEnd >= end && (await verifiedEnd(log, throttle)) >= end
+  if (log.durableEnd < end) return false
+  if ((log.verifier.fault?.validEntries ?? 0) === 0) await log.verifier.verify(throttle)
+  return (log.verifier.fault?.validEntries ?? end) >= end
 }
 
 function repairReason(log: SegmentLog | undefined, end: number): string {

@@ -8,8 +8,8 @@
 // least. If any replica saw a high watermark above that end, readable entries are missing and no
 // end is chosen.
 //
-// A damaged replica responds without reading its copy, because the coordinator may not wait long for
-// its high watermark. Its intact entries are counted later, and only if the segment is stuck.
+// A damaged replica's response may include unreadable entries, because counting them would delay its
+// high watermark. They are counted later, and only if the segment is stuck.
 //
 // A response is valid only while its sender is alive and has not restarted.
 

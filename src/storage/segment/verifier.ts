@@ -7,7 +7,7 @@ import { DiskError } from '../../ports/disk.ts'
 import type { FileFault, SegmentLog, SegmentVerifier, Throttle } from '../types.ts'
 import type { SegmentState } from './context.ts'
 import { LogFile, OpenFiles } from './file.ts'
-import { blockEnd, decodeHeaderPage, HEADER_PAGE_BYTES } from './format.ts'
+import { blockEnd, decodeHeaderPage, HEADER_PAGE_BYTES, headerPageChecks } from './format.ts'
 import { readWholeBlock } from './inspect.ts'
 import type { SegmentReads } from './reads.ts'
 import type { PendingTruncation, SegmentWriter } from './writer.ts'
@@ -31,17 +31,37 @@ export class FileVerifier implements SegmentVerifier {
   }
 
   async verify(throttle?: Throttle): Promise<void> {
+    const { disk, log } = this.segment.context.env
+    await this.check(throttle, async (fault, path) => {
+      // Only a full verification can clear an earlier fault.
+      if (fault !== undefined || throttle !== undefined) this.fault = fault
+      if (fault === undefined && throttle !== undefined) await disk.scrubPack(path, log)
+    })
+  }
+
+  async countValid(): Promise<number> {
+    let valid = Infinity
+    await this.check(
+      () => Promise.resolve(),
+      (fault) => {
+        valid = fault?.validEntries ?? Infinity
+      },
+    )
+    return Math.min(this.segment.durableEnd, valid)
+  }
+
+  /** Reports nothing if there is no file yet, or if the broker changes it meanwhile. */
+  private async check(
+    throttle: Throttle | undefined,
+    report: (fault: FileFault | undefined, path: string) => void | Promise<void>,
+  ): Promise<void> {
     const { segment, fileBytes } = this
     const { files, truncations } = segment
     if (files === undefined || fileBytes === 0 || this.changedSince(truncations)) return
-    const { disk, log } = segment.context.env
-    const file = new LogFile(new OpenFiles(disk), files.log.path, 'read')
+    const file = new LogFile(new OpenFiles(segment.context.env.disk), files.log.path, 'read')
     try {
       const fault = await this.findFault(file, fileBytes, throttle)
-      if (this.changedSince(truncations)) return
-      // Only a full verification can clear an earlier fault.
-      if (fault !== undefined || throttle !== undefined) this.fault = fault
-      if (fault === undefined && throttle !== undefined) await disk.scrubPack(file.path, log)
+      if (!this.changedSince(truncations)) await report(fault, file.path)
     } finally {
       await file.close()
     }
@@ -79,21 +99,26 @@ export class FileVerifier implements SegmentVerifier {
     const fault = (reason: string): FileFault => {
       return { message: `${file.path} is damaged at byte ${position}: ${reason}`, validEntries }
     }
-    const owner = await retryRead(() => file.read(0, HEADER_PAGE_BYTES).then(decodeHeaderPage))
-    if (typeof owner === 'string') return fault(owner)
-    if (!sameSegmentRef(owner, ref)) return fault('the file belongs to another segment')
+    const page = await retryRead(() => file.read(0, HEADER_PAGE_BYTES))
+    if (typeof page === 'string') return fault(page)
+    const owner = decodeHeaderPage(page)
+    if (typeof owner !== 'string' && !sameSegmentRef(owner, ref))
+      return fault('the file belongs to another segment')
+    const pageFault = typeof owner === 'string' ? fault(owner) : undefined
+    // As at a start, the blocks after a corrupt page count: their checksums prove the segment.
+    if (pageFault !== undefined && headerPageChecks(page)) return pageFault
     position = HEADER_PAGE_BYTES
     await throttle(position)
     while (position < fileBytes && !this.changedSince(truncations)) {
       const read = await retryRead(() =>
         readWholeBlock(file, ref, position, validEntries, context.turn),
       )
-      if (typeof read === 'string') return fault(read)
+      if (typeof read === 'string') return { ...(pageFault ?? fault(read)), validEntries }
       await throttle(blockEnd(read.block) - position)
       position = blockEnd(read.block)
       validEntries += read.entries.length
     }
-    return undefined
+    return pageFault && { ...pageFault, validEntries }
   }
 
   markDamaged(): void {
@@ -134,17 +159,6 @@ async function retryRead<T>(read: () => Promise<T>): Promise<T | string> {
     if (error instanceof DiskError && error.fault === 'io') return error.message
     throw error
   }
-}
-
-/**
- * The number of durable entries before the file's first fault, which counts even while the cache or
- * an open handle can still serve them.
- */
-export async function verifiedEnd(segment: SegmentLog, throttle: Throttle): Promise<number> {
-  const { verifier } = segment
-  // A check of the size alone has verified no entry.
-  if ((verifier.fault?.validEntries ?? 0) === 0) await verifier.verify(throttle)
-  return Math.min(segment.durableEnd, verifier.fault?.validEntries ?? Infinity)
 }
 
 /** How many entries from the first on are present and valid. Reads no block beyond `end`. */

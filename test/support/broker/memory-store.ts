@@ -98,6 +98,7 @@ export class MemoryLog implements SegmentLog {
     fileBytes: 0,
     fault: undefined,
     verify: async () => {},
+    countValid: () => Promise.resolve(this.durableEnd),
     markDamaged: () => {},
     scan: (fromEntry) => this.scan(fromEntry),
   }

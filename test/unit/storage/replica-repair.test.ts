@@ -10,8 +10,9 @@ import type { Entry } from '../../../src/model/segment/entry.ts'
 import type { SegmentKey } from '../../../src/model/segment/key.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import { type DiskImage, type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
+import { HEADER_PAGE_BYTES } from '../../../src/storage/segment/format.ts'
 import type { StoredSegment } from '../../../src/storage/segment/types.ts'
-import { countIntact, verifiedEnd } from '../../../src/storage/segment/verifier.ts'
+import { countIntact } from '../../../src/storage/segment/verifier.ts'
 import type { LogStore, SegmentLog } from '../../../src/storage/types.ts'
 import { manualClock, settle } from '../../support/storage/ports.ts'
 import { assertHolds, batchOf, LISTENER, plain, scanAll } from '../../support/storage/segments.ts'
@@ -335,8 +336,8 @@ test("a segment's fence is recovered from the WAL after a power cut", async () =
   await store.close()
 })
 
-test('a file that is cut at any length keeps the blocks before the cut', async () => {
-  const disk = simDisk()
+/** Writes four blocks of one entry each. */
+async function fourBlocks(disk: SimDisk) {
   const store = await open(disk, OPEN)
   const log = store.create(KEY, LISTENER)
   const blockEnds: number[] = []
@@ -348,13 +349,39 @@ test('a file that is cut at any length keeps the blocks before the cut', async (
     await store.flush()
     blockEnds.push(log.verifier.fileBytes)
   }
+  return { store, log, blockEnds }
+}
+
+test('a file that is cut at any length keeps the blocks before the cut', async () => {
+  const disk = simDisk()
+  const { log, blockEnds } = await fourBlocks(disk)
   const whole = disk.bytesOf(LOG)
   for (let length = log.verifier.fileBytes - 1; length >= 0; length -= 7) {
     disk.replace(LOG, whole.subarray(0, length))
-    await log.verifier.verify()
-    const end = await verifiedEnd(log, () => Promise.resolve())
-    assert.match(log.verifier.fault?.message ?? '', new RegExp(`has only ${length} of`))
     const expected = blockEnds.filter((blockEnd) => blockEnd <= length).length
-    assert.equal(await countIntact(log, end), expected, `${length} bytes`)
+    assert.equal(await log.verifier.countValid(), expected, `${length} bytes`)
+  }
+})
+
+test('after a restart, a copy counts the entries that it can read, also behind a corrupt header page', async () => {
+  const disk = simDisk()
+  const { store, blockEnds } = await fourBlocks(disk)
+  await store.close()
+  const whole = disk.snapshot()
+  for (const hasCorruptPage of [false, true]) {
+    // Without a valid header page, the first block must identify the file.
+    const from = hasCorruptPage ? (blockEnds[0] ?? assert.fail()) : HEADER_PAGE_BYTES
+    for (let at = from; at < (blockEnds[3] ?? assert.fail()); at += 13) {
+      disk.restore(whole)
+      disk.flipBit(LOG, at, 0)
+      if (hasCorruptPage) disk.flipBit(LOG, 30, 0)
+      const again = await open(disk, OPEN)
+      const log = again.find(KEY) ?? assert.fail()
+      const expected = blockEnds.filter((blockEnd) => blockEnd <= at).length
+      assert.equal(await log.verifier.countValid(), expected, `byte ${at}`)
+      assert.equal(log.verifier.fault, undefined)
+      assert.equal(await countIntact(log, expected), expected, `byte ${at}`)
+      await again.close()
+    }
   }
 })

@@ -5,8 +5,9 @@ import { test } from 'node:test'
 import { hasCode } from '../../../../src/base/has-code.ts'
 import { requestContext } from '../../../../src/broker/api.ts'
 import { FORCE_END_DRY_RUN, type ForceEndResponse } from '../../../../src/model/cluster/admin.ts'
+import { DiskError } from '../../../../src/ports/disk.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { holdWal } from '../../../support/broker/faults.ts'
+import { holdWal, replaceMethod } from '../../../support/broker/faults.ts'
 import { atLevel } from '../../../support/setups.ts'
 import { deferred } from '../../../support/time.ts'
 import {
@@ -214,4 +215,24 @@ test('a damaged replica with a slow disk stops a fail-over that would drop commi
     releaseWal()
     await cluster.until('the segment is sealed', () => segmentsIn(cluster).length > 1)
     assert.equal(segmentsIn(cluster)[0]?.endEntry, ENTRIES)
+  }))
+
+test('a forced end keeps the blocks between a corrupt header page and a corrupt entry', () =>
+  withReplicas({}, async (cluster) => {
+    await writeAndCorrupt(cluster, [3, 3, 3])
+    for (const { disk } of cluster.machines)
+      disk.flipBit(disk.paths().findLast((path) => path.endsWith('.log')) ?? assert.fail(), 30, 0)
+    await restartAll(cluster)
+    assert.deepEqual(await previewedEnds(cluster, [A, B, C]), [3, 3, 3])
+    await forceAndRead(cluster, [A, B, C], 3)
+  }))
+
+test('a copy that cannot be opened for its count is shown with all its entries', () =>
+  withReplicas({}, async (cluster) => {
+    await writeAndCorrupt(cluster, [3, 3, 3])
+    await restartAll(cluster)
+    const { verifier } = storeAt(cluster, C).find(keyOf(cluster)) ?? assert.fail()
+    replaceMethod(verifier, 'countValid', () => Promise.reject(new DiskError('io', 'open', 'EIO')))
+    assert.deepEqual(await previewedEnds(cluster, [A, B, C]), [3, 3, ENTRIES])
+    await forceAndRead(cluster, [A, B, C], 3)
   }))
