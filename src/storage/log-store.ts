@@ -463,6 +463,7 @@ class Store implements LogStore {
     await this.quarantine(key, end)
     // A seal can cut committed entries from the file, but not from the cache.
     if (segment.highWatermark > Math.max(end, segment.flushedEnd)) return false
+    await this.failOnDiskError(segment.verifier.rewriteCorruptPage())
     await this.failOnDiskError(this.forgetDamage(key))
     segment.clearDamage(end)
     return true

@@ -21,8 +21,9 @@ export interface SegmentListener {
 
 export interface FileFault {
   readonly message: string
-  /** Entries below this number were verified. A check of the size alone verifies none. */
+  /** The entries before the first bad block; Infinity if there is none, and 0 if no block was read. */
   readonly validEntries: number
+  readonly hasCorruptPage?: boolean
 }
 
 /** Called with the bytes just read. The next read waits for it; a rejection ends the reading. */
@@ -52,6 +53,8 @@ export interface SegmentVerifier {
    * Leaves `fault` as it is. Rejects like `verify`.
    */
   countValid(): Promise<number>
+  /** Writes the header page again, if `verify` found it corrupt. */
+  rewriteCorruptPage(): Promise<void>
   /** Takes the segment out of service if it has a fault. */
   markDamaged(): void
   /** Like `SegmentLog.scan`, but a sealed segment's flushed entries come from its file. */

@@ -7,7 +7,13 @@ import { DiskError } from '../../ports/disk.ts'
 import type { FileFault, SegmentLog, SegmentVerifier, Throttle } from '../types.ts'
 import type { SegmentState } from './context.ts'
 import { LogFile, OpenFiles } from './file.ts'
-import { blockEnd, decodeHeaderPage, HEADER_PAGE_BYTES, headerPageChecks } from './format.ts'
+import {
+  blockEnd,
+  decodeHeaderPage,
+  encodeHeaderPage,
+  HEADER_PAGE_BYTES,
+  headerPageChecks,
+} from './format.ts'
 import { readWholeBlock } from './inspect.ts'
 import type { SegmentReads } from './reads.ts'
 import type { PendingTruncation, SegmentWriter } from './writer.ts'
@@ -77,7 +83,7 @@ export class FileVerifier implements SegmentVerifier {
     const fault = throttle && (await this.checkContents(file, fileBytes, throttle))
     if (size >= fileBytes) return fault
     const message = `${file.path} has only ${size} of ${fileBytes} bytes`
-    return { message, validEntries: fault?.validEntries ?? 0 }
+    return { validEntries: 0, ...fault, message }
   }
 
   /** The broker itself truncated or removed the file, so a mismatch is not damage. */
@@ -104,9 +110,10 @@ export class FileVerifier implements SegmentVerifier {
     const owner = decodeHeaderPage(page)
     if (typeof owner !== 'string' && !sameSegmentRef(owner, ref))
       return fault('the file belongs to another segment')
-    const pageFault = typeof owner === 'string' ? fault(owner) : undefined
+    if (typeof owner === 'string' && headerPageChecks(page)) return fault(owner)
     // As at a start, the blocks after a corrupt page count: their checksums prove the segment.
-    if (pageFault !== undefined && headerPageChecks(page)) return pageFault
+    const pageFault =
+      typeof owner === 'string' ? { ...fault(owner), hasCorruptPage: true } : undefined
     position = HEADER_PAGE_BYTES
     await throttle(position)
     while (position < fileBytes && !this.changedSince(truncations)) {
@@ -118,7 +125,21 @@ export class FileVerifier implements SegmentVerifier {
       position = blockEnd(read.block)
       validEntries += read.entries.length
     }
-    return pageFault && { ...pageFault, validEntries }
+    return pageFault && { ...pageFault, validEntries: Infinity }
+  }
+
+  async rewriteCorruptPage(): Promise<void> {
+    const { files, ref, context } = this.segment
+    if (files === undefined || this.fault?.hasCorruptPage !== true) return
+    const file = new LogFile(new OpenFiles(context.env.disk), files.log.path)
+    try {
+      // A write alone would create the file again if the segment was deleted meanwhile.
+      if ((await sizeOf(file)) === undefined) return
+      await file.write([encodeHeaderPage(ref)], 0)
+      await file.sync()
+    } finally {
+      await file.close()
+    }
   }
 
   markDamaged(): void {

@@ -99,6 +99,7 @@ export class MemoryLog implements SegmentLog {
     fault: undefined,
     verify: async () => {},
     countValid: () => Promise.resolve(this.durableEnd),
+    rewriteCorruptPage: async () => {},
     markDamaged: () => {},
     scan: (fromEntry) => this.scan(fromEntry),
   }

@@ -385,3 +385,22 @@ test('after a restart, a copy counts the entries that it can read, also behind a
     }
   }
 })
+
+test('a copy with only a corrupt header page keeps its unflushed entries, and gets a new page', async () => {
+  const disk = simDisk()
+  const { store, log } = await fourBlocks(disk)
+  for (const entry of entries().slice(4, 6)) log.append(entry)
+  store.commit()
+  await settle()
+  disk.flipBit(LOG, 30, 0)
+  await log.verifier.verify(() => Promise.resolve())
+  log.verifier.markDamaged()
+  assert.match(log.damage ?? '', /header page/)
+  assert.equal(await log.verifier.countValid(), 6)
+
+  assert.equal(await store.clearDamageIfIntact(KEY, 6), true)
+  disk.crash(CUT)
+  const again = (await open(disk, OPEN)).find(KEY) ?? assert.fail()
+  await again.verifier.verify(() => Promise.resolve())
+  assert.deepEqual([again.damage, again.verifier.fault, again.end], [undefined, undefined, 6])
+})
