@@ -20,7 +20,7 @@ import type { ClientPorts } from '../ports.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
 import { CallOptionsReader } from '../validation/call-options.ts'
 import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
-import { FailedAttempts, mostInformative, retriesTimedOut } from './failures.ts'
+import { FailedAttempts, isInterrupted, mostInformative, retriesTimedOut } from './failures.ts'
 import { LookupBatcher } from './lookup-batcher.ts'
 import { addressName, brokerTable, routeOf, type TopicRoute } from './route.ts'
 import { SeedCheck } from './seed-check.ts'
@@ -671,12 +671,10 @@ function mayBeCutOff({ shards, shardsLed }: DescribeClusterResponse): boolean {
 
 /** Whether the broker may have received a request that it has not answered. */
 function mayHaveArrived(error: EastGuardError, { ready }: BrokerConnection): boolean {
-  return (
-    error.code === 'CONNECTION_LOST' || (ready && (error.code === 'ABORTED' || isSilence(error)))
-  )
+  return isInterrupted(error) || (ready && (error.code === 'ABORTED' || isSilence(error)))
 }
 
 /** A broker's own TIMEOUT names a shard, and it has stopped proposing by then. */
-function isSilence({ code, detail }: EastGuardError): boolean {
-  return code === 'CONNECTION_LOST' || (code === 'TIMEOUT' && !('shard' in detail))
+function isSilence(error: EastGuardError): boolean {
+  return isInterrupted(error) || (error.code === 'TIMEOUT' && !('shard' in error.detail))
 }

@@ -19,13 +19,19 @@ import { FRAME_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX } from '../../model/limits.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Address, Connection as Stream } from '../../ports/streams.ts'
 import { describeTopics } from '../../wire/native/describe-topics.ts'
-import { operationOf, readResponse, requestFrame, requestIdOf } from '../../wire/native/header.ts'
+import {
+  isCloseNotice,
+  operationOf,
+  readResponse,
+  requestFrame,
+  requestIdOf,
+} from '../../wire/native/header.ts'
 import { type HelloResponse, hello } from '../../wire/native/hello.ts'
 import type { Message } from '../../wire/native/message.ts'
 import { OPERATION, VERSION_MAX, VERSION_MIN } from '../../wire/native/operations.ts'
 import type { ClientPorts } from '../ports.ts'
 import { type Call, HELLO_REQUEST_ID, PendingCalls, type Reply } from './calls.ts'
-import { handshakeError } from './failures.ts'
+import { handshakeError, NotStartedError } from './failures.ts'
 import { IdleProbe } from './idle-probe.ts'
 import { KeepAlive } from './keep-alive.ts'
 import type { LogIn } from './login.ts'
@@ -71,6 +77,8 @@ export class BrokerConnection {
   private readonly backoff: Backoff
   private state: 'idle' | 'pausing' | 'opening' | 'ready' | 'closed' = 'idle'
   private stream: Stream | undefined
+  /** The latest stream on which the broker has sent a close notice. */
+  private closingStream: Stream | undefined
   private readonly calls: PendingCalls
   private readonly waiting = new Deque<Call>(WAITING_MAX)
   private readonly streams = new Map<number, StreamHandler>()
@@ -400,6 +408,7 @@ export class BrokerConnection {
       versionMax: VERSION_MAX,
       clientName: this.settings.clientName,
       clusterId: this.cluster.clusterId ?? '',
+      wantsCloseNotice: true,
     })
     this.sendHandshake(stream, frame, (payload) => this.onHelloResponse(stream, payload))
   }
@@ -484,7 +493,8 @@ export class BrokerConnection {
     try {
       frames.push(chunk, (frame) => {
         answered = true
-        this.dispatch(frame)
+        if (isCloseNotice(frame)) this.closingStream = stream
+        else this.dispatch(frame)
       })
     } catch (cause) {
       this.drop(stream, tlsRequired(this.name, chunk) ?? this.protocolError(cause, answered))
@@ -526,7 +536,8 @@ export class BrokerConnection {
       ? `the connection to ${this.name} was lost: ${reason}`
       : closedBeforeHandshake(this.name, reason, this.stream?.tls?.hasOwnCertificate === true)
     const code = wasReady ? 'CONNECTION_LOST' : 'CONNECTION_FAILED'
-    this.resetAfterFailure(new EastGuardError(code, message, { cause }))
+    const Failure = this.closingStream === this.stream ? NotStartedError : EastGuardError
+    this.resetAfterFailure(new Failure(code, message, { cause }))
   }
 
   private drop(stream: Stream, error: EastGuardError): void {
@@ -551,7 +562,7 @@ export class BrokerConnection {
     const calls = this.calls.takeAll()
     const streams = [...this.streams.values()]
     this.streams.clear()
-    while (this.waiting.shift() !== undefined) continue
+    while (this.waiting.shift() !== undefined);
     this.written = 0
     for (const call of calls) call.reply.onFailure(error, call.written)
     for (const handler of streams) handler.onLost(error)

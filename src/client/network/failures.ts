@@ -40,6 +40,14 @@ export function retriesTimedOut(what: string, last: EastGuardError): EastGuardEr
   return new EastGuardError(code, message, { cause: last, hint, detail, retriable })
 }
 
+/** The broker closed the connection, and said that it had not started the request. */
+export class NotStartedError extends EastGuardError {}
+
+/** Whether the connection was lost while the broker may have been executing the request. */
+export function isInterrupted(error: EastGuardError): boolean {
+  return error.code === 'CONNECTION_LOST' && !(error instanceof NotStartedError)
+}
+
 const UNKNOWN_OUTCOME = 'may or may not have been applied'
 
 /** The failed attempts of one request that any broker can take or redirect. */
@@ -61,7 +69,7 @@ export class FailedAttempts {
   add(error: EastGuardError, isConnected: boolean): void {
     this.best = mostInformative(this.best, error)
     const wasSent = error.code === 'TIMEOUT' && isConnected
-    if (wasSent || (this.isChange && error.code === 'CONNECTION_LOST')) this.unanswered = error
+    if (wasSent || (this.isChange && isInterrupted(error))) this.unanswered = error
   }
 
   /** The error to report at the deadline. */

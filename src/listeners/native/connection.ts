@@ -32,6 +32,7 @@ import type { Log } from '../../ports/log.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { authenticate, encodeLifetime } from '../../wire/native/access.ts'
 import {
+  closeNoticeFrame,
   errorFrame,
   operationOf,
   readRequest,
@@ -76,6 +77,7 @@ export class NativeConnection extends ClientConnection {
   private authenticating: 'login' | 'renewal' | undefined
   private readScheduled = false
   private awaitsHello = true
+  private owesCloseNotice = false
   private version = 0
   /** The hello deadline, then the start times of the other timeouts, on the monotonic clock. */
   private helloDeadline: number
@@ -211,6 +213,7 @@ export class NativeConnection extends ClientConnection {
     }
     this.version = version
     this.awaitsHello = false
+    this.owesCloseNotice = request.wantsCloseNotice === true
     this.frames.frameBytesMax = this.login.isRequired
       ? HELLO_BYTES_MAX + this.login.jwtBytesMax
       : this.settings.frameBytesMax
@@ -256,6 +259,8 @@ export class NativeConnection extends ClientConnection {
   /** Pauses or resumes reading, and ends a draining connection after its last response. */
   private updateFlowControl(): void {
     if (this.phase === 'draining' && this.requests.inFlight === 0) {
+      if (this.owesCloseNotice && !this.hasHalfClosed) this.writer.push(closeNoticeFrame())
+      this.owesCloseNotice = false
       this.writer.flush()
       this.end()
     }

@@ -63,6 +63,15 @@ export function responseFrame<Response>(
   return close(w)
 }
 
+/** The last frame before an orderly close: the broker has started no request that is unanswered. */
+export function closeNoticeFrame(): Uint8Array {
+  return close(open(0, 0, 0).u16(0))
+}
+
+export function isCloseNotice(frame: Uint8Array): boolean {
+  return operationOf(frame) === 0 && requestIdOf(frame) === 0 && statusOf(frame) === 0
+}
+
 /** Longer strings are truncated so that an error always fits in a frame. */
 const ERROR_TEXT_MAX = 8192
 

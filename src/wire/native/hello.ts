@@ -15,6 +15,14 @@ const LOST_BROKERS: s.Schema<readonly NodeId[] | undefined> = {
   },
   read: (r) => (r.left === 0 ? undefined : NODES.read(r)),
 }
+/** Left out of the message unless it is true, as it is by clients before release 0.5.0. */
+const WANTS_CLOSE_NOTICE: s.Schema<true | undefined> = {
+  minBytes: 0,
+  write(w, wants) {
+    if (wants === true) w.u8(1)
+  },
+  read: (r) => (r.left > 0 && r.u8() === 1 ? true : undefined),
+}
 
 export const hello = {
   operation: OPERATION.HELLO,
@@ -25,6 +33,7 @@ export const hello = {
       clientName: s.text,
       /** Empty: any cluster. */
       clusterId: s.text,
+      wantsCloseNotice: s.omittable(WANTS_CLOSE_NOTICE),
     }),
   ),
   response: s.extensible(

@@ -6,10 +6,12 @@ import { test } from 'node:test'
 import { Output } from '../../../src/cli/output.ts'
 import { Clients, runCommand } from '../../../src/cli/shell/run.ts'
 import type { Admin } from '../../../src/client/api.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { fetch } from '../../../src/wire/native/fetch.ts'
-import { requestFrame } from '../../../src/wire/native/header.ts'
+import { isCloseNotice, requestFrame } from '../../../src/wire/native/header.ts'
 import { hello } from '../../../src/wire/native/hello.ts'
 import { alterTopic } from '../../../src/wire/native/topics.ts'
+import { RawClient } from '../../support/broker/raw-client.ts'
 import { simulate } from '../../support/simulate.ts'
 
 interface Change {
@@ -165,3 +167,60 @@ test('after an unanswered change, only a change that it could undo is held back'
     })
     assert.deepEqual(await admin.listTopics(), ['u'])
   }))
+
+/** Creates and deletes one topic through broker 2 until `end` has ended it. Returns the longest call. */
+async function longestCallAcross(cluster: Cluster, end: () => unknown): Promise<number> {
+  const seeds = cluster.machines.map(({ host }) => host).reverse()
+  const admin = cluster.connect({ seeds }, cluster.clientPorts('far')).admin()
+  for (const { host } of cluster.machines)
+    cluster.world.network.change('far', host, { latencyMs: [20, 20] })
+  let longestMs = 0
+  const timed = async (call: () => Promise<unknown>): Promise<void> => {
+    const beganMs = cluster.now
+    await call()
+    longestMs = Math.max(longestMs, cluster.now - beganMs)
+  }
+  let endsAtMs = Infinity
+  const ending = cluster.sleep(1000).then(async () => {
+    await end()
+    endsAtMs = cluster.now + 1000
+  })
+  while (cluster.now < endsAtMs) {
+    await timed(() => admin.createTopic('t'))
+    await timed(() => admin.deleteTopic('t'))
+  }
+  await ending
+  await cluster.sleep(20_000)
+  assert.deepEqual(await admin.listTopics(), [])
+  return longestMs
+}
+
+test('a change that meets a planned stop does not hold back the next one', () =>
+  simulate({ warmUpMs: 4000 }, async (cluster) => {
+    const longestMs = await longestCallAcross(cluster, () => cluster.stop(2))
+    assert.ok(longestMs < 2000, `a call took ${longestMs} ms`)
+  }))
+
+test('a change that meets a crash holds back the next one', () =>
+  simulate({ warmUpMs: 4000 }, async (cluster) => {
+    const longestMs = await longestCallAcross(cluster, () => cluster.machine(2).kill())
+    assert.ok(longestMs > 10_000, `the longest call took ${longestMs} ms`)
+  }))
+
+for (const wantsCloseNotice of [true, undefined] as const) {
+  test(`a stopping broker answers a long poll, and then sends ${wantsCloseNotice ? 'the requested' : 'no'} close notice`, () =>
+    simulate({ warmUpMs: 4000 }, async (cluster) => {
+      const { topicId } = await cluster.admin.createTopic('t', { policy: { replicationFactor: 3 } })
+      await cluster.sleep(500)
+      const { host, port } = cluster.broker().client
+      const client = await RawClient.connect(port, host, cluster.ports.streams)
+      const greeting = { versionMin: 1, versionMax: 1, clientName: '', clusterId: '' }
+      await client.ask(hello, { ...greeting, ...(wantsCloseNotice && { wantsCloseNotice }) })
+      const partitions = [{ topicId, partition: 0, offset: 0, maxBytes: 1000 }]
+      const poll = { partitions, minBytes: 1, maxBytes: 1000, maxWaitMs: 20_000 }
+      const answered = client.ask(fetch, poll)
+      await cluster.sleep(100)
+      await Promise.all([cluster.stop(0), answered, client.closed])
+      assert.deepEqual(client.strays.map(isCloseNotice), wantsCloseNotice ? [true] : [])
+    }))
+}

@@ -141,7 +141,9 @@ it('unknown trailing fields in a HELLO request are ignored', () => {
   const hello = MESSAGES.find(({ name }) => name === 'HELLO')
   assert.ok(hello !== undefined)
   fc.assert(
-    fc.property(hello.request, fc.uint8Array({ maxLength: 20 }), (value, more) => {
+    fc.property(hello.request, fc.uint8Array({ maxLength: 20 }), (fields, more) => {
+      // Unknown fields follow the last known one.
+      const value = { ...(fields as object), wantsCloseNotice: true }
       const payload = payloadOf(requestFrame(hello.message, 1, 1, value))
       const longer = new Uint8Array([...payload, ...more])
       assert.deepEqual(plain(readRequest(hello.message, longer)), plain(value))
