@@ -63,7 +63,7 @@ export function responseFrame<Response>(
   return close(w)
 }
 
-/** The last frame before an orderly close: the broker has started no request that is unanswered. */
+/** The last frame before an orderly close: every started request has had its response, if it has one. */
 export function closeNoticeFrame(): Uint8Array {
   return close(open(0, 0, 0).u16(0))
 }
