@@ -9,6 +9,7 @@ import kafkajs from 'kafkajs'
 import type * as Sdk from '../../../src/index.ts'
 import { inheritedLogin } from '../../support/logins.ts'
 import { retry } from '../clients/matrix/recipes/kafkajs.ts'
+import { stopConsumer } from '../clients/matrix/recipes/kafkajs-consumer.ts'
 import {
   type Assignment,
   idIn,
@@ -173,9 +174,11 @@ async function reader(flow: number): Promise<void> {
     })
     const ended = await Promise.race([stopped, crashed])
     if (ended instanceof Error) throw ended
-  } finally {
+  } catch (error) {
     await consumer.disconnect()
+    throw error
   }
+  await stopConsumer(consumer)
 }
 
 const SERVICES: Record<Role, (flow: number) => Promise<void>> = {
