@@ -1,6 +1,6 @@
 // Measures the brokers' use of resources.
 
-import { readdirSync, statSync } from 'node:fs'
+import { readdirSync, readlinkSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { metricsOf } from '../../support/broker-process.ts'
@@ -9,6 +9,8 @@ import type { LocalBroker, LocalCluster } from '../../support/local-cluster.ts'
 import { pause } from '../../support/time.ts'
 
 const SAMPLE_MS = 5000
+export const SEGMENTS = 'segments in the metadata'
+export const SEGMENT_FILES = 'open segment files'
 
 /** Sums each broker's lowest values in a period, because garbage and expired segments come and go. */
 export async function lowestUsage(
@@ -20,16 +22,16 @@ export async function lowestUsage(
   const { brokers } = cluster
   const lowest = new Map<string, number[]>()
   for (const endMs = Date.now() + periodMs; Date.now() < endMs; await pause(SAMPLE_MS)) {
+    const open = brokers.map(openFiles)
     const sample = {
       'heap bytes': await Promise.all(brokers.map(heapBytes)),
-      'open files': brokers.map(
-        ({ process }) => readdirSync(`/proc/${process?.child.pid}/fd`).length,
-      ),
+      [SEGMENT_FILES]: open.map(({ ofSegments }) => ofSegments),
+      'other open files': open.map(({ others }) => others),
       'disk bytes': brokers.map(({ dataDir }) => bytesBelow(dataDir)),
       // The logs' files have a fixed size, which would hide the growth of these.
       'segment bytes': brokers.map(({ dataDir }) => bytesBelow(join(dataDir, 'topics'))),
       'backup bytes': [bytesBelow(fileURLToPath(storeUrl))],
-      'segments in the metadata': [(await client.admin().describeCluster()).segments],
+      [SEGMENTS]: [(await client.admin().describeCluster()).segments],
     }
     for (const [name, values] of Object.entries(sample))
       lowest.set(
@@ -38,6 +40,24 @@ export async function lowestUsage(
       )
   }
   return new Map(Array.from(lowest, ([name, values]) => [name, values.reduce((a, b) => a + b)]))
+}
+
+/** A file that is deleted, or is open for a second time, counts among the others. */
+function openFiles({ process }: LocalBroker): { ofSegments: number; others: number } {
+  const dir = `/proc/${process?.child.pid}/fd`
+  const paths = readdirSync(dir).flatMap((fd) => targetOf(join(dir, fd)) ?? [])
+  const ofSegments = new Set(paths.filter((path) => /\/topics\/.*\.(log|index)$/.test(path))).size
+  return { ofSegments, others: paths.length - ofSegments }
+}
+
+/** Undefined if the descriptor was closed after it was listed. */
+function targetOf(link: string): string | undefined {
+  try {
+    return readlinkSync(link)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    throw error
+  }
 }
 
 async function heapBytes({ place, httpPort }: LocalBroker): Promise<number> {
