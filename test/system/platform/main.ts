@@ -18,7 +18,7 @@ import { CpuWaits } from './cpu-waits.ts'
 import { inputOf, outputOf, PARTITIONS, ROLES } from './flows.ts'
 import { type Platform, PROCEDURES } from './procedures.ts'
 import { Services } from './services.ts'
-import { lowestUsage, SEGMENT_FILES, SEGMENTS } from './usage.ts'
+import { lowestUsage } from './usage.ts'
 
 const RETENTION_PERIODS = 6
 /** A consumer must outlast a procedure and its redeployment. */
@@ -78,12 +78,6 @@ async function checkLevel({ cluster, storeUrl }: Platform): Promise<void> {
   while (periods.length < LEVEL_PERIODS) {
     const usage = await lowestUsage(cluster, storeUrl, retentionMs)
     print(Array.from(usage, ([name, value]) => `${value} ${name}`).join(', '))
-    // A segment has a log and an index, unless it is in a pack. Whether those that a backup rolls
-    // early are small enough for one depends on how long backups take, so their share is not level.
-    const filesMax = 2 * cluster.brokers.length * Number(usage.get(SEGMENTS))
-    if (!(Number(usage.get(SEGMENT_FILES)) < GROWTH_MAX * filesMax))
-      violation('more segment files are open than the metadata accounts for')
-    usage.delete(SEGMENT_FILES)
     periods.push(usage)
   }
   for (const [name, first] of periods[0] ?? [])

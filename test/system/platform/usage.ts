@@ -9,8 +9,6 @@ import type { LocalBroker, LocalCluster } from '../../support/local-cluster.ts'
 import { pause } from '../../support/time.ts'
 
 const SAMPLE_MS = 5000
-export const SEGMENTS = 'segments in the metadata'
-export const SEGMENT_FILES = 'open segment files'
 
 /** Sums each broker's lowest values in a period, because garbage and expired segments come and go. */
 export async function lowestUsage(
@@ -25,13 +23,13 @@ export async function lowestUsage(
     const open = brokers.map(openFiles)
     const sample = {
       'heap bytes': await Promise.all(brokers.map(heapBytes)),
-      [SEGMENT_FILES]: open.map(({ ofSegments }) => ofSegments),
-      'other open files': open.map(({ others }) => others),
+      'open files': open.map(({ all }) => all),
+      'open files other than segments': open.map(({ others }) => others),
       'disk bytes': brokers.map(({ dataDir }) => bytesBelow(dataDir)),
       // The logs' files have a fixed size, which would hide the growth of these.
       'segment bytes': brokers.map(({ dataDir }) => bytesBelow(join(dataDir, 'topics'))),
       'backup bytes': [bytesBelow(fileURLToPath(storeUrl))],
-      [SEGMENTS]: [(await client.admin().describeCluster()).segments],
+      'segments in the metadata': [(await client.admin().describeCluster()).segments],
     }
     for (const [name, values] of Object.entries(sample))
       lowest.set(
@@ -43,11 +41,11 @@ export async function lowestUsage(
 }
 
 /** A file that is deleted, or is open for a second time, counts among the others. */
-function openFiles({ process }: LocalBroker): { ofSegments: number; others: number } {
+function openFiles({ process }: LocalBroker): { all: number; others: number } {
   const dir = `/proc/${process?.child.pid}/fd`
   const paths = readdirSync(dir).flatMap((fd) => targetOf(join(dir, fd)) ?? [])
   const ofSegments = new Set(paths.filter((path) => /\/topics\/.*\.(log|index)$/.test(path))).size
-  return { ofSegments, others: paths.length - ofSegments }
+  return { all: paths.length, others: paths.length - ofSegments }
 }
 
 /** Undefined if the descriptor was closed after it was listed. */
