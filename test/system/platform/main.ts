@@ -23,6 +23,12 @@ import { lowestUsage } from './usage.ts'
 const RETENTION_PERIODS = 6
 /** A consumer must outlast a procedure and its redeployment. */
 const RETENTION_MS_MIN = 120_000
+const BACKUPS_PER_RETENTION = 5
+/**
+ * A backup rolls every segment. If it came just after a roll by age, its exact time would decide
+ * whether the segments between the two are packed or have files, and thus how many files are open.
+ */
+const SEGMENTS_PER_RETENTION = 8
 const LEVEL_PERIODS = 3
 /** From the first to the last of those periods. What is never freed grows by two thirds. */
 const GROWTH_MAX = 1.15
@@ -64,7 +70,8 @@ async function install(project: Project): Promise<string> {
 
 async function createTopics(cluster: LocalCluster): Promise<void> {
   await using client = cluster.connect()
-  const policy = { partitions: PARTITIONS, retentionMs, segmentMs: retentionMs / 5 }
+  const segmentMs = retentionMs / SEGMENTS_PER_RETENTION
+  const policy = { partitions: PARTITIONS, retentionMs, segmentMs }
   for (const flow of flows) {
     await client
       .admin()
@@ -145,8 +152,8 @@ async function main(): Promise<void> {
     program: join(buildCommit(PREVIOUS_RELEASE.commit), 'build/bin/eastguard.js'),
     flags: [
       '--upgrade-finalization=manual',
-      `--backup-interval-ms=${retentionMs / 5}`,
-      `--object-store-delete-delay-ms=${retentionMs / 5}`,
+      `--backup-interval-ms=${retentionMs / BACKUPS_PER_RETENTION}`,
+      `--object-store-delete-delay-ms=${retentionMs / BACKUPS_PER_RETENTION}`,
       '--wal-file-bytes=16MiB',
       ...['offsets-retention', 'producer-id-expiry', 'transactional-id-expiry'].map(
         (key) => `--${key}-ms=${retentionMs}`,
