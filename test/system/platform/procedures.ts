@@ -142,6 +142,8 @@ async function restore(platform: Platform): Promise<void> {
   } finally {
     await cluster.close()
   }
+  // Otherwise the store would grow for as long as scheduled backups share segments with this one.
+  await cli(platform, 'delete-backup', backupId, '--yes')
 }
 
 async function placesIn(client: Client, topic: string): Promise<Map<string, Place>> {
