@@ -562,7 +562,7 @@ export class BrokerConnection {
     const calls = this.calls.takeAll()
     const streams = [...this.streams.values()]
     this.streams.clear()
-    while (this.waiting.shift() !== undefined);
+    while (this.waiting.shift() !== undefined) continue
     this.written = 0
     for (const call of calls) call.reply.onFailure(error, call.written)
     for (const handler of streams) handler.onLost(error)
