@@ -10,6 +10,7 @@ import type { NodeId } from '../../model/ids.ts'
 import { worseOf } from './delay-window.ts'
 import {
   INTERMITTENT_STALLED_MS,
+  RETRANSMISSIONS_SLOW_MS_MAX,
   SLOW_OPERATION_MS_MAX,
   STEADY_SLOW_MS,
   SUSPECT_SLOW_MS,
@@ -19,6 +20,8 @@ import {
 export const PEER_FACTOR = 4
 /** A sync or round trip counts only above this multiple of the event loop's delay. */
 const EVENT_LOOP_FACTOR = 2
+/** Below PEER_FACTOR, because long stalls count less than their length. */
+const PACKET_LOSS_FACTOR = 2
 const MIB = 2 ** 20
 
 export type Resource = 'event loop' | 'disk' | 'link'
@@ -78,10 +81,9 @@ export function findSlowness(
       // A peer with a late event loop would be no quicker.
       return other === undefined ? [] : Math.max(figure(other, by), figure(peer.eventLoop, by))
     })
-  // Where every link loses packets, a degraded broker always has a recent retransmission.
-  const isRetransmission =
-    resource === 'link' && pattern === 'lasting' && delay.slowMs < SLOW_OPERATION_MS_MAX
-  if (isRetransmission && upperMedian(figuresOfPeers('intermittent')) > 0) return undefined
+  const isLastingLink = resource === 'link' && pattern === 'lasting'
+  if (isLastingLink && isCommonPacketLoss(delay, upperMedian(figuresOfPeers('intermittent'))))
+    return undefined
   const others = figuresOfPeers(pattern)
   if (others.length === 0 && pattern !== 'lasting') return undefined
   // Long stalls count less than their length, so peers that are as slow now may have a low total.
@@ -185,6 +187,16 @@ function worstOtherLink({ peers }: Reports, peer: DelayReport): Delay | undefine
   return peer.links
     .flatMap(({ node, delay }): readonly Delay[] => (peers.has(node) ? [delay] : []))
     .reduce<Delay | undefined>(worseOf, undefined)
+}
+
+/**
+ * Where every link loses packets, a degraded broker always has recent retransmissions, and at times
+ * several in a row. Only the long window of stalls shows whether it has more than its peers.
+ */
+function isCommonPacketLoss({ slowMs, stalledMs }: Delay, peersStalledMs: number): boolean {
+  if (slowMs < SLOW_OPERATION_MS_MAX) return peersStalledMs > 0
+  const isBrief = slowMs <= Math.min(peersStalledMs, RETRANSMISSIONS_SLOW_MS_MAX)
+  return isBrief && stalledMs < PACKET_LOSS_FACTOR * peersStalledMs
 }
 
 /** Whether the delay is worth comparing with those of other brokers. */

@@ -29,6 +29,8 @@ export const SUSPECT_SLOW_MS = 100
 export const STEADY_SLOW_MS = 1000
 /** This much time in stalls makes a broker intermittently slow. */
 export const INTERMITTENT_STALLED_MS = 3000
+/** More time in slow round trips nearly fills the window, which lost packets do not explain. */
+export const RETRANSMISSIONS_SLOW_MS_MAX: number = DELAY_WINDOW_MS - SLOW_OPERATION_MS_MAX
 assert(
   SLOW_OPERATION_MS_MAX < STEADY_SLOW_MS,
   'a single pause does not make a broker steadily slow',

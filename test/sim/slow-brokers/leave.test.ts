@@ -139,3 +139,36 @@ test('short pauses that every broker has do not keep one degraded [long]', () =>
     recover()
     await run.cluster.until('it returns', () => run.degraded.length === 0, 45_000)
   }))
+
+test('packets that every link loses do not keep a broker degraded [long]', async () => {
+  for (let seed = 1; seed <= seedCount(8, 2); seed++) {
+    await slowRun(seed, async (run) => {
+      await run.begin(5)
+      const broker = await run.topicWith('follower')
+      run.sendEveryMs = 200
+      await run.startLoad()
+      const recover = run.slowDisk(broker, () => 500)
+      await run.cluster.until('the broker is degraded', () => run.degraded.includes(broker), 5000)
+      recover()
+      run.losePackets(0.1)
+      await run.cluster.until('it returns', () => !run.degraded.includes(broker), 30_000)
+    })
+  }
+})
+
+for (const [ms, packetLoss] of [
+  [120, 0.002],
+  [1000, 0.1],
+  [2000, 0.05],
+] as const) {
+  test(`${ms} ms round trips keep a broker degraded although every link loses packets [long]`, () =>
+    slowRun(1, async (run) => {
+      run.sendEveryMs = 200
+      await run.beginLoaded(5, 5)
+      run.slowLinks(1, ms)
+      await run.cluster.until('the broker is degraded', () => run.degraded.includes(1), 10_000)
+      run.losePackets(packetLoss)
+      for (const { now } = run; run.now - now < 150_000; await run.cluster.sleep(100))
+        assert.ok(run.degraded.includes(1), `it returned after ${run.now - now} ms`)
+    }))
+}

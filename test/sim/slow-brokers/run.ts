@@ -275,6 +275,13 @@ export class SlowRun extends TappedCluster {
     return () => set([0.1, 1])
   }
 
+  /** Every link between brokers loses this share of its packets. */
+  losePackets(packetLoss: number): void {
+    for (const from of this.all)
+      for (const to of this.all.filter((to) => to !== from))
+        this.world.network.change(brokerHost(from), brokerHost(to), { packetLoss })
+  }
+
   /** The process runs for `runsMs`, and then not for `pausedMs`. */
   starve(broker: number, pausedMs: number, runsMs: number = 10): Recover {
     const process = this.cluster.machine(broker).lastProcess

@@ -30,6 +30,13 @@ function reportsOf(slowLinks: Readonly<Record<string, number>>, earlierStallsMs 
   return { self: node(1), own: reportOf(1), peers }
 }
 
+/** The lasting delay that counts for this link of broker 1, if every link has stalled for 3 s. */
+function amidPacketLoss(delay: Delay): number | undefined {
+  const reports = reportsOf({}, 3000)
+  const own = { ...reports.own, links: [{ node: node(2), delay }] }
+  return findSlowness({ ...reports, own }, 'link', 'lasting')?.ms
+}
+
 test('slow links are no evidence if most other brokers have one too, as when packets are lost', () => {
   const own = { '1-2': 1000, '1-3': 200, '1-4': 200 }
   assert.equal(findSlowness(reportsOf(own), 'link', 'steady')?.ms, 1000)
@@ -44,4 +51,13 @@ test('a retransmission does not keep a broker degraded if the other links have h
     [lastingMs(200, 0), lastingMs(200, 400), lastingMs(1000, 400)],
     [200, undefined, 1000],
   )
+})
+
+test('several retransmissions in a row count only on a link that stalls far more than the others', () => {
+  const lastingMs = (stalledMs: number) => amidPacketLoss(delayOf(1400, stalledMs))
+  assert.deepEqual([3000, 5999, 6000].map(lastingMs), [undefined, undefined, 1400])
+})
+
+test('stalls that every link has had do not excuse one whose round trips are all slow', () => {
+  assert.equal(amidPacketLoss({ meanMs: 120, slowMs: 2400, stalledMs: 3000 }), 120)
 })
