@@ -23,6 +23,7 @@ import { LinkProber } from './link-prober.ts'
 import {
   ANNOUNCE_MS,
   ANNOUNCEMENT_TTL_MS,
+  DISCONNECTING_STALL_MS,
   FAULT_TICK_MS,
   LARGE_PACKET_INTERVAL_MS,
   LINK_PROBE_TIMEOUT_MS,
@@ -187,6 +188,8 @@ export class FaultMonitor {
     if (!this.options.isSupported()) return false
     if (lateMs >= PROCESS_STALL_MS) this.resumedAtMs = now
     this.refreshPeers(now)
+    if (lateMs >= DISCONNECTING_STALL_MS)
+      for (const node of this.peers.keys()) this.starts.onReturned(node, now)
     const { syncAgeMs } = this
     const wasHung = own.report().disk === 'hung'
     const ageMs = wasHung ? syncAgeMs : Math.min(syncAgeMs, now - this.resumedAtMs)

@@ -4,6 +4,7 @@
 import { assert } from '../../base/assert.ts'
 import { DELAY_WINDOW_MS, STEADY_SLOW_MS } from '../../core/degradation/timings.ts'
 import { PEER_CONNECT_MS, PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
+import { LINK_SETTINGS } from '../transport/links/settings.ts'
 
 // Measuring slowness
 
@@ -77,3 +78,5 @@ assert(
  * A tick that is this late shows a stall of this process, which says nothing of disks and links.
  */
 export const PROCESS_STALL_MS: number = LINK_PROBE_TIMEOUT_MS / 3
+/** After a stall this long, a broker's peers have closed their connections to it. */
+export const DISCONNECTING_STALL_MS: number = LINK_SETTINGS.pongTimeoutMs

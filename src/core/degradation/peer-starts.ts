@@ -1,7 +1,8 @@
 // Says whether a peer's start explains a failed probe. Gossip announces a boot before the peer has read
 // its journal and serves the cluster port. Its data port opens after the WAL is replayed, and all
 // brokers then connect to it at once, while its code is still slow. A peer that was declared dead and
-// returns, as after a freeze, has as many connections to open, and a backlog of work.
+// returns, as after a freeze, has as many connections to open, and a backlog of work. The same holds
+// for this broker after a freeze of its own.
 
 import type { NodeId } from '../../model/ids.ts'
 import { PEER_START_MS, WARM_UP_MS } from './timings.ts'
@@ -24,6 +25,7 @@ export class PeerStarts {
     start.recoveredAtMs = isRecovering ? undefined : (start.recoveredAtMs ?? nowMs)
   }
 
+  /** Either end of the link has returned. */
   onReturned(node: NodeId, nowMs: number): void {
     const start = this.starts.get(node)
     if (start?.recoveredAtMs !== undefined) start.recoveredAtMs = nowMs

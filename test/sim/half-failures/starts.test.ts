@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type SlowRun, slowRun } from '../slow-brokers/run.ts'
-import { DATA_PORT_CLOSED, FAULTY, inject, PARTIAL_CUT } from './faults.ts'
+import { CLUSTER_PORT_CLOSED, DATA_PORT_CLOSED, FAULTY, inject, PARTIAL_CUT } from './faults.ts'
 
 function hasBrokenLink({ cluster }: SlowRun): boolean {
   return cluster.machines.some(({ metrics }) => metrics.readGauge('eastguard_unreachable_brokers'))
@@ -70,28 +70,35 @@ for (const [fault, broker, withinMs] of [
     }))
 }
 
-for (const [frozenMs, lateMs] of [
-  [4000, 2000],
-  [20_000, 5000],
+for (const [port, fault, frozenMs, lateMs] of [
+  ['data port', DATA_PORT_CLOSED, 4000, 2000],
+  ['data port', DATA_PORT_CLOSED, 20_000, 5000],
+  ['cluster port', CLUSTER_PORT_CLOSED, 4000, 2000],
+  ['cluster port', CLUSTER_PORT_CLOSED, 20_000, 5000],
 ] as const) {
-  test(`a data port that answers late after a freeze of ${frozenMs} ms is not a broken link [long]`, () =>
+  test(`a ${port} that answers late after a freeze of ${frozenMs} ms is not a broken link [long]`, () =>
     slowRun(1, async (run) => {
       await run.beginLoaded(3, 3)
       await run.cluster.sleep(10_000)
       run.cluster.machine(FAULTY).pause(frozenMs, true)
-      const open = inject(run, DATA_PORT_CLOSED)
+      const open = inject(run, fault)
       await staysSound(run, frozenMs + lateMs)
       open()
       await staysSound(run, 10_000)
     }))
 }
 
-test('a link that breaks during a freeze is found [long]', () =>
-  slowRun(1, async (run) => {
-    await run.beginLoaded(3, 3)
-    run.cluster.machine(FAULTY).pause(20_000, true)
-    const open = inject(run, DATA_PORT_CLOSED)
-    await staysSound(run, 20_000)
-    await run.cluster.until('the link is broken', () => hasBrokenLink(run), 15_000)
-    open()
-  }))
+for (const [port, fault] of [
+  ['data port', DATA_PORT_CLOSED],
+  ['cluster port', CLUSTER_PORT_CLOSED],
+] as const) {
+  test(`a ${port} that closes during a freeze is found [long]`, () =>
+    slowRun(1, async (run) => {
+      await run.beginLoaded(3, 3)
+      run.cluster.machine(FAULTY).pause(20_000, true)
+      const open = inject(run, fault)
+      await staysSound(run, 20_000)
+      await run.cluster.until('the link is broken', () => hasBrokenLink(run), 15_000)
+      open()
+    }))
+}
