@@ -10,7 +10,17 @@ export interface Parent {
   readonly children?: ComponentChildren
 }
 
-/** Takes the focus, so that keyboard and screen reader users start at the new page. */
+/** Whether an element has the focus, other than the link that led to this page. */
+function hasUserMovedFocus(): boolean {
+  const focused = document.activeElement
+  if (focused instanceof HTMLAnchorElement) return focused.href !== location.href
+  return focused !== null && focused !== document.body
+}
+
+/**
+ * Takes the focus, so that keyboard and screen reader users start at the new page, unless they
+ * have moved on while it loaded.
+ */
 export function Header({
   title,
   note,
@@ -19,7 +29,7 @@ export function Header({
   const heading = useRef<HTMLHeadingElement>(null)
   useEffect(() => {
     document.title = `${title} · EastGuard`
-    if (!document.activeElement?.closest('main')) heading.current?.focus()
+    if (!hasUserMovedFocus()) heading.current?.focus()
   }, [title])
   return (
     <header>

@@ -7,6 +7,7 @@ import { startCluster } from '../../../src/testing.ts'
 import { accessSteps } from './access-steps.ts'
 import { NEEDS_CHROMIUM, Operator, openPage } from './browser.ts'
 import { clusterSteps } from './cluster-steps.ts'
+import { focusSteps } from './focus-steps.ts'
 import { groupSteps } from './group-steps.ts'
 import { recordSteps } from './record-steps.ts'
 import { removalSteps } from './removal-steps.ts'
@@ -27,7 +28,7 @@ async function onCluster(
 }
 
 test("the console's pages for topics", NEEDS_CHROMIUM, async (t) =>
-  onCluster(t, new Operator(await openPage(t)), [topicSteps, removalSteps]),
+  onCluster(t, new Operator(await openPage(t)), [focusSteps, topicSteps, removalSteps]),
 )
 
 test("the console's other pages [long]", NEEDS_CHROMIUM, async (t) => {
