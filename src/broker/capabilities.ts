@@ -1,6 +1,6 @@
 // The versions and feature levels of this release. CONTRIBUTING.md says when to change it.
 
-import { FEATURE_LEVEL_5, type VersionRange } from '../model/cluster/versions.ts'
+import { FEATURE_LEVEL_6, type VersionRange } from '../model/cluster/versions.ts'
 import { DATA_VERSIONS } from '../wire/data/frame.ts'
 import { PEER_VERSIONS } from '../wire/peer/hello.ts'
 
@@ -12,7 +12,7 @@ export interface Capabilities {
 }
 
 export const CAPABILITIES: Capabilities = {
-  featureLevel: FEATURE_LEVEL_5,
+  featureLevel: FEATURE_LEVEL_6,
   peerVersions: PEER_VERSIONS,
   dataVersions: DATA_VERSIONS,
 }

@@ -10,6 +10,8 @@ export const FEATURE_LEVEL_3 = 3
 export const FEATURE_LEVEL_4 = 4
 /** The same for release 0.4.0. */
 export const FEATURE_LEVEL_5 = 5
+/** The same for release 0.5.0. */
+export const FEATURE_LEVEL_6 = 6
 
 /** The feature level that something needs, with its name for error messages. */
 export interface Requirement {
