@@ -48,7 +48,7 @@ export interface ProducerRecord<K = Data, V = Data> {
   /**
    * Within the topic's `deduplicationWindowMs`, a partition stores one record per id. A retry must
    * have the same key; a record without a key is placed by its id. At most 512 bytes.
-   * With `deduplicationMode: 'strict'`, each key has its own ids, and a retry with another value
+   * Unless `deduplicationMode` is 'id', each key has its own ids, and a retry with another value
    * fails with `DEDUPLICATION_CONFLICT`.
    */
   readonly deduplicationId?: Data | undefined

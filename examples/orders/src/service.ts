@@ -41,10 +41,9 @@ export async function startService({
     for (const topic of Object.values(TOPICS))
       await client.admin().createTopic(topic, { ifNotExists: true })
     const { policy } = await client.admin().describeTopic(TOPICS.orders)
-    if (!policy.deduplicationWindowMs || policy.deduplicationMode !== 'strict')
+    if (!policy.deduplicationWindowMs)
       await client.admin().alterTopic(TOPICS.orders, {
-        deduplicationWindowMs: policy.deduplicationWindowMs || DEDUPLICATION_WINDOW_MS,
-        deduplicationMode: 'strict',
+        deduplicationWindowMs: DEDUPLICATION_WINDOW_MS,
       })
     const workers = [await startBilling(client, instance), startNotifications(client, notifyUrl)]
     const ended = Promise.race(workers.map((worker) => worker.ended))

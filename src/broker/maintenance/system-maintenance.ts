@@ -1,4 +1,4 @@
-// Periodic tasks: adapting replication to the size of the cluster, repairing the policy of system
+// Periodic tasks: adapting topic policies to the cluster, repairing the policy of system
 // topics, recording a lone broker's time, and expiring offsets.
 
 import { repeat } from '../../base/periodic-task.ts'
@@ -13,7 +13,7 @@ import { clusterLevel } from '../metadata/feature-level.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { Uses } from '../rpc/service-parts.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
-import { AutoReplication } from './auto-replication.ts'
+import { AutoPolicy } from './auto-policy.ts'
 import { isAlone } from './maintenance-scheduler.ts'
 
 const POLICY_CHECK_MS = 5000
@@ -34,10 +34,10 @@ export class SystemMaintenance {
   }
 
   start(): void {
-    const topics = new AutoReplication(this.deps.metadata, this.deps.options)
+    const topics = new AutoPolicy(this.deps.metadata, this.deps.options)
     this.every('adapting topic policies', POLICY_CHECK_MS, async () => {
       await this.repairSystemTopics()
-      await this.adaptReplication(topics)
+      await this.adaptPolicies(topics)
     })
     this.every('recording the time', POLICY_CHECK_MS, () => this.recordClock())
     const { offsetsRetentionMs } = this.deps.options
@@ -75,14 +75,16 @@ export class SystemMaintenance {
     }
   }
 
-  private async adaptReplication(topics: AutoReplication): Promise<void> {
+  private async adaptPolicies(topics: AutoPolicy): Promise<void> {
     const { metadata, systemTopics, ports } = this.deps
     for (const [{ name, topicId, policy }, changes] of topics.due()) {
       if (!systemTopics.leads(name, 0)) continue
       // A default must not overwrite a value that somebody chooses meanwhile.
-      const guard = changes.loweredDefaults !== undefined && { seen: policy }
+      const isDefault = (changes.loweredDefaults ?? changes.deduplicationMode) !== undefined
+      const guard = isDefault && { seen: policy }
       const { ok } = await metadata.propose({ kind: 'AlterTopic', topicId, changes, ...guard })
-      if (ok) ports.log.info('changed the replication of a topic', { topic: name, ...changes })
+      const what = changes.deduplicationMode === undefined ? 'replication' : 'deduplication mode'
+      if (ok) ports.log.info(`changed the ${what} of a topic`, { topic: name, ...changes })
     }
   }
 

@@ -12,6 +12,7 @@ import {
   FEATURE_LEVEL_2,
   FEATURE_LEVEL_3,
 } from '../../model/cluster/versions.ts'
+import { defaultMode } from '../../model/topic/deduplication-mode.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import {
   hasRemoteStorage,
@@ -180,19 +181,21 @@ export class TopicCreator {
 
   /**
    * Leaves out what has no effect and would need a feature level: the defaults that tools write
-   * back, and until level 2 the texts of Kafka configs. Throws if remote storage cannot be enabled.
+   * back, and until level 2 the texts of Kafka configs. Adds the mode of a new deduplication window.
+   * Throws if remote storage cannot be enabled.
    */
   storable(changes: StoredChanges, current: StoredPolicy | undefined): StoredChanges {
     if (hasRemoteStorage(changes) && !hasRemoteStorage(current ?? {})) this.checkObjectStore()
-    const storesTexts =
-      featureLevel(this.parts.metadata.state) >= FEATURE_LEVEL_2 ||
-      current?.kafkaConfigs !== undefined
+    const clusterLevel = featureLevel(this.parts.metadata.state)
+    const storesTexts = clusterLevel >= FEATURE_LEVEL_2 || current?.kafkaConfigs !== undefined
     const kept = { ...(storesTexts ? changes : withoutKafkaConfigs(changes)) }
     for (const { property, level, default: value } of POLICY_ROWS) {
       const isUnchanged = changes[property] === value && current?.[property] === undefined
-      if (level > BASE_FEATURE_LEVEL && isUnchanged) delete kept[property]
+      if (level > BASE_FEATURE_LEVEL && isUnchanged && property !== 'deduplicationMode')
+        delete kept[property]
     }
-    return kept
+    if (changes.deduplicationWindowMs === undefined) return kept
+    return { ...kept, ...defaultMode(current ?? {}, { ...current, ...changes }, clusterLevel) }
   }
 
   /** Notes which keys of a topic with too few replicas its creator left to the defaults. */

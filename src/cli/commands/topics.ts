@@ -106,7 +106,6 @@ default_replication_factor (3), capped at the number of brokers.`,
         ...call,
       })
       warnOfIdleKeys(out, topic)
-      suggestStrictMode(out, topic)
       if (out.json) await out.document({ ...topicJson(topic), created: topic.created })
       else {
         await out.line(createdText(topic))
@@ -150,13 +149,6 @@ async function noteFewReplicas(
 function warnOfIdleKeys(out: CommandContext['out'], { policy }: TopicView): void {
   const warning = idleLocalRetention(policy)
   if (warning !== undefined) out.warn(warning)
-}
-
-function suggestStrictMode(out: CommandContext['out'], { name, policy }: TopicView): void {
-  if ((policy.deduplicationWindowMs ?? 0) === 0 || policy.deduplicationMode === 'strict') return
-  out.warn(
-    `only ids are compared, so a record that shares its id with another key or value can be dropped; to prevent that, run: eg-cli alter-topic ${name} --config deduplication_mode=strict`,
-  )
 }
 
 function createdText({ name, policy, created }: CreatedTopic): string {
@@ -245,7 +237,6 @@ async function alterTopic(
   }
   if (topic === undefined) return
   warnOfIdleKeys(out, topic)
-  if (changes.deduplicationWindowMs !== undefined) suggestStrictMode(out, topic)
   if (!out.json) {
     await out.line(`altered ${name}`)
     for (const line of changeLines(previous, topic.policy, Object.keys(changes)))

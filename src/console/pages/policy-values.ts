@@ -21,7 +21,9 @@ export function helpOf({ property }: PolicyKey): string {
 
 /** In the form that the broker reads. Empty for a key that is not set and has no default. */
 export function valueText(row: PolicyKey, { policy }: Pick<ApiTopic, 'policy'>): string {
-  const text = policy[row.name] ?? String(row.default ?? '')
+  // A window without a stored mode is from before feature level 6.
+  const absent = row.property === 'deduplicationMode' && hasWindow(policy) ? 'id' : row.default
+  const text = policy[row.name] ?? String(absent ?? '')
   if (text === '' || 'choices' in row || row.type === 'ratio' || row.type === 'count') return text
   if (text === '-1') return row.unlimited === 'never' ? 'never' : 'unlimited'
   if (row.type === 'duration') return exactDuration(Number(text))
@@ -55,16 +57,6 @@ export function whyIdle({ name }: PolicyKey, { cleanupPolicy, policy }: ApiTopic
 
 function hasWindow(policy: ApiTopic['policy']): boolean {
   return Number(policy['deduplication_window_ms'] ?? 0) > 0
-}
-
-/** Suggests the strict mode, if a change of this key leaves the topic deduplicating without it. */
-export function strictModeAdvice({ name }: PolicyKey, { policy }: ApiTopic): string | false {
-  return (
-    name.startsWith('deduplication_') &&
-    hasWindow(policy) &&
-    policy['deduplication_mode'] !== 'strict' &&
-    'Only ids will be compared, so a record that shares its id with another key or value can be dropped. Set deduplication_mode to strict to prevent that.'
-  )
 }
 
 function shortensRetention({ retention: was }: ApiTopic, { retention: is }: ApiTopic): boolean {
@@ -104,8 +96,11 @@ export function lossesOf(before: ApiTopic, after: ApiTopic): string[] {
       'Producers that do not set acks can lose acknowledged records when a leader fails.',
     falls('deduplication_window_ms') &&
       (!hasWindow(after.policy)
-        ? 'Records with a deduplication id will be refused, and Idempotency-Key will be ignored.'
+        ? 'Records with a deduplication id or an Idempotency-Key will be refused.'
         : 'New ids will be forgotten sooner, so a late retry may be stored again.'),
+    before.policy['deduplication_mode'] !== 'id' &&
+      after.policy['deduplication_mode'] === 'id' &&
+      'Only ids will be compared, so a record that shares its id with another key or value can be dropped.',
     (falls('replication_factor') || falls('min_insync_replicas')) &&
       'Records will have fewer copies.',
     before.tier === 'critical' &&

@@ -13,7 +13,6 @@ import {
   lossesOf,
   removesRecords,
   requireUnit,
-  strictModeAdvice,
   valueText,
   whyIdle,
 } from './policy-values.ts'
@@ -45,7 +44,6 @@ async function planChange(name: string, row: PolicyKey, text: string): Promise<P
   const warnings = [
     ...losses,
     removesRecords(before, after) && undoText(await findRemovals(name)),
-    strictModeAdvice(row, after),
     idle && `This has no effect while ${idle}.`,
     before.tier !== 'critical' &&
       after.tier === 'critical' &&

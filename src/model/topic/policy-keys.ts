@@ -3,6 +3,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { BASE_FEATURE_LEVEL, type Requirement } from '../cluster/versions.ts'
+import { lacksMode } from './deduplication-mode.ts'
 import { POLICY_ROWS, type TopicPolicy } from './policy.ts'
 import type { ChoiceRow, PolicyRow } from './policy-row.ts'
 
@@ -84,8 +85,9 @@ export function policyTexts(policy: Partial<TopicPolicy>): readonly (readonly [s
 
 /** Describes each key that is set in `requested` and has another value in `present`. */
 export function policyDifferences(present: TopicPolicy, requested: Partial<TopicPolicy>): string[] {
+  const inEffect = lacksMode(present) ? { ...present, deduplicationMode: 'id' } : present
   return POLICY_ROWS.flatMap(({ name, property, default: fallback }) => {
-    const value = present[property] ?? fallback
+    const value = inEffect[property] ?? fallback
     const wanted = requested[property] ?? value
     return wanted === value ? [] : `${name} is ${value ?? 'unset'}, not ${wanted}`
   })

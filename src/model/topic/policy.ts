@@ -376,7 +376,7 @@ const OPTIONAL_KEYS = {
   deduplicationMode: {
     type: 'choice',
     choices: ['id', 'strict'],
-    default: 'id',
+    default: 'strict',
     level: FEATURE_LEVEL_5,
   },
   /**

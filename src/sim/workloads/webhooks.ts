@@ -50,7 +50,7 @@ export class Webhooks implements Workload {
 
   async prepare(): Promise<void> {
     const policy = { partitions: 4, maxRanges: 3, segmentMs: 5000, deduplicationWindowMs: 600_000 }
-    const mode = this.isStrict ? ({ deduplicationMode: 'strict' } as const) : {}
+    const mode = { deduplicationMode: this.isStrict ? 'strict' : 'id' } as const
     const options = { policy: { ...policy, ...mode }, ifNotExists: true }
     await retry(this.context, () => this.client.admin().createTopic(TOPIC, options))
   }

@@ -7,7 +7,7 @@ import { numbers } from '../../support/groups/records.ts'
 import { alertOf, simulate } from '../../support/simulate.ts'
 import { crashBroker, ONE_BROKER, values } from '../groups/support.ts'
 
-const POLICY = { partitions: 4, deduplicationWindowMs: 3_600_000 }
+const POLICY = { partitions: 4, deduplicationWindowMs: 3_600_000, deduplicationMode: 'id' } as const
 /** Room for 1,000 ids. */
 const SMALL = { memory: { ...memoryLimits(DEFAULT_MEMORY_BYTES), idBytes: 40_000 } }
 const FULL = { code: 'DEDUPLICATION_FULL', message: /broker \d+ .* raise its memory_bytes/ }

@@ -22,9 +22,12 @@ async function run(line: string, input: string = '', succeeds: boolean = true): 
   return out + err
 }
 
+/** In the mode `id`, equal ids are duplicates whatever the format of their records. */
 async function newTopic(options: string = '--partitions 8'): Promise<string> {
   const topic = `t${topics++}`
-  await run(`create-topic ${topic} --config deduplication_window_ms=1d ${options}`)
+  await run(
+    `create-topic ${topic} --config deduplication_window_ms=1d --config deduplication_mode=id ${options}`,
+  )
   return topic
 }
 
@@ -112,12 +115,8 @@ test('produce stops at a missing value or a rounded number, unless --literal-ids
   assert.match(await run('produce t --csv --literal-ids', '', false), /needs --id-field/)
 })
 
-test('setting a window suggests the strict mode, where produce names the line of a conflict', async () => {
-  const window = '--config deduplication_window_ms=1d'
-  const advice = 'alter-topic pay --config deduplication_mode=strict'
-  for (const command of ['create-topic', 'alter-topic'])
-    assert.match(await run(`${command} pay ${window}`), new RegExp(advice))
-  assert.doesNotMatch(await run(`${advice} ${window}`), /only ids/)
+test('produce names the line of a conflict', async () => {
+  await run('create-topic pay --config deduplication_window_ms=1d')
   assert.match(
     await run('produce pay --csv --id-field id', 'id,n\n1,a\n1,a\n1,b\n2,c', false),
     /line 4: .*another value[^]*--start-at 4/,

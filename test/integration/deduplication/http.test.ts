@@ -18,7 +18,7 @@ import { values } from '../groups/support.ts'
 import { HTTP_CLUSTER, HttpClient, httpAs, withHttp } from '../listeners/http/client.ts'
 
 const POST = 'POST /v1/topics/t/records'
-const POLICY = { partitions: 1, deduplicationWindowMs: 3_600_000 }
+const POLICY = { partitions: 1, deduplicationWindowMs: 3_600_000, deduplicationMode: 'id' } as const
 
 /** A value that starts with '-' has no id. Any other is its own id. */
 function recordOf(value: string): object {

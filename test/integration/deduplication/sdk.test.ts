@@ -156,7 +156,7 @@ test('an id keeps the window with which it was stored', () =>
   }))
 
 test('readers see the id as a header, and a copy of that header asks for nothing', () =>
-  withWindow({}, async (c) => {
+  withWindow({ deduplicationMode: 'id' }, async (c) => {
     await send(c, 'a')
     const { value: first } = await c.client.consumer({ topic: 't' })[Symbol.asyncIterator]().next()
     assert.equal(String(headerValue(first, ID_HEADER)), 'a')

@@ -15,8 +15,8 @@ import { simulate } from '../../support/simulate.ts'
 import { crashBroker, ONE_BROKER, values } from '../groups/support.ts'
 import { HttpClient, httpAs } from '../listeners/http/client.ts'
 
-const WINDOW = { partitions: 1, deduplicationWindowMs: 3_600_000 }
-const STRICT = { ...WINDOW, deduplicationMode: 'strict' } as const
+const BY_ID = { partitions: 1, deduplicationWindowMs: 3_600_000, deduplicationMode: 'id' } as const
+const STRICT = { ...BY_ID, deduplicationMode: 'strict' } as const
 
 /** Sends one batch of `id/key/value`. Returns the offsets, with 'd' for a duplicate, or 'conflict'. */
 async function send(c: Cluster, records: string): Promise<string> {
@@ -87,7 +87,7 @@ test('null differs from empty, and a key does not run into its id', () =>
 
 test('ids of both modes outlast changes of the mode, a restart, a split and a merge', () =>
   simulate(ONE_BROKER, async (c) => {
-    await c.admin.createTopic('t', { policy: { ...WINDOW, partitions: 2 } })
+    await c.admin.createTopic('t', { policy: { ...BY_ID, partitions: 2 } })
     await send(c, '1/a/x')
     await c.admin.alterTopic('t', { deduplicationMode: 'strict' })
     assert.equal(await send(c, '1/a/x 2/a/x 2/b/x'), '0d 1 2')
@@ -108,7 +108,7 @@ test('ids of both modes outlast changes of the mode, a restart, a split and a me
 for (const bytes of [1, 5000])
   test(`a new leader knows the mode of each id, with a value of ${bytes} bytes`, () =>
     simulate(async (c) => {
-      const policy = { ...WINDOW, replicationFactor: 3 }
+      const policy = { ...BY_ID, replicationFactor: 3 }
       const { ranges } = await c.admin.createTopic('t', { policy })
       await send(c, '1/a/x')
       await c.admin.alterTopic('t', { deduplicationMode: 'strict' })
@@ -197,7 +197,7 @@ test('each user has its own Idempotency-Keys, and all share explicit ids', () =>
   }))
 
 for (const [policy, deduplicationMode] of [
-  [WINDOW, 'strict'],
+  [BY_ID, 'strict'],
   [STRICT, 'id'],
 ] as const)
   test(`a request is repeated safely after the mode has become ${deduplicationMode}`, () =>
@@ -222,7 +222,7 @@ async function pinView(
 
 for (const isFresh of [true, false])
   test(`a request is treated strictly if ${isFresh ? 'the topic became strict during it' : 'its broker has a stale mode'}`, (t) =>
-    withUsers(WINDOW, async (c) => {
+    withUsers(BY_ID, async (c) => {
       await pinView(t, c, await c.admin.describeTopic('t'), isFresh)
       await c.admin.alterTopic('t', { deduplicationMode: 'strict' })
       const { mock } = t.mock.method(ProducerPool.prototype, 'take')
@@ -236,7 +236,7 @@ for (const isFresh of [true, false])
     }))
 
 test('a record of a topic that is not strict gets only its id, also if the policy is in doubt', (t) =>
-  withUsers({ ...WINDOW, deduplicationMode: 'id' }, async (c) => {
+  withUsers(BY_ID, async (c) => {
     await pinView(t, c, await c.admin.describeTopic('t'), false)
     await post(c, 'shop', 'a', 'b')
     const counts: number[] = []

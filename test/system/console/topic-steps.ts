@@ -77,9 +77,8 @@ export async function topicSteps(t: TestContext, { ui, client }: Scene): Promise
     },
   )
 
-  await t.test('setting a deduplication window suggests the strict mode', async () => {
+  await t.test('a deduplication window is set without a warning', async () => {
     await ui.review('Edit deduplication_window_ms', { value: '1d' })
-    await ui.see('Set deduplication_mode to strict')
     await ui.confirm('Confirm', 'deduplication_window_ms is now 1 d')
   })
 

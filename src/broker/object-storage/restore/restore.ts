@@ -16,6 +16,7 @@ import { type BackupGap, type RestoreJobRequest, UPLOADS } from '../../../model/
 import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
 import type { TopicId } from '../../../model/ids.ts'
 import { transfersAtOnce } from '../../../model/memory-limits.ts'
+import { defaultMode } from '../../../model/topic/deduplication-mode.ts'
 import { checkTopicName, isSystemTopic } from '../../../model/topic/name.ts'
 import { minInsyncDefault, type TopicPolicy } from '../../../model/topic/policy.ts'
 import { checkPolicy } from '../../../model/topic/policy-check.ts'
@@ -257,8 +258,11 @@ export class Restore {
 
   private policyOf(saved: Topic): StoredPolicy {
     const { replicationFactor } = this.request
-    const policy =
-      replicationFactor === 0 ? saved.policy : withReplicas(saved.policy, replicationFactor)
+    const level = featureLevel(this.deps.metadata.state)
+    const policy = {
+      ...(replicationFactor === 0 ? saved.policy : withReplicas(saved.policy, replicationFactor)),
+      ...defaultMode(saved.policy, saved.policy, level),
+    }
     checkPolicy(policy)
     requireFeatureLevel(this.deps.metadata, storedRequirement(policy))
     try {

@@ -1,23 +1,25 @@
-// Finds the topics whose replication follows the size of the cluster and needs a change. It scans
-// all topics only when the set of brokers changes.
+// Finds the topics whose policy must follow the cluster: their replication its size, and their
+// deduplication mode its feature level. It scans all topics only when one of those changes.
 
+import { featureLevel } from '../../core/metadata/features.ts'
 import { openOf } from '../../core/metadata/lookup.ts'
 import type { PolicyChanges } from '../../core/metadata/policy-codec.ts'
 import { registeredServers } from '../../core/metadata/servers.ts'
 import type { ClusterView, Topic } from '../../core/metadata/types.ts'
 import { isCounted } from '../../core/metadata/voters.ts'
 import type { TopicId } from '../../model/ids.ts'
+import { defaultMode } from '../../model/topic/deduplication-mode.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { minInsyncDefault } from '../../model/topic/policy.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 
-export class AutoReplication {
+export class AutoPolicy {
   private readonly metadata: MetadataLog
   private readonly options: BrokerOptions
   private readonly unchecked = new Set<TopicId>()
-  private roles = ''
+  private cluster = ''
 
   constructor(metadata: MetadataLog, options: BrokerOptions) {
     this.metadata = metadata
@@ -34,13 +36,18 @@ export class AutoReplication {
       role,
       replacedBy,
     ]).join()
-    if (roles !== this.roles) for (const id of metadata.localTopics().keys()) unchecked.add(id)
-    this.roles = roles
+    const level = featureLevel(metadata.state)
+    const cluster = `${level} ${roles}`
+    if (cluster !== this.cluster) for (const id of metadata.localTopics().keys()) unchecked.add(id)
+    this.cluster = cluster
     for (const topicId of unchecked) {
       const topic = ifPresent(metadata.topic(topicId))
       const isAuto = topic && (isSystemTopic(topic.name) || topic.policy.replicationMode === 'auto')
       const nextChange = isAuto === true ? replicationChange : raisedDefaults
-      const changes = topic && nextChange(topic, metadata.state.nodes, this.options)
+      const changes =
+        topic &&
+        (defaultMode(topic.policy, topic.policy, level) ??
+          nextChange(topic, metadata.state.nodes, this.options))
       if (changes) yield [topic, changes]
       else unchecked.delete(topicId)
     }
