@@ -34,7 +34,7 @@ export function deserializing(
   deserializers: AnyDeserializers,
 ): Partial<Deliveries<AnyRecord, AnyBatch>> {
   if (!hasDeserializer(deserializers)) return {}
-  const records = consumer[Symbol.asyncIterator]()
+  const records = consumer[Symbol.asyncIterator].bind(consumer)
   const batches = consumer.batches()
   const refuse = (record: ConsumerRecord, error: unknown): never => {
     consumer.putBack(record)
@@ -63,7 +63,7 @@ export function deserializing(
     return readable
   }
   return {
-    [Symbol.asyncIterator]: () => mapped(records, ofRecord),
+    [Symbol.asyncIterator]: () => mapped(records(), ofRecord),
     batches: () => ({
       [Symbol.asyncIterator]: () =>
         mapped<ConsumerBatch, AnyBatch>(batches[Symbol.asyncIterator](), ofBatch),

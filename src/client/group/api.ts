@@ -136,8 +136,8 @@ export interface ConsumerStatus {
 }
 
 /**
- * Joins at the first `next()`. A record or batch is finished when the next one is requested, so do
- * not hand the iterator to code that reads ahead, such as `stream.pipeline`: use `run`.
+ * Joins at the first `next()`. A record or batch is finished when the next one is requested, so a
+ * stream, which reads ahead, gets INVALID_ARGUMENT: use `writeTo`.
  */
 export interface GroupConsumer<K = Bytes, V = Bytes>
   extends AsyncIterable<ConsumerRecord<K, V>>,

@@ -30,6 +30,7 @@ import type {
 import { Member } from './member.ts'
 import type { Commit } from './member-offsets.ts'
 import type { OwnedPartition } from './owned-partition.ts'
+import { isCalledByStream, readsAhead } from './read-ahead.ts'
 import type { GroupSettings } from './settings.ts'
 import { partitionStatuses, statusDeadline, total } from './status.ts'
 import { HEARTBEAT_YIELD_MS } from './timings.ts'
@@ -73,6 +74,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
   protected graceMs = 0
   /** The application is waiting for `next()`. */
   private waiting = false
+  /** A stream pulls the records, so asking for the next one finishes none. */
+  private isReadByStream = false
   private mergedRecordsMax = 0
   /** When a record was last finished. */
   protected progressMs: number | undefined
@@ -371,8 +374,26 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
   }
 
   private iterator<T>(take: (ready: ReadyBatch) => T): AsyncIterator<T, undefined> {
+    let isFirst = true
+    const next = (): Promise<Result<T>> => {
+      if (isFirst) {
+        isFirst = false
+        this.isReadByStream ||= this.tasks === undefined && isCalledByStream()
+        if (this.isReadByStream && this.settings.autoCommit) return this.refuseStream()
+      }
+      return this.next(take)
+    }
     // `return` cannot tell a break from an exception, so it leaves the last record unfinished.
-    return { next: () => this.next(take), return: () => this.close().then(() => END) }
+    return { next, return: () => this.close().then(() => END) }
+  }
+
+  private async refuseStream(): Promise<never> {
+    const error = readsAhead(this.settings.group)
+    this.delivered?.endDelivery()
+    this.delivered = undefined
+    this.fail(error)
+    await this.closing
+    throw error
   }
 
   private next<T>(take: (ready: ReadyBatch) => T): Promise<Result<T>> {
@@ -406,8 +427,6 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
     let isIdle = false
     if (!this.started && this.closing === undefined) this.member.start()
     if (!this.started) this.caughtUpMs = startMs
-    if (!this.started && this.settings.autoCommit && this.tasks === undefined && isCalledByStream())
-      this.cluster.ports.log.warn(READ_AHEAD, { group: this.settings.group })
     this.started = true
     this.startedMs ??= startMs
     this.waiting = true
@@ -538,6 +557,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
 
   private finishedOffsets(): Commit[] {
     const { delivered } = this
+    if (this.isReadByStream) throw readsAhead(this.settings.group)
     if (this.closing !== undefined && this.assigned.size === 0)
       throw new EastGuardError(
         'CLOSED',
@@ -590,12 +610,4 @@ function commitsByItself(group: string): EastGuardError {
   const message = `the consumer of group '${group}' commits by itself`
   const hint = 'create it with autoCommit: false to commit its offsets in transactions'
   return new EastGuardError('INVALID_ARGUMENT', message, { hint })
-}
-
-const READ_AHEAD =
-  'a stream reads ahead of its writes, so the group commits records that a failure would lose: use consumer.writeTo(stream, format) instead (docs/develop/processing.md#writing-to-a-stream)'
-
-/** Node gives an iterator no other sign that `stream.pipeline` or `Readable.from` drives it. */
-function isCalledByStream(): boolean {
-  return /node:internal\/streams\/(pipeline|from)\b/.test(new Error().stack ?? '')
 }

@@ -1,8 +1,6 @@
 // Commits, callbacks, pause, seek and argument checks of a group consumer.
 
 import assert from 'node:assert/strict'
-import { Readable, Writable } from 'node:stream'
-import { pipeline } from 'node:stream/promises'
 import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
 import type { DeferredRecords, GroupConsumerOptions } from '../../../src/client/group/api.ts'
@@ -196,21 +194,4 @@ test('topics share one commit record, and a deleted topic does not stop the othe
       partitions.map(({ committed }) => committed),
       [null, 2, 2],
     )
-  }))
-
-test('a group consumer warns if a Node stream reads it, unless commits are manual', () =>
-  withTopic({ records: 3 }, async (c) => {
-    const warnings: string[] = []
-    const { ports } = c.clientProcess(undefined, ({ level, message }) => {
-      if (level === 'warn') warnings.push(message)
-    })
-    const consumer = (group: string, autoCommit = true) =>
-      c.connect({}, ports).consumer({ group, topic: 't', stopAtEnd: true, autoCommit })
-    const sink = () => new Writable({ objectMode: true, write: (_record, _, done) => done() })
-    for await (const _ of consumer('loop'));
-    await pipeline(consumer('manual', false), sink())
-    assert.equal(warnings.length, 0)
-    await pipeline(consumer('piped'), sink())
-    await Readable.from(consumer('wrapped').batches()).toArray()
-    assert.equal(warnings.filter((line) => line.includes('reads ahead')).length, 2)
   }))
