@@ -401,9 +401,9 @@ tests:
 
   - interval: 1m
     input_series:
-      - series: eastguard_group_lag_records{job="eastguard",instance="a",group="slow"}
+      - series: eastguard_group_unfinished_records{job="eastguard",instance="a",group="slow"}
         values: '0 0+1000x5 4000'
-      - series: eastguard_group_lag_records{job="eastguard",instance="a",group="steady"}
+      - series: eastguard_group_unfinished_records{job="eastguard",instance="a",group="steady"}
         values: '9000x7'
     alert_rule_test:
       - { alertname: EastGuardLagGrowing, eval_time: 330s }
@@ -415,6 +415,21 @@ tests:
             exp_annotations:
               summary: The lag of a group has grown for 5 minutes in a row.
               runbook: docs/operate/alerts.md#laggrowing
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_groups_evicted{job="eastguard",instance="a"}
+        values: '0 3 0'
+    alert_rule_test:
+      - { alertname: EastGuardGroupsEvicted, eval_time: 0m }
+      - { alertname: EastGuardGroupsEvicted, eval_time: 2m }
+      - alertname: EastGuardGroupsEvicted
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: The offsets of idle groups were deleted to make room.
+              runbook: docs/operate/alerts.md#groupsevicted
 
   - interval: 1m
     input_series:

@@ -10,15 +10,21 @@ import { featureLevel } from '../../core/metadata/features.ts'
 import { unlessDeleted } from '../../core/metadata/pending-removals.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { encodeCommand, type OffsetCommand } from '../../core/offsets/commands.ts'
-import { checkSize, OFFSETS_SECTION, type OffsetStore } from '../../core/offsets/offset-store.ts'
+import {
+  checkSize,
+  isLackOfRoom,
+  OFFSETS_SECTION,
+  type OffsetStore,
+} from '../../core/offsets/offset-store.ts'
 import {
   type GroupState,
   groupActive,
+  otherKindActive,
   positionKey,
   positionOf,
   unknownGroup,
 } from '../../core/offsets/rules.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_2, FEATURE_LEVEL_6 } from '../../model/cluster/versions.ts'
 import { hasBacklog } from '../../model/group/lag.ts'
 import { GROUP_PARTITIONS_MAX } from '../../model/group/membership.ts'
 import { checkGroupName, isProducerGroup } from '../../model/group/name.ts'
@@ -51,10 +57,11 @@ import type { WallClocks } from '../common/wall-clocks.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { SystemTopics, TransactionalAppend } from '../system/system-topics.ts'
+import { IdleGroups } from './idle-groups.ts'
 import { topicsInUse } from './kafka/record.ts'
 import { MissedRecords } from './missed-records.ts'
 import { forNative, fromKafka } from './negative-offsets.ts'
-import { type PinDependencies, pinnedOutputs, withPins } from './pipeline-pins.ts'
+import { areAtEnd, type PinDependencies, pinnedOutputs, withPins } from './pipeline-pins.ts'
 
 interface Dependencies extends PinDependencies {
   readonly ports: Pick<BrokerPorts, 'clock' | 'log'>
@@ -79,6 +86,7 @@ export type ByUser<Request> = Request & {
 
 export class OffsetCoordinator {
   readonly missed: MissedRecords
+  readonly idle: IdleGroups
   private readonly deps: Dependencies
   /** The latest native reset of each group, while it runs. */
   private readonly resets = new Map<string, Promise<void>>()
@@ -88,6 +96,7 @@ export class OffsetCoordinator {
   constructor(deps: Dependencies) {
     this.deps = deps
     this.missed = new MissedRecords(deps)
+    this.idle = new IdleGroups(this, deps.ports)
   }
 
   async claim(
@@ -203,7 +212,9 @@ export class OffsetCoordinator {
    */
   async save(request: ByUser<SaveGroupRequest>): Promise<StoredGroup> {
     const { group } = request
-    if ((await this.load(group))?.kind !== 'kafka') await this.inactiveVersion(group)
+    const header = await this.load(group)
+    if (header?.kind === 'native' && (await this.membersOf(header)).length > 0)
+      throw otherKindActive(group, 'SDK')
     await this.append({ ...request, type: 'save' })
     const saved = await this.load(group)
     if (saved === undefined) throw unknownGroup(group)
@@ -278,6 +289,50 @@ export class OffsetCoordinator {
     return this.checkedNames.has(state) || (await this.membersOf(state.header)).length > 0
   }
 
+  get storesDroppedTopics(): boolean {
+    return featureLevel(this.deps.metadata.state) >= FEATURE_LEVEL_6
+  }
+
+  /**
+   * The topics in which the group has offsets, but to which none of its members subscribes. Undefined
+   * if it has no members with a known subscription.
+   */
+  async droppedTopics({ header, positions }: GroupState): Promise<Set<TopicId> | undefined> {
+    if (positions.size === 0 || isProducerGroup(header.group)) return undefined
+    // A native member's assignment lists all its topics, even those of which it has no partition.
+    const subscribed = new Set([
+      ...(await this.membersOf(header)).flatMap(({ assignment }) =>
+        assignment.map(({ topic }) => topic),
+      ),
+      ...topicsInUse(header),
+    ])
+    if (subscribed.size === 0) return undefined
+    const topics = [...(await this.topicsOf([...positions.values()])).values()]
+    return new Set(topics.filter(({ name }) => !subscribed.has(name)).map(({ topicId }) => topicId))
+  }
+
+  areAtEnd(offsets: readonly OffsetCommit[]): Promise<boolean> {
+    return areAtEnd(offsets, this.deps)
+  }
+
+  /** Rejects with GROUP_ACTIVE if the group has been written since. */
+  expire({ header, activeAtMs }: GroupState): Promise<void> {
+    return this.append({ type: 'expire', group: header.group, activeAtMs })
+  }
+
+  /** Evicts idle groups until the group's user has room to spare in its offsets partition. */
+  async relieveUserOf(group: string): Promise<void> {
+    const user = await this.lastWriter(group)
+    const isCrowded = (): Promise<boolean> => this.read(group, (_, store) => store.isCrowded(user))
+    while ((await isCrowded()) && (await this.idle.makeRoom(groupPartition(group), user)));
+  }
+
+  groupsOfUser(partition: number, user: string | undefined): Promise<readonly GroupState[]> {
+    return this.deps.systemTopics.read(OFFSETS_TOPIC, partition, OFFSETS_SECTION, (store) =>
+      [...store.groups.values()].filter(({ header }) => store.userOf(header.group) === user),
+    )
+  }
+
   /** Whether the group has an offset in a topic whose deletion can still be undone. */
   async awaitsUndo({ positions }: GroupState): Promise<boolean> {
     const topics = await this.keptTopicsOf([...positions.values()])
@@ -328,6 +383,18 @@ export class OffsetCoordinator {
   }
 
   async append(command: ByUser<OffsetCommand>): Promise<void> {
+    const { group, user } = command
+    for (;;) {
+      try {
+        return await this.appendOnce(command)
+      } catch (error) {
+        if (!isLackOfRoom(error) || !(await this.idle.makeRoom(groupPartition(group), user, group)))
+          throw error
+      }
+    }
+  }
+
+  private async appendOnce(command: ByUser<OffsetCommand>): Promise<void> {
     const { group, user, transaction, precondition } = command
     const value = encodeCommand(command, Math.floor(this.deps.wallClocks.latest()))
     const progressBytes =

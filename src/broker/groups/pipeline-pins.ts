@@ -55,7 +55,11 @@ export async function withPins(
   })
 }
 
-async function areAtEnd(resets: readonly OffsetCommit[], deps: PinDependencies): Promise<boolean> {
+/** Whether no record follows any of the offsets. Rejects with NOT_READY. */
+export async function areAtEnd(
+  resets: readonly OffsetCommit[],
+  deps: PinDependencies,
+): Promise<boolean> {
   const { clock } = deps.ports
   // The high watermark, because a pipeline may read uncommitted records.
   const query = { at: 'latest', isolation: 'uncommitted' } as const
@@ -78,5 +82,5 @@ async function areAtEnd(resets: readonly OffsetCommit[], deps: PinDependencies):
 
 /** The lookup's own code could be taken for the coordinator's. */
 function unknownEnd(why: string): EastGuardError {
-  return new EastGuardError('NOT_READY', `the end of the pipeline's input is unknown: ${why}`)
+  return new EastGuardError('NOT_READY', `the end of the group's input is unknown: ${why}`)
 }

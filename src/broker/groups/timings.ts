@@ -89,3 +89,8 @@ export const TOPIC_LOOKUP_SWEEP_MS = 60_000
 export const RECENT_READER_MS = 3_600_000
 /** The RecordsMissed alert lasts this long after a group's last loss. */
 export const MISSED_RECORDS_MS = 3_600_000
+
+// Idle groups
+
+/** The GroupsEvicted alert lasts this long after a broker's last eviction. */
+export const EVICTION_ALERT_MS = 3_600_000

@@ -106,6 +106,22 @@ function exportTopicsAndGroups(
       ),
   })
   metrics.family({
+    name: 'eastguard_group_unfinished_records',
+    help: 'The lag of a group without the records that its workers have finished out of order',
+    type: 'gauge',
+    read: () =>
+      largest(
+        'group',
+        limit,
+        Array.from(lag.groups, ([group, { unfinished }]) => [group, unfinished]),
+      ),
+  })
+  metrics.gauge(
+    'eastguard_groups_evicted',
+    'Idle groups that this broker has deleted to make room, until an hour after the last',
+    () => lag.recentEvictions(),
+  )
+  metrics.family({
     name: 'eastguard_group_held_back_records',
     help: 'Records beyond the lag of a group that it cannot read until an open transaction ends',
     type: 'gauge',

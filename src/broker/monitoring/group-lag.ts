@@ -1,12 +1,15 @@
-// Measures the lag of the groups that this broker coordinates.
+// Measures the lag of the groups that this broker coordinates. It leaves out the topics that a group
+// has dropped, and the groups that have been empty for longer than `offsets_retention_ms`.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Scope } from '../../base/scope.ts'
 import { nextTurn } from '../../base/timing.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { GroupState } from '../../core/offsets/rules.ts'
-import { backlogOf, hasBacklog } from '../../model/group/lag.ts'
+import { backlogOf, hasBacklog, unfinishedIn } from '../../model/group/lag.ts'
 import { NO_OFFSET, type OffsetCommit, type StoredGroup } from '../../model/group/offsets.ts'
+import { countRecords } from '../../model/group/progress.ts'
+import { decodeProgress } from '../../model/group/progress-codec.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { RecordsApi } from '../api/records.ts'
@@ -14,6 +17,7 @@ import { type RequestContext, requestContext } from '../api/request-context.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import { forNative } from '../groups/negative-offsets.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
+import { isDormant } from '../groups/offset-expiry.ts'
 import { RecordAges, type UnfinishedPosition } from '../groups/record-ages.ts'
 import { Trend } from './trend.ts'
 
@@ -24,19 +28,27 @@ const CONCURRENT_LOOKUPS = 64
 export interface GroupLag {
   /** Records after the committed offsets, summed over the group's partitions. */
   readonly records: number
+  /** The lag without the records that `run` has finished out of order. */
+  readonly unfinished: number
   /** The further records in those partitions that wait for an open transaction. */
   readonly heldBack: number
   /** The age of the oldest unfinished record, or 0. Only for a group with stored progress. */
   readonly oldestAgeMs: number | undefined
+  /** Of `unfinished`. */
   readonly trend: Pick<Trend, 'rises'>
+}
+
+interface Behind extends OffsetCommit {
+  readonly lag: number
 }
 
 interface Dependencies {
   readonly clock: Clock
   readonly offsets: Pick<
     OffsetCoordinator,
-    'localGroups' | 'topicsOf' | 'read' | 'membersOf' | 'missed'
+    'localGroups' | 'topicsOf' | 'read' | 'membersOf' | 'missed' | 'droppedTopics' | 'idle'
   >
+  readonly options: { readonly offsetsRetentionMs?: number | undefined }
   readonly records: Pick<RecordsApi, 'findOffsets' | 'openReader'>
   readonly scope: Scope
 }
@@ -58,9 +70,17 @@ export class GroupLagMeter {
     return this.deps.offsets.missed.counts()
   }
 
+  recentEvictions(): number {
+    return this.deps.offsets.idle.recentEvictions
+  }
+
   async measure(): Promise<void> {
     const { offsets, clock, scope } = this.deps
-    const groups = (await offsets.localGroups()).filter(({ header }) => hasBacklog(header.group))
+    const { offsetsRetentionMs = Infinity } = this.deps.options
+    const groups = (await offsets.localGroups()).filter(
+      (state) =>
+        hasBacklog(state.header.group) && !isDormant(state, clock.wall(), offsetsRetentionMs),
+    )
     const names = new Set(groups.map(({ header }) => header.group))
     for (const name of this.groups.keys()) if (!names.has(name)) this.groups.delete(name)
     offsets.missed.prune(names)
@@ -74,27 +94,28 @@ export class GroupLagMeter {
       this.next++
       const found = await this.lagOf(group)
       if (found === undefined) continue
-      const { records, heldBack, oldestAgeMs } = found
       const trend = this.groups.get(group.header.group)?.trend ?? new Trend()
-      trend.add(records, clock.monotonic())
-      this.groups.set(group.header.group, { records, heldBack, oldestAgeMs, trend })
+      trend.add(found.unfinished, clock.monotonic())
+      this.groups.set(group.header.group, { trend, ...found })
     }
   }
 
   /** Undefined if a partition is unavailable, because a partial sum would look like progress. */
-  private async lagOf({
-    header,
-    positions,
-  }: GroupState): Promise<Omit<GroupLag, 'trend'> | undefined> {
+  private async lagOf(state: GroupState): Promise<Omit<GroupLag, 'trend'> | undefined> {
     const { offsets, records } = this.deps
-    const all = [...positions.values()]
+    const { header, positions } = state
+    const dropped = await offsets.droppedTopics(state).catch(() => undefined)
+    // Without members, as during a deploy, the stored marks tell what the last ones subscribed to.
+    const all = [...positions.values()].filter(({ topicId, droppedAtMs }) =>
+      dropped === undefined ? droppedAtMs === undefined : !dropped.has(topicId),
+    )
     const topics = await offsets.topicsOf(all).catch(toEastGuardError)
     if (topics instanceof EastGuardError) return undefined
     const committed = all
       .map((each) => forNative(each, topics))
       .filter(({ topicId, offset }) => offset !== NO_OFFSET && topics.has(topicId))
     const total = { records: 0, heldBack: 0 }
-    const behind: OffsetCommit[] = []
+    const behind: Behind[] = []
     while (committed.length > 0) {
       const chunk = committed.splice(-CONCURRENT_LOOKUPS)
       const askedMs = this.deps.clock.wall()
@@ -106,7 +127,7 @@ export class GroupLagMeter {
         const end = ends[at]
         if (end === undefined || end instanceof EastGuardError) return undefined
         const { lag, heldBack } = backlogOf(end, commit.offset)
-        if (lag !== 0) behind.push(commit)
+        if (lag !== 0) behind.push({ lag: lag ?? 0, ...commit })
         else if (heldBack === 0) this.ages.onEndSeen({ ...commit, offset: end.offset }, askedMs)
         if (lag === 0) offsets.missed.onCaughtUp(header.group, commit, end.offset)
         total.records += lag ?? 0
@@ -114,10 +135,28 @@ export class GroupLagMeter {
       }
     }
     await this.checkMissed(header, behind, topics)
-    return { oldestAgeMs: await this.oldestAgeOf(header.group, behind, topics), ...total }
+    return {
+      unfinished: await this.countUnfinished(header.group, behind),
+      oldestAgeMs: await this.oldestAgeOf(header.group, behind, topics),
+      ...total,
+    }
   }
 
-  /** Leaves out the topics in which the group still has offsets, but which it no longer reads. */
+  private countUnfinished(group: string, behind: readonly Behind[]): Promise<number> {
+    return this.deps.offsets.read(group, (_state, store) =>
+      behind.reduce((sum, commit) => {
+        const { offset, lag } = commit
+        const entry = store.progress.get(group, commit)
+        const progress = entry && decodeProgress(entry.progress)?.progress
+        if (progress === undefined) return sum + lag
+        const keys = progress.keys.filter(({ lastOffset }) => lastOffset >= offset)
+        const before = countRecords(keys) ?? keys.length
+        return sum + unfinishedIn(offset, lag, Math.max(offset, progress.position), before)
+      }, 0),
+    )
+  }
+
+  /** Leaves out the topics that an empty group has not read for a while. */
   private async checkMissed(
     header: StoredGroup,
     behind: readonly OffsetCommit[],

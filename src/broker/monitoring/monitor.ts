@@ -30,6 +30,7 @@ import { RequestMeter } from './requests.ts'
 import {
   brokerConditions,
   clusterConditions,
+  evictionConditions,
   groupConditions,
   type MarginState,
   marginConditions,
@@ -162,6 +163,7 @@ export class Monitor {
         stalledPartitions: ports.metrics.readGauge('eastguard_transaction_stalled_partitions') ?? 0,
       }),
       ...objectStorageConditions(number, this.deps.objectStorage()),
+      ...evictionConditions(number, this.lag.recentEvictions()),
       ...missedConditions(this.lag.missedRecords()),
       ...groupConditions(this.lag.groups),
     ]

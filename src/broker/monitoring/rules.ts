@@ -63,6 +63,7 @@ export type AlertName =
   | 'LagGrowing'
   | 'RecordUnfinished'
   | 'RecordsMissed'
+  | 'GroupsEvicted'
 
 interface Rule extends Pick<Alert, 'severity' | 'scope' | 'hint'> {
   /** How long the condition must hold before the alert fires. */
@@ -243,6 +244,12 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     scope: 'group',
     forMs: 0,
     hint: "search the brokers' logs for 'before a group read them', which names the topic; check its retention, and restore the records from a backup if they are needed",
+  },
+  GroupsEvicted: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: "search the broker's log for 'evicted an idle group', which names the group and its user; delete that user's unused groups",
   },
   LagGrowing: {
     severity: 'warning',
@@ -464,16 +471,22 @@ export function* objectStorageConditions(
 }
 
 export function* groupConditions(groups: ReadonlyMap<string, GroupLag>): Generator<Condition> {
-  for (const [subject, { records, trend, oldestAgeMs = 0 }] of groups) {
+  for (const [subject, { unfinished, trend, oldestAgeMs = 0 }] of groups) {
     if (oldestAgeMs >= UNFINISHED_ALERT_MS) {
       const minutes = Math.floor(oldestAgeMs / 60_000)
       const why = `group ${subject} has not finished a record that is ${minutes} minutes old`
       yield { name: 'RecordUnfinished', subject, message: why }
     }
-    if (trend.rises < LAG_RISES || records < LAG_MIN) continue
-    const message = `the lag of group ${subject} has grown to ${records} records`
+    if (trend.rises < LAG_RISES || unfinished < LAG_MIN) continue
+    const message = `the lag of group ${subject} has grown to ${unfinished} records`
     yield { name: 'LagGrowing', subject, message }
   }
+}
+
+export function* evictionConditions(broker: number, groups: number): Generator<Condition> {
+  if (groups === 0) return
+  const message = `broker ${broker} has deleted the offsets of ${groups} idle ${groups === 1 ? 'group' : 'groups'} to make room`
+  yield { name: 'GroupsEvicted', subject: String(broker), message }
 }
 
 export function* missedConditions(counts: Iterable<[string, number]>): Generator<Condition> {

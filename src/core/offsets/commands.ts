@@ -15,6 +15,7 @@ import {
   FEATURE_LEVEL_3,
   FEATURE_LEVEL_4,
   FEATURE_LEVEL_5,
+  FEATURE_LEVEL_6,
 } from '../../model/cluster/versions.ts'
 import {
   ADVANCE_REQUEST,
@@ -34,6 +35,7 @@ import {
   PROGRESS_COMMIT,
   RESTORED_GROUP,
 } from '../../model/group/progress-messages.ts'
+import { TOPIC_ID } from '../../model/id-bytes.ts'
 
 const FORMAT = 1
 const FORMAT_WITH_EPOCHS = 2
@@ -67,6 +69,8 @@ const COMMANDS = {
   }),
   /** The claim of a member that continues from the stored progress. Needs feature level 5. */
   claimProgress: s.variant(15, CLAIM_REQUEST),
+  /** Names all topics to which no member subscribes. Needs feature level 6. */
+  drop: s.variant(16, { group: s.text, topicIds: s.list(TOPIC_ID) }),
 }
 const { variantOf } = s.union('type', COMMANDS)
 export type OffsetCommand = s.Union<'type', typeof COMMANDS>
@@ -86,6 +90,7 @@ export function encodeCommand(command: OffsetCommand, timeMs: number): Uint8Arra
 
 /** The feature level that an encoded command needs. */
 export function levelOfCommand([format, tag = 0]: Uint8Array): number {
+  if (tag >= COMMANDS.drop.tag) return FEATURE_LEVEL_6
   if (tag >= COMMANDS.claimProgress.tag) return FEATURE_LEVEL_5
   if (tag >= COMMANDS.commitProgress.tag) return FEATURE_LEVEL_4
   if (tag === COMMANDS.restore.tag) return FEATURE_LEVEL_3

@@ -8,6 +8,9 @@
 //
 // Version 3 has the progress table between the last group and those offsets. In version 4, that
 // table may hold progress of format 2.
+//
+// Version 5 may set the second bit of a position's partition, and then ends the position with the
+// i64 time at which the group dropped its topic.
 
 import { assert } from '../../base/assert.ts'
 import { EMPTY } from '../../base/bytes.ts'
@@ -18,7 +21,12 @@ import * as s from '../../base/schema.ts'
 import type { Steps } from '../../base/steps.ts'
 import { RecordReader } from '../../model/batch/decode.ts'
 import { isTransactional, producerId } from '../../model/batch/header.ts'
-import { FEATURE_LEVEL_2, FEATURE_LEVEL_4, FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
+import {
+  FEATURE_LEVEL_2,
+  FEATURE_LEVEL_4,
+  FEATURE_LEVEL_5,
+  FEATURE_LEVEL_6,
+} from '../../model/cluster/versions.ts'
 import {
   GROUP_BYTES_MAX,
   NO_LEADER_EPOCH,
@@ -55,18 +63,28 @@ const GROUP_FIXED_BYTES = 12
 const HEADER = s.struct(STORED_GROUP)
 const PLAIN_POSITION = s.struct({ ...OFFSET_COMMIT, epoch: s.i64 })
 const HAS_LEADER_EPOCH = 2 ** 31
+const IS_DROPPED = 2 ** 30
 const POSITION: s.Schema<Position> = {
   ...PLAIN_POSITION,
   write(w, position) {
-    const { partition, leaderEpoch } = position
-    if (leaderEpoch === undefined) return PLAIN_POSITION.write(w, position)
-    PLAIN_POSITION.write(w, { ...position, partition: partition + HAS_LEADER_EPOCH })
-    w.i32(leaderEpoch)
+    const { partition, leaderEpoch, droppedAtMs } = position
+    const flags =
+      (leaderEpoch === undefined ? 0 : HAS_LEADER_EPOCH) +
+      (droppedAtMs === undefined ? 0 : IS_DROPPED)
+    if (flags === 0) return PLAIN_POSITION.write(w, position)
+    PLAIN_POSITION.write(w, { ...position, partition: partition + flags })
+    if (leaderEpoch !== undefined) w.i32(leaderEpoch)
+    if (droppedAtMs !== undefined) w.i64(droppedAtMs)
   },
   read(r) {
     const position = PLAIN_POSITION.read(r)
-    const partition = position.partition - HAS_LEADER_EPOCH
-    return partition < 0 ? position : { leaderEpoch: r.i32(), ...position, partition }
+    if (position.partition < IS_DROPPED) return position
+    return {
+      ...(position.partition >= HAS_LEADER_EPOCH && { leaderEpoch: r.i32() }),
+      ...(position.partition % HAS_LEADER_EPOCH >= IS_DROPPED && { droppedAtMs: r.i64() }),
+      ...position,
+      partition: position.partition % IS_DROPPED,
+    }
   },
 }
 const POSITIONS_PER_STEP = 1000
@@ -99,6 +117,8 @@ export class OffsetStore implements StateSection {
   private bytes = 4
   /** How many positions have a leader epoch. */
   private leaderEpochs = 0
+  /** How many belong to a dropped topic. */
+  private dropped = 0
   private readonly byName = new Map<string, Group>()
   private readonly shares = new Shares()
   private readonly pending = new PendingOffsets()
@@ -107,10 +127,12 @@ export class OffsetStore implements StateSection {
   get encodedBytes(): number {
     const users = this.shares.encodedBytes(this.byName.size)
     const least = this.level >= FEATURE_LEVEL_2 ? 4 * this.byName.size : 0
-    return this.bytes + this.pending.bytes + this.progress.encodedBytes + Math.max(users, least)
+    const progress = Math.max(this.progress.encodedBytes, this.dropped > 0 ? 4 : 0)
+    return this.bytes + this.pending.bytes + progress + Math.max(users, least)
   }
 
   get level(): number {
+    if (this.dropped > 0) return FEATURE_LEVEL_6
     if (this.progress.hasDetails) return FEATURE_LEVEL_5
     if (!this.progress.isEmpty) return FEATURE_LEVEL_4
     return this.leaderEpochs + this.pending.bytes === 0 ? this.shares.level : FEATURE_LEVEL_2
@@ -119,6 +141,12 @@ export class OffsetStore implements StateSection {
   /** The user that last wrote to the group, if that was recorded. */
   userOf(group: string): string | undefined {
     return this.shares.userOf(group)
+  }
+
+  /** Whether the user's next groups may soon be refused, or their progress. */
+  isCrowded(user: string | undefined): boolean {
+    const used = this.bytes + this.pending.bytes
+    return this.shares.isCrowded(user, used, SECTION_BYTES_MAX) || this.progress.isCrowded(user)
   }
 
   get groups(): ReadonlyMap<string, GroupState> {
@@ -139,13 +167,13 @@ export class OffsetStore implements StateSection {
       const group = this.byName.get(command.group)
       if (command.type === 'request' || command.type === 'discardProgress')
         return this.changeProgress(command, serial)
-      const change = decide(group, command, serial)
+      const change = decide(group, command, serial, timeMs)
       const isClaim = command.type === 'claim' || command.type === 'claimProgress'
-      const rewind = 'rewind' in command ? command.rewind : !isClaim
+      const rewind = 'rewind' in command ? command.rewind : !isClaim && command.type !== 'drop'
       if (change === 'delete') {
         assert(group !== undefined, 'only an existing group is deleted')
         this.bytes -= group.bytes
-        for (const position of group.positions.values()) this.countEpoch(position, -1)
+        for (const position of group.positions.values()) this.countOptions(position, -1)
         this.byName.delete(command.group)
         this.shares.delete(command.group)
         this.progress.discard(command.group)
@@ -183,12 +211,12 @@ export class OffsetStore implements StateSection {
 
   /**
    * Stores or discards the progress of the partitions that the command has changed. Call it after
-   * `update`. A claim is the only command that sets a position and keeps its progress.
+   * `update`. Only a claim and a drop set a position and keep its progress.
    */
   private updateProgress(command: GroupCommand, { header, put = [], remove }: Change): void {
     const { group, kind } = header
     if (kind !== 'native') return this.progress.discard(group)
-    if (command.type === 'claim') return
+    if (command.type === 'claim' || command.type === 'drop') return
     if (command.type === 'claimProgress') return this.progress.claim(group, command.partitions)
     if (!('progress' in command)) return this.progress.discard(group, remove ?? put)
     const partitions = this.byName.get(group)?.positions.size ?? 1
@@ -276,8 +304,8 @@ export class OffsetStore implements StateSection {
     assert(total > group.bytes, 'the size of an offsets partition includes each of its groups')
     if (extra !== 'reserved') this.checkRoom(header.group, user, before, group.bytes, extra)
     for (const [key, next] of changes) {
-      this.countEpoch(positions.get(key), -1)
-      this.countEpoch(next, 1)
+      this.countOptions(positions.get(key), -1)
+      this.countOptions(next, 1)
       if (next === undefined) positions.delete(key)
       else positions.set(key, next)
     }
@@ -298,16 +326,21 @@ export class OffsetStore implements StateSection {
     const used = this.bytes + this.pending.bytes
     const total = used + bytes - before + extra.partition
     checkSize(`group '${group}'`, bytes + extra.group, GROUP_BYTES_MAX)
-    checkSize(`the offsets partition of group '${group}'`, total, SECTION_BYTES_MAX)
+    if (total > SECTION_BYTES_MAX)
+      throw lacksRoom(
+        `the offsets partition of group '${group}' needs ${total} bytes; the limit is ${SECTION_BYTES_MAX}`,
+      )
     const pending = this.pending.bytesIn(group)
     const after = bytes + pending + extra.partition
     const growth = { group, before: before + pending, after, free: SECTION_BYTES_MAX - used }
     const refusal = this.shares.refusal(user, growth)
-    if (refusal !== undefined) throw new EastGuardError('OFFSETS_TOO_LARGE', refusal)
+    if (refusal !== undefined) throw lacksRoom(refusal)
   }
 
-  private countEpoch(position: Position | undefined, change: number): void {
+  private countOptions(position: Position | undefined, change: number): void {
     if (position?.leaderEpoch !== undefined) this.leaderEpochs += change
+    if (position?.droppedAtMs !== undefined) this.dropped += change
+    assert(this.dropped >= 0, 'a dropped position is counted before it is removed')
     assert(this.leaderEpochs >= 0, 'a leader epoch is counted before it is removed')
   }
 
@@ -349,7 +382,7 @@ export class OffsetStore implements StateSection {
         const position = POSITION.read(r)
         positions.set(positionKey(position), position)
         recount(group, POSITION, undefined, position)
-        store.countEpoch(position, 1)
+        store.countOptions(position, 1)
         if (++read % POSITIONS_PER_STEP === 0) yield
       }
       store.byName.set(header.group, group)
@@ -365,7 +398,7 @@ export class OffsetStore implements StateSection {
 
 export const OFFSETS_SECTION: SectionType<OffsetStore> = {
   id: 1,
-  levels: [...SHARE_LEVELS.levels, FEATURE_LEVEL_4, FEATURE_LEVEL_5],
+  levels: [...SHARE_LEVELS.levels, FEATURE_LEVEL_4, FEATURE_LEVEL_5, FEATURE_LEVEL_6],
   levelOf: (batch) =>
     Math.max(
       levelOfCommand(new RecordReader(batch).next()?.value ?? EMPTY),
@@ -373,6 +406,15 @@ export const OFFSETS_SECTION: SectionType<OffsetStore> = {
     ),
   create: () => new OffsetStore(),
   decode: (r, version) => OffsetStore.decode(r, version),
+}
+
+function lacksRoom(message: string): EastGuardError {
+  return new EastGuardError('OFFSETS_TOO_LARGE', message, { detail: { lacksRoom: true } })
+}
+
+/** Whether a command was refused only because of the room that other groups take. */
+export function isLackOfRoom(error: unknown): boolean {
+  return error instanceof EastGuardError && error.detail['lacksRoom'] === true
 }
 
 export function checkSize(what: string, bytes: number, limit: number): void {

@@ -132,6 +132,10 @@ export class ProgressTable {
     )
   }
 
+  isCrowded(user: string | undefined): boolean {
+    return this.shares.isCrowded(user, this.total.bytes, TABLE_BYTES_MAX)
+  }
+
   /** In format 1, so that release 0.4.0 can restore it. */
   page(): ProgressPage {
     return Array.from(this.byGroup.keys(), (group) => ({

@@ -14,6 +14,7 @@ import {
   type TopicPartition,
 } from '../../model/group/offsets.ts'
 import type { GroupKind } from '../../model/group/summary.ts'
+import type { TopicId } from '../../model/ids.ts'
 import type { OffsetCommand } from './commands.ts'
 
 const UNCLAIMED = -1
@@ -21,6 +22,8 @@ const UNCLAIMED = -1
 export interface Position extends OffsetCommit {
   /** The highest epoch that a native member has claimed or committed with. */
   readonly epoch: number
+  /** Since when no member of the running group has subscribed to the topic. Any write clears it. */
+  readonly droppedAtMs?: number
 }
 
 export interface GroupState {
@@ -63,6 +66,14 @@ export function groupActive(group: string): EastGuardError {
   return new EastGuardError('GROUP_ACTIVE', `group '${group}' has active members`)
 }
 
+/** The remedy is in the message too, because Kafka's responses have no hint. */
+export function otherKindActive(group: string, others: 'Kafka' | 'SDK'): EastGuardError {
+  const message = `group '${group}' has ${others} members, and SDK and Kafka members cannot run together; stop the ${others} members first`
+  return new EastGuardError('GROUP_ACTIVE', message, {
+    hint: `stop the group's ${others} members first; once they have left, this consumer continues at their offsets`,
+  })
+}
+
 /**
  * Throws the reason for a rejection. `serial` is positive and grows with each record, so versions
  * and incarnations taken from it are not reused after a group is deleted.
@@ -71,6 +82,7 @@ export function decide(
   state: GroupState | undefined,
   command: GroupCommand,
   serial: number,
+  timeMs: number,
 ): Change | 'delete' {
   const { group } = command
   if ('version' in command && command.version !== (state?.header.version ?? 0)) {
@@ -95,7 +107,23 @@ export function decide(
     return { header: { ...header, incarnation: serial }, put }
   }
   if (state === undefined) throw unknownGroup(group)
-  return maintain(state, command)
+  return command.type === 'drop' ? drop(state, command.topicIds, timeMs) : maintain(state, command)
+}
+
+function drop({ header, positions }: GroupState, ids: readonly TopicId[], timeMs: number): Change {
+  const dropped = new Set(ids)
+  const put = [...positions.values()].flatMap((position) => {
+    const isDropped = dropped.has(position.topicId)
+    if (isDropped === (position.droppedAtMs !== undefined)) return []
+    return isDropped ? { droppedAtMs: timeMs, ...position } : inUse(position)
+  })
+  return { header, put }
+}
+
+function inUse(position: Position): Position {
+  if (position.droppedAtMs === undefined) return position
+  const { droppedAtMs: _droppedAtMs, ...others } = position
+  return others
 }
 
 function maintain({ header, activeAtMs }: GroupState, command: OffsetCommand): Change | 'delete' {
@@ -111,7 +139,7 @@ function claim(state: GroupState | undefined, request: ClaimRequest, serial: num
   const put = request.partitions.map((next) => {
     const current = positionOf(state, next)
     checkEpoch(request.group, next, current.epoch)
-    return { ...current, epoch: next.epoch }
+    return { ...inUse(current), epoch: next.epoch }
   })
   return { header: { ...header, version: serial }, put }
 }
@@ -130,7 +158,7 @@ function commit(state: GroupState | undefined, request: CommitRequest): Change {
       throw new EastGuardError('PARTITION_NOT_OWNED', message)
     }
     checkEpoch(group, next, isKafka ? header.generation : current.epoch)
-    const kept = rewind || next.offset >= current.offset ? next : current
+    const kept = rewind || next.offset >= current.offset ? next : inUse(current)
     return { ...kept, epoch: isKafka ? current.epoch : next.epoch }
   })
   return { header, put }
@@ -167,11 +195,12 @@ function headerAs(
   if (state === undefined) return newHeader(group, kind, serial)
   const { header } = state
   if (header.kind === kind) return header
-  if (header.members.length > 0 || header.kind === 'cursor' || kind === 'cursor') {
+  if (header.kind === 'cursor' || kind === 'cursor') {
     throw new EastGuardError('GROUP_ACTIVE', `'${group}' is in use as a ${header.kind} group`, {
       hint: 'use another group name',
     })
   }
+  if (header.members.length > 0) throw otherKindActive(group, 'Kafka')
   return newHeader(group, kind, serial)
 }
 

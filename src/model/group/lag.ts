@@ -62,7 +62,17 @@ export function countUnfinished(
     if (committed === null || lag === null) continue
     const { position = committed, unfinishedBefore = 0 } = byName.get(`${topic}/${partition}`) ?? {}
     if (unfinishedBefore === null) return null
-    sum += Math.min(lag, unfinishedBefore + Math.max(0, committed + lag - position))
+    sum += unfinishedIn(committed, lag, position, unfinishedBefore)
   }
   return sum
+}
+
+/** For a partition whose progress has `before` unfinished records before `position`. */
+export function unfinishedIn(
+  committed: number,
+  lag: number,
+  position: number,
+  before: number,
+): number {
+  return Math.min(lag, before + Math.max(0, committed + lag - position))
 }

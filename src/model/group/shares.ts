@@ -19,6 +19,8 @@ export const USER_HEADER = 'user'
 /** New groups are refused first, which leaves room for a user's running groups to rebalance. */
 const NEW_GROUP_SHARE = 1 / 2
 const GROWTH_SHARE = 2 / 3
+/** From this part of the room for new groups on, idle groups give way. */
+const CROWDED_SHARE = 0.9
 const GROUP_BYTES_MIN = 48
 /** The bytes left beside the groups' user numbers: room for 10,000 names of 24 bytes. */
 const NAME_BYTES_MAX = SECTION_USERS_BYTES_MAX - (4 * SECTION_BYTES_MAX) / GROUP_BYTES_MIN
@@ -72,6 +74,13 @@ export class Shares {
     const needed = held + after - before
     if (needed <= share) return undefined
     return `the groups of user '${user}' need ${needed} bytes in the partition that stores group '${group}'; the user's share is ${share}`
+  }
+
+  /** Whether the user has used most of its room for new groups. Without a user, that is all room. */
+  isCrowded(user: string | undefined, used: number, capacity: number): boolean {
+    if (user === undefined) return used > CROWDED_SHARE * capacity
+    const held = this.bytesByUser.get(user) ?? 0
+    return held > CROWDED_SHARE * NEW_GROUP_SHARE * (capacity - used + held)
   }
 
   /** How many of the partition's `free` bytes an existing group's user may still take. */

@@ -52,6 +52,10 @@ test("a pipeline's group expires only after its output topic is deleted", () =>
     await c.sleep(2 * RETENTION_MS)
     await pipeline(c.client, true).run()
     await assertOnce(c, 2, 30)
+    await writeEach(c, 't', 2, 1)
+    await c.admin.deleteRecords('t', 'latest')
+    await c.sleep(2 * RETENTION_MS)
+    await c.admin.describeGroup('g')
     await c.admin.deleteTopic('out')
     await c.sleep(2 * RETENTION_MS)
     await assert.rejects(c.admin.describeGroup('g'), { code: 'UNKNOWN_GROUP' })
@@ -152,7 +156,7 @@ test('a reset that may erase the count fails while an input partition is unavail
         connectionOf(c, undefined, broker).request(resetOffsets, request, 20_000),
         {
           code: 'NOT_READY',
-          message: /end of the pipeline's input is unknown/,
+          message: /end of the group's input is unknown/,
         },
       )
     }

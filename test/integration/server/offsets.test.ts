@@ -167,6 +167,7 @@ test('a group expires only after it has been empty for the retention time', () =
     const names = async (): Promise<string[]> => (await c.admin.listGroups()).map((g) => g.group)
     const consumer = c.client.consumer({ group: 'c', topic: 't' })
     await consumer[Symbol.asyncIterator]().next()
+    await c.admin.deleteRecords('t', 'latest')
     await c.sleep(18_000)
     assert.deepEqual(await names(), GROUPS)
     await c.sleep(12_000)

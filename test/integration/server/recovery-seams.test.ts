@@ -156,7 +156,8 @@ test('the offsets of an idle group expire only once collection has resumed [long
   simulateZones({ adjust: withShortExpiry }, async (cluster) => {
     const { admin } = cluster
     await writePairs(cluster, 't', 1)
-    await admin.resetOffsets('g', 'latest', { topic: 't' })
+    await admin.resetOffsets('g', 'earliest', { topic: 't' })
+    await admin.deleteRecords('t', 'latest')
     await recoverAndReplace(cluster, 1, 2)
     await cluster.sleep(90_000)
     assert.equal((await admin.listGroups()).length, 1)

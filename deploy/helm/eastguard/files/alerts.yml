@@ -238,12 +238,12 @@ groups:
 
       - alert: EastGuardLagGrowing
         expr: |
-          eastguard_group_lag_records >= 1000
-          and avg_over_time(eastguard_group_lag_records[1m]) > avg_over_time(eastguard_group_lag_records[1m] offset 1m)
-          and avg_over_time(eastguard_group_lag_records[1m] offset 1m) > avg_over_time(eastguard_group_lag_records[1m] offset 2m)
-          and avg_over_time(eastguard_group_lag_records[1m] offset 2m) > avg_over_time(eastguard_group_lag_records[1m] offset 3m)
-          and avg_over_time(eastguard_group_lag_records[1m] offset 3m) > avg_over_time(eastguard_group_lag_records[1m] offset 4m)
-          and avg_over_time(eastguard_group_lag_records[1m] offset 4m) > avg_over_time(eastguard_group_lag_records[1m] offset 5m)
+          eastguard_group_unfinished_records >= 1000
+          and avg_over_time(eastguard_group_unfinished_records[1m]) > avg_over_time(eastguard_group_unfinished_records[1m] offset 1m)
+          and avg_over_time(eastguard_group_unfinished_records[1m] offset 1m) > avg_over_time(eastguard_group_unfinished_records[1m] offset 2m)
+          and avg_over_time(eastguard_group_unfinished_records[1m] offset 2m) > avg_over_time(eastguard_group_unfinished_records[1m] offset 3m)
+          and avg_over_time(eastguard_group_unfinished_records[1m] offset 3m) > avg_over_time(eastguard_group_unfinished_records[1m] offset 4m)
+          and avg_over_time(eastguard_group_unfinished_records[1m] offset 4m) > avg_over_time(eastguard_group_unfinished_records[1m] offset 5m)
         labels: { severity: warning }
         annotations:
           summary: The lag of a group has grown for 5 minutes in a row.
@@ -255,6 +255,13 @@ groups:
         annotations:
           summary: Records were removed before an active group read them.
           runbook: docs/operate/alerts.md#recordsmissed
+
+      - alert: EastGuardGroupsEvicted
+        expr: eastguard_groups_evicted > 0
+        labels: { severity: warning }
+        annotations:
+          summary: The offsets of idle groups were deleted to make room.
+          runbook: docs/operate/alerts.md#groupsevicted
 
       - alert: EastGuardRecordUnfinished
         expr: eastguard_group_oldest_unfinished_seconds >= 3600

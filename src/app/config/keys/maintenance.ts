@@ -50,9 +50,9 @@ export const MAINTENANCE_KEYS = {
     least: 60_000,
     most: 315_360_000_000,
     section: 'Maintenance',
-    what: 'How long a consumer group without members keeps its committed offsets.',
-    raising: 'lets a stopped group resume later; abandoned groups use memory for longer',
-    lowering: 'frees memory sooner; a group stopped for longer loses its position',
+    what: "The least time for which a consumer group without members keeps its committed offsets; they then stay until retention has passed them. A running group's offsets for a topic that it has dropped expire after this time.",
+    raising: 'keeps the offsets of dropped topics and abandoned groups for longer',
+    lowering: 'frees memory sooner; a stopped group may be evicted sooner if room runs out',
   },
   transaction_max_timeout_ms: {
     kind: 'duration',

@@ -97,6 +97,13 @@ test('a tombstone that expired during an outage stays readable after it', () =>
 
 const OFFSETS = { settings: { offsetsRetentionMs: 20_000 } }
 
+/** Only the retention of offsets keeps such a group. */
+async function commitBeforeStart({ admin, client }: Cluster): Promise<void> {
+  await admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })
+  await client.producer().send({ topic: TOPIC, value: 'removed' })
+  await admin.deleteRecords(TOPIC, 'latest')
+}
+
 async function assertGroupExpiresLater(cluster: Cluster): Promise<void> {
   await cluster.sleep(18_000)
   assert.equal((await cluster.admin.listGroups()).length, 1)
@@ -106,22 +113,20 @@ async function assertGroupExpiresLater(cluster: Cluster): Promise<void> {
 
 test('committed offsets get a full retention period after an outage longer than that period', () =>
   withCluster(OFFSETS, async (cluster) => {
-    await cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })
+    await commitBeforeStart(cluster)
     await restartAll(cluster, 60_000)
     await assertGroupExpiresLater(cluster)
   }))
 
 test('committed offsets expire after a commit under a clock that was a year ahead', () =>
   withCluster(OFFSETS, async (cluster) => {
-    await withClockOff(cluster, YEAR_MS, () =>
-      cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC }),
-    )
+    await withClockOff(cluster, YEAR_MS, () => commitBeforeStart(cluster))
     await assertGroupExpiresLater(cluster)
   }))
 
 test('committed offsets survive a long outage during which only their leader stayed up [long]', () =>
   withCluster({ ...OFFSETS, brokers: 3 }, async (cluster) => {
-    await cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })
+    await commitBeforeStart(cluster)
     const { ranges } = await cluster.admin.describeTopic(OFFSETS_TOPIC)
     const leader = ranges[0]?.segments.at(-1)?.replicas[0]
     for (const machine of cluster.machines)

@@ -158,7 +158,7 @@ export class Brokers {
 
   private apply({ command, resolve, reject }: Write): void {
     try {
-      const change = decide(this.state, command, ++this.serial)
+      const change = decide(this.state, command, ++this.serial, 0)
       if (change === 'delete') throw new Error('coordinators do not delete groups')
       const positions = new Map(this.state?.positions)
       for (const position of change.put ?? []) {

@@ -1,0 +1,193 @@
+// How long the offsets of idle groups and of dropped topics stay, and the alerts on lag beside them.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { RetryAfter } from '../../../src/client/run/retry-after.ts'
+import { groupPartition } from '../../../src/model/topic/system-topics.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { encodeAssignment, encodeSubscription } from '../../../src/wire/kafka/consumer-protocol.ts'
+import { JOIN_GROUP } from '../../../src/wire/kafka/messages/join-group.ts'
+import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts'
+import { SYNC_GROUP } from '../../../src/wire/kafka/messages/sync-group.ts'
+import type { RawClient } from '../../support/kafka/raw-client.ts'
+import { coordinatorFor } from '../../support/kafka/raw-consumer.ts'
+import { atLevel, KAFKA_CLUSTER } from '../../support/setups.ts'
+import { alertOf, simulate } from '../../support/simulate.ts'
+import { crashBroker, createFilled, ONE_BROKER, startApp, writeEach } from './support.ts'
+
+const RETENTION_MS = 20_000
+const SHORT = { settings: { offsetsRetentionMs: RETENTION_MS }, deadlineMs: 2_000_000 }
+const ONE_KAFKA = { ...KAFKA_CLUSTER, brokers: 1 }
+
+async function names(c: Cluster): Promise<string[]> {
+  return (await c.admin.listGroups()).map(({ group }) => group)
+}
+
+async function committedTopics(c: Cluster): Promise<string[]> {
+  const { partitions } = await c.admin.describeGroup('g')
+  const committed = partitions.filter((each) => each.committed !== null)
+  return [...new Set(committed.map(({ topic }) => topic))].sort()
+}
+
+async function commitAsKafka(
+  client: RawClient,
+  groupId: string,
+  topic: string,
+  { partitions = 1, committedMetadata = '' } = {},
+): Promise<void> {
+  const each = (_: unknown, partitionIndex: number) => ({
+    partitionIndex,
+    committedOffset: 1,
+    committedMetadata,
+  })
+  const topics = [{ name: topic, partitions: Array.from({ length: partitions }, each) }]
+  const request = { groupId, memberId: '', generationId: -1, topics }
+  const answer = await client.call(OFFSET_COMMIT, request, 8)
+  assert.equal(answer.topics[0]?.partitions[0]?.errorCode, 0, groupId)
+}
+
+async function removeRecords(c: Cluster, topic: string): Promise<void> {
+  await c.admin.alterTopic(topic, { retentionMs: 2160 })
+  while ((await c.admin.describeTopic(topic)).logStartOffsets[0] === 0) await c.sleep(100)
+}
+
+test('a paused group resumes at its commit, also after a restart of its coordinator', () =>
+  simulate(ONE_BROKER, SHORT, async (c) => {
+    await createFilled(c, 't', 1, 2)
+    await startApp(c, { stopAtEnd: true }).ended
+    await writeEach(c, 't', 1, 1)
+    await c.sleep(3 * RETENTION_MS)
+    await crashBroker(c)
+    await c.sleep(3 * RETENTION_MS)
+    const app = startApp(c, { stopAtEnd: true, from: 'latest' })
+    await app.ended
+    assert.deepEqual(app.seen, ['t:0:2'])
+  }))
+
+test('an idle group expires once retention has passed its commits in all its topics', () =>
+  simulate(ONE_KAFKA, SHORT, async (c) => {
+    const kafka = await coordinatorFor(c, { t: 2, long: 1 })
+    for (const topic of ['t', 'long']) await writeEach(c, topic, 1, 3)
+    await commitAsKafka(kafka, 'kafka', 't')
+    for (const group of ['sdk', 'both'])
+      await c.admin.resetOffsets(group, 'earliest', { topic: 't' })
+    await c.admin.resetOffsets('both', 'earliest', { topic: 'long' })
+    await c.admin.resetOffsets('caught-up', 'latest', { topic: 't' })
+    await c.sleep(3 * RETENTION_MS)
+    assert.deepEqual(await names(c), ['both', 'caught-up', 'kafka', 'sdk'])
+    await removeRecords(c, 't')
+    await c.admin.resetOffsets('recent', { offset: 3 }, { topic: 't', partitions: [0] })
+    await c.sleep(RETENTION_MS / 4)
+    assert.deepEqual(await names(c), ['both', 'caught-up', 'recent'])
+  }))
+
+test('a write that lacks room evicts the longest idle groups, and raises an alert [long]', () =>
+  simulate(ONE_KAFKA, SHORT, async (c) => {
+    const kafka = await coordinatorFor(c, { t: 200 })
+    const groups = Array.from({ length: 400 }, (_, i) => `g${i}`)
+      .filter((group) => groupPartition(group) === 0)
+      .slice(0, 9)
+    const large = { partitions: 200, committedMetadata: 'x'.repeat(4090) }
+    const oldestFirst = groups.slice(0, 6).reverse()
+    for (const group of oldestFirst) {
+      await commitAsKafka(kafka, group, 't', large)
+      await c.sleep(100)
+    }
+    await c.sleep(2 * RETENTION_MS)
+    assert.equal((await names(c)).length, 6)
+    assert.equal(await alertOf(c, 'GroupsEvicted'), undefined)
+    for (const group of groups.slice(6)) await commitAsKafka(kafka, group, 't', large)
+    assert.deepEqual(await names(c), [...oldestFirst.slice(2), ...groups.slice(6)].sort())
+    assert.match((await alertOf(c, 'GroupsEvicted')) ?? '', /2 idle groups/)
+    await c.sleep(RETENTION_MS / 4)
+    assert.deepEqual(await names(c), [...oldestFirst.slice(3), ...groups.slice(6)].sort())
+  }))
+
+test("a running group's offsets for a dropped topic expire, across a restart of the coordinator", () =>
+  simulate(ONE_BROKER, SHORT, async (c) => {
+    for (const topic of ['t', 'dropped', 'back']) await createFilled(c, topic, 1, 2)
+    await startApp(c, { topics: ['t', 'dropped', 'back'], stopAtEnd: true }).ended
+    startApp(c)
+    await c.sleep(RETENTION_MS * 0.6)
+    await crashBroker(c)
+    await startApp(c, { topic: 'back', stopAtEnd: true }).ended
+    assert.deepEqual(await committedTopics(c), ['back', 'dropped', 't'])
+    await c.sleep(RETENTION_MS * 0.6)
+    assert.deepEqual(await committedTopics(c), ['back', 't'])
+  }))
+
+test('below feature level 6, the offsets of a dropped topic stay', () =>
+  simulate(ONE_BROKER, SHORT, { settings: atLevel(5) }, async (c) => {
+    for (const topic of ['t', 'dropped']) await createFilled(c, topic, 1, 2)
+    await startApp(c, { topics: ['t', 'dropped'], stopAtEnd: true }).ended
+    startApp(c)
+    await c.sleep(2 * RETENTION_MS)
+    assert.deepEqual(await committedTopics(c), ['dropped', 't'])
+    assert.ok(c.logs.every(({ message }) => !message.includes('expiring offsets')))
+  }))
+
+test('the offsets of a topic to which no Kafka member subscribes expire', () =>
+  simulate(ONE_KAFKA, SHORT, async (c) => {
+    const kafka = await coordinatorFor(c, { t: 1, unassigned: 1, dropped: 1 })
+    for (const topic of ['t', 'unassigned', 'dropped']) await commitAsKafka(kafka, 'g', topic)
+    const protocols = [{ name: 'range', metadata: encodeSubscription(['t', 'unassigned']) }]
+    const join = { groupId: 'g', sessionTimeoutMs: 300_000, protocolType: 'consumer', protocols }
+    const { memberId, generationId } = await kafka.call(JOIN_GROUP, join, 3)
+    const assignments = [
+      { memberId, assignment: encodeAssignment([{ topic: 't', partitions: [0] }]) },
+    ]
+    await kafka.call(SYNC_GROUP, { groupId: 'g', memberId, generationId, assignments }, 3)
+    await c.sleep(RETENTION_MS * 1.5)
+    assert.deepEqual(await committedTopics(c), ['t', 'unassigned'])
+  }))
+
+/** Writes 300 records with distinct keys in each of eight minutes. */
+async function writeForMinutes(c: Cluster, topic: string): Promise<void> {
+  const producer = c.client.producer()
+  for (let minute = 0; minute < 8; minute++) {
+    await producer.sendBatch(
+      Array.from({ length: 300 }, (_, i) => ({ topic, key: `${minute}-${i}`, value: 'v' })),
+    )
+    await c.sleep(60_000)
+  }
+}
+
+test('a waiting record, a dropped topic and a long idle group raise no alert on lag [long]', () =>
+  simulate(ONE_BROKER, SHORT, { settings: { offsetsRetentionMs: 480_000 } }, async (c) => {
+    for (const topic of ['t', 'other']) await createFilled(c, topic, 1, 1)
+    await c.admin.resetOffsets('abandoned', 'earliest', { topic: 't' })
+    await c.sleep(240_000)
+    await startApp(c, { topics: ['t', 'other'], stopAtEnd: true }).ended
+    startApp(c, { topic: 'other' })
+    await c.admin.resetOffsets('stopped', 'earliest', { topic: 't' })
+    void c.client.consumer({ group: 'worker', topic: 't' }).run({
+      nonBlockingRetries: true,
+      eachRecord({ offset }) {
+        if (offset === 0) throw new RetryAfter(600_000)
+      },
+    })
+    await writeForMinutes(c, 't')
+    const alerts = (await c.admin.listAlerts()).map(({ name, subject }) => `${name} ${subject}`)
+    assert.deepEqual(alerts, ['LagGrowing stopped'])
+    const metrics = await c.machine().metrics.render()
+    assert.match(metrics, /group_unfinished_records\{group="worker"\} 1\n/)
+    assert.match(metrics, /group_lag_records\{group="worker"\} 2401\n/)
+  }))
+
+test('a member beside one of the other kind is told to stop the others first', () =>
+  simulate(ONE_KAFKA, async (c) => {
+    const kafka = await coordinatorFor(c, { t: 1 })
+    const protocols = [{ name: 'range' }]
+    const join = { groupId: 'g', sessionTimeoutMs: 30_000, protocolType: 'consumer', protocols }
+    const { memberId, generationId } = await kafka.call(JOIN_GROUP, join, 3)
+    await kafka.call(SYNC_GROUP, { groupId: 'g', memberId, generationId, assignments: [] }, 3)
+    const error = (await startApp(c).ended) as { code: string; hint: string }
+    assert.equal(error.code, 'GROUP_ACTIVE')
+    assert.match(error.hint, /stop .* first/)
+
+    startApp(c, { group: 'sdk' })
+    await c.sleep(2000)
+    await kafka.call(JOIN_GROUP, { ...join, groupId: 'sdk' }, 3)
+    const line = c.logs.find(({ message }) => message === 'could not save a Kafka group')
+    assert.match(String(line?.fields['err']), /stop .* first/)
+  }))
