@@ -13,10 +13,12 @@ export type {
 } from './client/admin/backups-api.ts'
 export type { ConfigChanges } from './client/admin/config-api.ts'
 export type * from './client/admin/groups-api.ts'
+export type * from './client/admin/preview-api.ts'
 export type { OrphanedRecords } from './client/admin/recovery-api.ts'
 export type { BrokerScrub, ScrubOptions, ScrubReport } from './client/admin/scrub-api.ts'
 export type { TransactionInfo } from './client/admin/transactions-api.ts'
 export type {
+  AddPartitionsOptions,
   Admin,
   BrokerInfo,
   Bytes,
@@ -52,6 +54,7 @@ export type {
   TextLog,
   TransactionReadOptions,
   TrimmedPartition,
+  TrimOptions,
   UnreadableRecords,
 } from './client/api.ts'
 export type * from './client/group/api.ts'
@@ -82,12 +85,14 @@ export type { RestartClaim, RestartLockHolder } from './model/cluster/restart-lo
 export type { BrokerCore } from './model/cluster/servers.ts'
 export type { UpgradeStatus } from './model/cluster/upgrade.ts'
 export type {
+  DroppedRecords,
   GroupKind,
   GroupMember,
   GroupOffset,
   GroupProgress,
   GroupSummary,
   PartitionProgressSummary,
+  UnfinishedSpan,
   WaitingRecord,
 } from './model/group/summary.ts'
 export type { ScrubFinding } from './model/segment/scrub.ts'

@@ -185,7 +185,8 @@ async function brokerFacts(root: string, release: string): Promise<string[]> {
       () => !run(root, cluster).stdout.includes('"stored_bytes":null'),
     )
     for (const command of CLIENT_COMMANDS) {
-      facts.push(...outputFacts(command, run(root, `eg-cli --json --seeds ${seeds[0]} ${command}`)))
+      const line = command.startsWith('alter-topic') ? `${command} --yes` : command
+      facts.push(...outputFacts(command, run(root, `eg-cli --json --seeds ${seeds[0]} ${line}`)))
     }
     for (const path of ['/healthz', '/readyz', '/metrics']) {
       const response = await fetch(`http://127.0.0.1:${broker.httpPort}${path}`)

@@ -18,11 +18,13 @@ import {
 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { storageNumber } from '../../model/segment/key.ts'
+import { checkLimitStaysPerPartition } from '../../model/topic/added-partitions.ts'
 import { COMPACTION_PHASES } from '../../model/topic/compaction.ts'
 import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { isCompacted, RANGES_MAX, scaledRetentionBytes } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
+import { checkAlterable } from '../../model/topic/policy-keys.ts'
 import { idleLocalRetention } from '../../model/topic/remote-storage.ts'
 import { REMOVAL_KEYS, removesMore } from '../../model/topic/removal.ts'
 import {
@@ -159,15 +161,9 @@ function warnOfIdleKeys({ ports }: ServiceDeps, { name, policy }: Topic): void {
 function alterCommand(
   { creator }: ServiceDeps,
   { topicId, name, policy }: Topic,
-  { partitions, rangeMode, ranges, ...changes }: StoredChanges,
+  changes: StoredChanges,
 ): CommandOf<'AlterTopic'> {
-  if (partitions !== undefined || rangeMode !== undefined || ranges !== undefined) {
-    throw new EastGuardError(
-      'INVALID_POLICY',
-      'partitions, range mode and ranges are fixed when a topic is created',
-      { hint: 'ADD_PARTITIONS raises the number of partitions' },
-    )
-  }
+  checkAlterable(changes)
   const { replicationFactor = 0 } = changes
   if (replicationFactor > policy.replicationFactor) creator.checkBrokers(replicationFactor)
   checkPolicy(alteredPolicy(policy, changes))
@@ -192,6 +188,7 @@ async function addPartitions(
     const message = `added partitions form a new range, but '${topic.name}' has ${topic.active.length}, and at most ${RANGES_MAX} are allowed`
     throw new EastGuardError('INVALID_POLICY', message)
   }
+  checkLimitStaysPerPartition(topic, partitions)
   const wanted = { topicId, ranges: 1, policy, requested: replicas && [replicas], beganMs }
   return await creator.placer.place(wanted, ([placement]) => {
     assert(placement !== undefined, 'there is a placement for each range')

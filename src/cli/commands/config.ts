@@ -7,7 +7,6 @@ import {
   type ConfigEntry,
   checkConfigChanges,
 } from '../../model/cluster/config.ts'
-import { undoWindowWarnings } from '../../model/topic/removal.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { type Output, showBytesCount, showDuration } from '../output.ts'
@@ -43,12 +42,13 @@ function changeOf(setting: string): ConfigChange {
 async function alter(context: CommandContext, given: readonly ConfigChange[]): Promise<void> {
   const { client, call, out } = context
   if (given.length === 0) throw new UsageError('give key=value, or --reset and a key')
-  const changes = checkConfigChanges(
-    given.map(({ key, value }) => ({ key: key.trim().toLowerCase().replace(/[-.]/g, '_'), value })),
-  )
+  const changes = given.map(({ key, value }) => ({
+    key: key.trim().toLowerCase().replace(/[-.]/g, '_'),
+    value,
+  }))
+  checkConfigChanges(changes)
   const values = Object.fromEntries(changes.map(({ key, value }) => [key, value ?? null]))
   await client.admin().alterConfig(values, call)
-  for (const warning of undoWindowWarnings(Number(values['undo_window_ms'] ?? 0))) out.warn(warning)
   const { entries, unknownBrokers } = await client.admin().describeConfig(call)
   await show(out, { entries: entries.filter(({ key }) => key in values), unknownBrokers })
 }

@@ -3,15 +3,17 @@
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 
-export async function requireConsent(
-  { confirm, signal }: CommandContext,
+export function requireConsent(
+  context: CommandContext,
   { yes }: { readonly yes?: true },
   question: string,
 ): Promise<void> {
-  if (yes) return
-  if (confirm === undefined)
-    throw new UsageError(`cannot ask without a terminal; add --yes to confirm: ${question}`)
-  if (!(await confirm(question, signal))) throw new Error('nothing was changed')
+  return propose(context, {
+    consequences: [],
+    asks: !yes,
+    question,
+    declined: 'nothing was changed',
+  })
 }
 
 /** For a command that always asks: fails before it looks anything up. */
@@ -32,12 +34,14 @@ interface Proposal {
   readonly declined: string
 }
 
-/** States the consequences, and asks if there is a terminal. With --json, only a question shows them. */
+/** States the consequences and asks, or fails without a terminal. With --json, only a question shows them. */
 export async function propose(
   { confirm, signal, out }: CommandContext,
   { consequences, asks, question, declined }: Proposal,
 ): Promise<void> {
-  const ask = asks ? confirm : undefined
-  if (ask !== undefined || !out.json) for (const line of consequences) out.error(line)
-  if (ask !== undefined && !(await ask(question, signal))) throw new Error(declined)
+  if ((asks && confirm !== undefined) || !out.json) for (const line of consequences) out.error(line)
+  if (!asks) return
+  if (confirm === undefined)
+    throw new UsageError(`cannot ask without a terminal; add --yes to confirm: ${question}`)
+  if (!(await confirm(question, signal))) throw new Error(declined)
 }

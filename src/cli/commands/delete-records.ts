@@ -7,8 +7,8 @@ import { UsageError } from '../failure.ts'
 import { plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 import { checkCanAsk, propose } from './consent.ts'
-import { cutsAt, type Impact, impactJson, impactLines, impactOf } from './impact.ts'
-import { startLookups } from './lookup.ts'
+import { impactJson, impactLines } from './impact.ts'
+import { previewOf } from './lookup.ts'
 import { parseTimestamp } from './timestamp.ts'
 
 interface Options {
@@ -43,7 +43,10 @@ async function deleteRecords(
     out.warn(
       `${new Date(before.timestampMs).toISOString()} is in the future, so even the newest records are before it`,
     )
-  const impact = await preview(context, topic, before, partition)
+  const only = partition === undefined ? {} : { partitions: [partition] }
+  const { impact } = await previewOf(context, (admin, dryRun) =>
+    admin.deleteRecords(topic, before, { ...dryRun, ...only }),
+  )
   const scope = partition === undefined ? 'every partition' : `partition ${partition}`
   await propose(context, {
     consequences: [
@@ -54,8 +57,7 @@ async function deleteRecords(
     question: `delete ${records} in ${scope} of topic ${topic}?`,
     declined: 'no records were deleted',
   })
-  const options = partition === undefined ? call : { ...call, partitions: [partition] }
-  const starts = await client.admin().deleteRecords(topic, before, options)
+  const starts = await client.admin().deleteRecords(topic, before, { ...call, ...only })
   const heldBack = starts.reduce((sum, each) => sum + (each.heldBack ?? 0), 0)
   if (heldBack > 0) {
     out.warn(
@@ -82,24 +84,6 @@ async function deleteRecords(
     ['partition', 'starts at offset'],
     starts.map((entry) => [entry.partition, entry.offset]),
   )
-}
-
-async function preview(
-  context: CommandContext,
-  name: string,
-  before: number | OffsetAt,
-  partition: number | undefined,
-): Promise<Impact | undefined> {
-  const lookUp = startLookups(context)
-  const topic = await lookUp((admin, call) => admin.describeTopic(name, call))
-  if (topic === undefined) return undefined
-  if (typeof before !== 'number') {
-    const partitions = partition === undefined ? undefined : [partition]
-    return impactOf(lookUp, topic, await cutsAt(lookUp, name, before, partitions))
-  }
-  // The deletion refuses one offset for several partitions.
-  if (partition === undefined && topic.policy.partitions > 1) return undefined
-  return impactOf(lookUp, topic, new Map([[partition ?? 0, before]]))
 }
 
 function parseBefore(text: string): { before: number | OffsetAt; records: string } {

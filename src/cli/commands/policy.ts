@@ -4,9 +4,12 @@ import { durationAmbiguity, parseDuration, parseSize } from '../../base/units.ts
 import type { PolicyChanges } from '../../client/api.ts'
 import { POLICY_ROWS, type PolicyKey, type TopicPolicy } from '../../model/topic/policy.ts'
 import { choicesText, parseValue, policyKeyName } from '../../model/topic/policy-keys.ts'
+import { LIMIT_KEYS } from '../../model/topic/removal.ts'
 import { UsageError } from '../failure.ts'
 import { showBytesCount, showDuration } from '../output.ts'
 import { isUnlimited, meansUnlimited } from './arguments.ts'
+
+const HOUR_MS = 3_600_000
 
 interface NumberFormat {
   /** Returns undefined for invalid text. */
@@ -75,9 +78,23 @@ export function policyOf(settings: readonly string[]): PolicyChanges {
     const value = valueOf(row, text)
     if (value === undefined)
       throw invalid(`'${text}' is not a value of ${name}; ${advice(row, text)}`)
-    policy[row.property] = value
+    // The SDK tells a mistaken window by its missing unit.
+    const isWindow =
+      row.property === 'deduplicationWindowMs' && value !== 0 && parseDuration(text) === value
+    policy[row.property] = isWindow ? text : value
   }
   return policy as PolicyChanges
+}
+
+/** Explains each retention that was typed without a unit, and is short enough to be a mistake. */
+export function unitNotes(settings: readonly string[]): string[] {
+  return settings.flatMap((setting) => {
+    const [name = '', text = ''] = setting.split('=').map((each) => each.trim())
+    const row = POLICY_ROWS.find((each) => isNamed(each, name))
+    const isLimit = row?.type === 'duration' && LIMIT_KEYS.some((key) => key === row.property)
+    if (!isLimit || !/^[1-9]\d*$/.test(text) || Number(text) >= HOUR_MS) return []
+    return `${name}=${text} has no unit, so it means ${text} milliseconds, or ${Number(text) / 1000} s; for seconds, write ${text}s`
+  })
 }
 
 /** Reads every form that `showPolicyValue` prints. */

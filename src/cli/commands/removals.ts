@@ -169,8 +169,8 @@ export async function uncheckedDeletions(context: CommandContext): Promise<strin
 }
 
 /** For the question before a change. Empty if the window is unknown. */
-export function windowLines(windowMs: number | undefined): string[] {
-  if (windowMs === undefined) return []
+export function windowLines(windowMs: number | null): string[] {
+  if (windowMs === null) return []
   return windowMs > 0
     ? [`the undo window is ${showDuration(windowMs)}`]
     : ['the cluster has no undo window, so removed records cannot be brought back']
@@ -180,7 +180,7 @@ export function windowLines(windowMs: number | undefined): string[] {
 export async function noteUndo(
   context: CommandContext,
   topic: string,
-  windowMs: number | undefined,
+  windowMs: number | null,
 ): Promise<number | null> {
   if (windowMs === 0) return null
   const removal = await findRemoval(context, topic)

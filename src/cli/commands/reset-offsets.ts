@@ -2,22 +2,25 @@
 
 import type { Command } from 'commander'
 import type { OffsetReset, ResetTarget } from '../../client/admin/groups-api.ts'
+import type { Lookup } from '../../client/admin/preview/lookup.ts'
+import { droppedLines } from '../../model/group/dropped-records.ts'
 import { formatOffsetLists, parseOffsetList } from '../../model/group/offset-list.ts'
 import { NO_OFFSET } from '../../model/group/offsets.ts'
-import type { GroupOffset } from '../../model/group/summary.ts'
+import type { DroppedRecords, GroupOffset } from '../../model/group/summary.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
-import { type Output, plural } from '../output.ts'
+import { type Json, type Output, plural } from '../output.ts'
 import { commandLine } from '../shell/words.ts'
 import { wholeNumber } from './arguments.ts'
 import { propose } from './consent.ts'
-import { type Lookup, startLookups, undoWindowMs } from './lookup.ts'
+import { startLookups } from './lookup.ts'
 import { parseTimestamp } from './timestamp.ts'
 
 const POSITIONS =
   'earliest, latest, current, an offset, a time such as @2026-01-31T12:00:00Z or @-1h, or a list such as orders:0=17,1=40'
 /** A terminal may cut a pasted line at 4,096 bytes. */
 const LIST_CHARS_MAX = 3000
+const RECORDS_IN_QUESTION = 5
 
 interface ResetOptions {
   readonly topic?: string
@@ -52,14 +55,14 @@ async function resetOffsets(
   position: string,
   options: ResetOptions,
 ): Promise<void> {
-  const { out, client, call, confirm } = context
+  const { out, client, call } = context
   const { topic, partition: partitions, dryRun = false, yes = false } = options
   if (partitions !== undefined && topic === undefined)
     throw new UsageError('--partition needs --topic')
   const to = parsePosition(out, position)
   const admin = client.admin()
   const selection = { topic, partitions, ...call }
-  const mayAsk = confirm !== undefined && !yes && !dryRun
+  const mayAsk = !yes && !dryRun
   const agreed =
     mayAsk &&
     (await review(
@@ -75,25 +78,48 @@ async function resetOffsets(
   await printResult(context, group, resets, dryRun)
 }
 
-/**
- * Returns the offsets to which the user has agreed. Released versions never asked here, so only a
- * cluster that has chosen an undo window gets a question.
- */
+/** Returns the offsets to which the user has agreed. Without a terminal, only going back needs no --yes. */
 async function review(
   context: CommandContext,
   group: string,
   planned: readonly OffsetReset[],
 ): Promise<GroupOffset[] | undefined> {
-  const lookUp = startLookups(context)
   const moved = planned.filter(isMoved)
-  if (moved[0] === undefined || (await undoWindowMs(lookUp, moved[0].topic)) === 0) return undefined
-  await propose(context, {
-    consequences: [`${group} would ${showMovement(await movementOf(lookUp, moved))}`],
-    asks: true,
-    question: `move ${group} in ${plural(moved.length, 'partition')} of ${topicsIn(moved).join(', ')}?`,
-    declined: 'no offsets were changed',
-  })
+  if (moved.length === 0) return undefined
+  const movement = await movementOf(startLookups(context), moved)
+  if (context.confirm !== undefined || movement.skipped > 0) {
+    const where = `${plural(moved.length, 'partition')} of ${topicsIn(moved).join(', ')}`
+    await propose(context, {
+      consequences: consequences(`${group} would`, movement, moved),
+      asks: true,
+      question: `move ${group} in ${where}${droppedClause(moved)}?`,
+      declined: 'no offsets were changed',
+    })
+  }
   return planned.map((each) => ({ ...each, offset: newOffset(each) }))
+}
+
+function consequences(
+  subject: string,
+  movement: Movement,
+  moved: readonly OffsetReset[],
+): string[] {
+  const dropped = moved.flatMap(droppedLines).map((line) => `  ${line}`)
+  const heading = dropped.length > 0 ? [`${subject} never run these unfinished records:`] : []
+  return [`${subject} ${showMovement(movement)}`, ...heading, ...dropped]
+}
+
+/** A question is one line, so it repeats only the first few of the records that precede it. */
+function droppedClause(moved: readonly OffsetReset[]): string {
+  const records = moved.reduce((sum, { dropped }) => sum + (dropped?.records ?? 0), 0)
+  if (records === 0) return ''
+  const named = moved
+    .flatMap(({ dropped }) => dropped?.waitingRecords ?? [])
+    .slice(0, RECORDS_IN_QUESTION)
+    .map(({ topic, partition, offset }) => `offset ${offset} of ${topic}, partition ${partition}`)
+  const among =
+    named.length === 0 ? '' : ` (${records > named.length ? 'among them ' : ''}${named.join('; ')})`
+  return `, and drop ${plural(records, 'unfinished record')}${among}`
 }
 
 async function printResult(
@@ -107,7 +133,10 @@ async function printResult(
   const previous = dryRun ? [] : moved.map((each) => ({ ...each, offset: each.previous }))
   const wayBack = formatOffsetLists(previous, LIST_CHARS_MAX)
   if (out.json) {
-    const offsets = resets.map((each) => ({ ...each }))
+    const offsets = resets.map(({ dropped, ...each }) => ({
+      ...each,
+      ...(dropped && { dropped: droppedJson(dropped) }),
+    }))
     const movement = await movementOf(startLookups(context), moved)
     return out.document({ group, dry_run: dryRun, offsets, ...movement, undo_positions: wayBack })
   }
@@ -118,9 +147,24 @@ async function printResult(
   out.note(dryRun ? 'dry run: nothing was changed' : `reset ${plural(rows.length, 'offset')}`)
   if (moved.length === 0) return
   const movement = await movementOf(startLookups(context), moved)
-  out.note(`${group} ${dryRun ? 'would' : 'will'} ${showMovement(movement)}`)
+  for (const line of consequences(`${group} ${dryRun ? 'would' : 'will'}`, movement, moved))
+    out.note(line)
   if (!dryRun) out.note('to go back, run this with the same connection options:')
   for (const list of wayBack) out.note(`  ${commandLine('reset-offsets', group, list)}`)
+}
+
+function droppedJson({ records, waitingRecords, spans }: DroppedRecords): Json {
+  return {
+    records,
+    waiting_records: waitingRecords.map(({ offset, lastOffset, state, attempts, error }) => ({
+      offset,
+      last_offset: lastOffset,
+      state,
+      attempts,
+      error,
+    })),
+    spans: spans.map(({ kind, offset, lastOffset }) => ({ kind, offset, last_offset: lastOffset })),
+  }
 }
 
 /** A partition without a commit counts from its start, and records that are gone do not count. */
@@ -128,10 +172,11 @@ async function movementOf(lookUp: Lookup, moved: readonly OffsetReset[]): Promis
   const views = await lookUp((admin, call) => admin.describeTopics(topicsIn(moved), call))
   const starts = new Map(views?.map(({ name, logStartOffsets }) => [name, logStartOffsets]))
   const movement = { skipped: 0, repeated: 0 }
-  for (const { topic, partition, previous, offset } of moved) {
+  for (const { topic, partition, previous, offset, dropped } of moved) {
     const start = starts.get(topic)?.[partition] ?? 0
     const distance = Math.max(offset, start) - Math.max(previous ?? 0, start)
-    movement[distance > 0 ? 'skipped' : 'repeated'] += Math.abs(distance)
+    if (distance < 0) movement.repeated -= distance
+    else movement.skipped += Math.min(distance, dropped?.records ?? distance)
   }
   return movement
 }

@@ -2,29 +2,32 @@
 
 import { type Command, Option } from 'commander'
 import { policyArgument } from '../../client/admin/arguments.ts'
-import type { CreatedTopic } from '../../client/api.ts'
+import type { RemovalPreview } from '../../client/admin/preview-api.ts'
+import type { CreatedTopic, PolicyChanges } from '../../client/api.ts'
 import { countServers, serverOfListed } from '../../model/cluster/servers.ts'
+import { checkKeysMayMove } from '../../model/topic/added-partitions.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import {
   type PolicyInput,
   RANGE_MODES,
+  retentionLimits,
   type TopicPolicy,
   withChanges,
 } from '../../model/topic/policy.ts'
 import { policyKeyName } from '../../model/topic/policy-keys.ts'
 import { idleLocalRetention } from '../../model/topic/remote-storage.ts'
-import { removesMore } from '../../model/topic/removal.ts'
+import { compactsMore, keepingBoth, removesMore } from '../../model/topic/removal.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
-import { plural } from '../output.ts'
+import { plural, showBytesCount, showDuration } from '../output.ts'
 import { collect, wholeNumber } from './arguments.ts'
 import { checkCanAsk, propose } from './consent.ts'
 import { describeTopic, topicJson } from './describe-topic.ts'
-import { type Impact, impactJson, impactLines, impactOf } from './impact.ts'
+import { impactJson, impactLines } from './impact.ts'
 import { listTopics } from './list-topics.ts'
-import { startLookups, undoWindowMs } from './lookup.ts'
-import { POLICY_NAMES, policyJson, policyOf, showPolicyValue } from './policy.ts'
-import { policyImpact } from './policy-impact.ts'
+import { previewOf } from './lookup.ts'
+import { changesOfTopic, policyOfNewTopic } from './partition-limits.ts'
+import { POLICY_NAMES, policyJson, policyOf, showPolicyValue, unitNotes } from './policy.ts'
 import { noteUndo, windowLines } from './removals.ts'
 import { describeBrokers } from './servers.ts'
 
@@ -96,7 +99,7 @@ default_replication_factor (3), capped at the number of brokers.`,
       const mode = options.mode ?? (options.ranges === undefined ? undefined : 'fixed')
       const topic = await client.admin().createTopic(name, {
         policy: {
-          ...policyOf(options.config ?? []),
+          ...policyOfNewTopic(options.config ?? [], options),
           ...(replicas === undefined ? {} : { replicationFactor: replicas }),
           ...(options.partitions === undefined ? {} : { partitions: options.partitions }),
           ...(options.ranges === undefined ? {} : { ranges: options.ranges }),
@@ -106,6 +109,7 @@ default_replication_factor (3), capped at the number of brokers.`,
         ...call,
       })
       warnOfIdleKeys(out, topic)
+      for (const note of unitNotes(options.config ?? [])) out.warn(note)
       if (out.json) await out.document({ ...topicJson(topic), created: topic.created })
       else {
         await out.line(createdText(topic))
@@ -172,12 +176,9 @@ async function deleteTopic(
 ): Promise<void> {
   const { out, client, call } = context
   checkCanAsk(context, flags, `delete-topic ${name}`)
-  const lookUp = startLookups(context)
-  const topic = await lookUp((admin, options) => admin.describeTopic(name, options))
-  const [impact, windowMs] = await Promise.all([
-    impactOf(lookUp, topic, 'all'),
-    undoWindowMs(lookUp, name),
-  ])
+  const { impact, undoWindowMs: windowMs } = await previewOf(context, (admin, dryRun) =>
+    admin.deleteTopic(name, dryRun),
+  )
   await propose(context, {
     consequences: [
       ...impactLines(impact, (records) => `${name} has ${records}`),
@@ -195,6 +196,7 @@ async function deleteTopic(
 }
 
 interface AlterOptions {
+  readonly moveKeys?: true
   readonly yes?: true
   readonly config?: readonly string[]
   readonly partitions?: number
@@ -207,6 +209,7 @@ function addAlter(program: Command, context: () => CommandContext): void {
     .argument('<topic>')
     .option('--config <name=value>', CONFIG_HELP, collect)
     .option('-p, --partitions <P>', 'raise the number of partitions', wholeNumber(1))
+    .option('--move-keys', 'allow --partitions for a compacted topic')
     .addOption(misplacedReplicas())
     .option('--yes', 'skip the confirmation prompt')
     .action((name: string, options: AlterOptions) => alterTopic(context(), name, options))
@@ -218,21 +221,24 @@ async function alterTopic(
   options: AlterOptions,
 ): Promise<void> {
   const { out, client, call } = context
-  const changes = policyOf(options.config ?? [])
-  if (options.partitions === undefined && Object.keys(changes).length === 0) {
+  const { config = [], partitions, moveKeys = false } = options
+  if (Object.keys(policyOf(config)).length === 0 && partitions === undefined) {
     throw new UsageError(`alter-topic ${name}: nothing to change; give --config or --partitions`)
   }
   const before = await client.admin().describeTopic(name, call)
   const { policy: previous } = before
-  const after = withChanges(previous, policyArgument(changes))
-  const review =
-    removesMore(previous, after) && (await reviewPolicy(context, before, after, options))
+  const changes = changesOfTopic(config, previous)
+  if (partitions !== undefined && !moveKeys) {
+    const policy = withChanges(previous, policyArgument(changes))
+    checkKeysMayMove({ name, policy }, partitions, '--move-keys')
+  }
+  const review = await reviewPolicy(context, before, changes, options)
   let topic: TopicView | undefined
   if (Object.keys(changes).length > 0) {
     topic = await client.admin().alterTopic(name, changes, call)
   }
-  if (options.partitions !== undefined) {
-    topic = await client.admin().addPartitions(name, options.partitions, call)
+  if (partitions !== undefined) {
+    topic = await client.admin().addPartitions(name, partitions, { ...call, moveKeys })
     out.warn('some keys go to other partitions from now on')
   }
   if (topic === undefined) return
@@ -244,32 +250,55 @@ async function alterTopic(
   }
   const removal = review && {
     impact: impactJson(review.impact),
-    undo_deadline_ms: await noteUndo(context, name, review.windowMs),
+    undo_deadline_ms: await noteUndo(context, name, review.undoWindowMs),
   }
   if (out.json)
     await out.document({ ...topicJson(topic), previous_policy: policyJson(previous), ...removal })
 }
 
-/** Released versions never asked here, so only a cluster that has chosen an undo window gets a question. */
 async function reviewPolicy(
   context: CommandContext,
-  topic: TopicView,
-  after: TopicPolicy,
-  { yes }: AlterOptions,
-): Promise<{ impact: Impact | undefined; windowMs: number | undefined }> {
-  const lookUp = startLookups(context)
-  const [{ impact, lines }, windowMs] = await Promise.all([
-    policyImpact(lookUp, topic, after),
-    undoWindowMs(lookUp, topic.name),
-  ])
-  const changes = changeLines(topic.policy, after, []).map((line) => line.trim())
+  { name, policy }: TopicView,
+  changes: PolicyChanges,
+  { yes, config = [] }: AlterOptions,
+): Promise<RemovalPreview | undefined> {
+  const after = withChanges(policy, policyArgument(changes))
+  if (!removesMore(policy, after)) return undefined
+  const preview = await previewOf(context, (admin, dryRun) =>
+    admin.alterTopic(name, changes, dryRun),
+  )
+  const headline = (records: string): string =>
+    compactsMore(policy, after)
+      ? `compaction keeps only the newest record of each key, so this would remove ${records} of ${name}`
+      : `as of now, the new policy would remove ${records} of ${name}`
+  const changed = changeLines(policy, after, []).map((line) => line.trim())
   await propose(context, {
-    consequences: [...lines, ...windowLines(windowMs)],
-    asks: yes !== true && windowMs !== 0,
-    question: `alter ${topic.name} (${changes.join(', ')})?`,
-    declined: `${topic.name} was not altered`,
+    consequences: [
+      ...unitNotes(config),
+      ...limitLines(name, policy, after),
+      ...impactLines(preview.impact, headline),
+      ...windowLines(preview.undoWindowMs),
+    ],
+    asks: yes !== true,
+    question: `alter ${name} (${changed.join(', ')})?`,
+    declined: `${name} was not altered`,
   })
-  return { impact, windowMs }
+  return preview
+}
+
+/** What the limits that begin to apply or fall will do from then on. */
+function limitLines(name: string, before: TopicPolicy, after: TopicPolicy): string[] {
+  const [kept, { retentionMs, retentionBytes }] = [
+    keepingBoth(before, after),
+    retentionLimits(after),
+  ]
+  const scope = after.retentionScope === 'range' ? 'divided equally among' : 'shared by'
+  return [
+    kept.retentionMs !== retentionMs &&
+      `${name} will remove every record once it is ${showDuration(retentionMs)} old, read or not`,
+    kept.retentionBytes !== retentionBytes &&
+      `${name} will keep only its newest ${showBytesCount(retentionBytes)}, ${scope} ${plural(after.partitions, 'partition')}`,
+  ].filter((line) => line !== false)
 }
 
 /** One line for each value that changed or was requested. */

@@ -27,7 +27,7 @@ import type { CallOptions } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { hashesOf } from '../network/login.ts'
 import { invalidArgument } from '../validation/arguments.ts'
-import { signalOption, timeoutOption } from '../validation/call-options.ts'
+import { checkNoOptions, signalOption, timeoutOption } from '../validation/call-options.ts'
 import { checkOptions, flag, oneOf, text, whole } from '../validation/options.ts'
 import type { Access } from './access-api.ts'
 
@@ -50,10 +50,14 @@ const TOKEN = z.object({
 
 export function clusterAccess(cluster: Cluster, options: CallOptions): Access {
   const { ports, settings } = cluster
-  const input = cluster.callOptions.read('access', options, ['timeoutMs', 'signal'])
+  const input = cluster.callOptions.check('access', options, ['timeoutMs', 'signal'])
   const deadline = (): Deadline =>
     deadlineIn(ports.clock, timeoutOption(input) ?? settings.requestTimeoutMs, signalOption(input))
-  const alter = async (change: AccessChange): Promise<boolean> => {
+  const alter = async (
+    change: AccessChange,
+    further: readonly unknown[] = [],
+  ): Promise<boolean> => {
+    checkNoOptions(change.kind, further)
     const what = `changing user '${shortText('user', change.user)}'`
     refuseIf(changeFault(change, ports.clock.wall()))
     const until = deadline()
@@ -66,14 +70,16 @@ export function clusterAccess(cluster: Cluster, options: CallOptions): Access {
     return newCredentials(hashesOf(ports), ports.random, password)
   }
   return {
-    async createUser(user, password) {
+    async createUser(user, password, ...further) {
+      checkNoOptions('createUser', further)
       const credentials = password === undefined ? [] : await verifiers(password)
       await alter({ kind: 'createUser', user, credentials })
     },
-    deleteUser: (user) => alter({ kind: 'deleteUser', user }),
-    lockUser: (user) => alter({ kind: 'lockUser', user }),
-    unlockUser: (user) => alter({ kind: 'unlockUser', user }),
-    async setPassword(user, password) {
+    deleteUser: (user, ...further) => alter({ kind: 'deleteUser', user }, further),
+    lockUser: (user, ...further) => alter({ kind: 'lockUser', user }, further),
+    unlockUser: (user, ...further) => alter({ kind: 'unlockUser', user }, further),
+    async setPassword(user, password, ...further) {
+      checkNoOptions('setPassword', further)
       await alter({
         kind: 'setCredentials',
         user,
@@ -81,11 +87,16 @@ export function clusterAccess(cluster: Cluster, options: CallOptions): Access {
         remove: [],
       })
     },
-    async setQuota(user, quota) {
-      await alter({ kind: 'setQuota', user, quota: checkOptions('setQuota', QUOTA, quota) })
+    async setQuota(user, quota, ...further) {
+      await alter(
+        { kind: 'setQuota', user, quota: checkOptions('setQuota', QUOTA, quota) },
+        further,
+      )
     },
-    grant: async (user, grants) => await alter({ kind: 'grant', user, grants: grantsOf(grants) }),
-    revoke: async (user, grants) => await alter({ kind: 'revoke', user, grants: grantsOf(grants) }),
+    grant: async (user, grants, ...further) =>
+      await alter({ kind: 'grant', user, grants: grantsOf(grants) }, further),
+    revoke: async (user, grants, ...further) =>
+      await alter({ kind: 'revoke', user, grants: grantsOf(grants) }, further),
     async createToken(user, tokenOptions) {
       const { ttlMs, label } = checkOptions('createToken', TOKEN, tokenOptions)
       const expiresAtMs = ports.clock.wall() + ttlMs
@@ -93,7 +104,8 @@ export function clusterAccess(cluster: Cluster, options: CallOptions): Access {
       await alter({ kind: 'createToken', user, token })
       return { id: token.id, label, expiresAtMs, token: secret }
     },
-    revokeToken: async (user, id) => await alter({ kind: 'revokeToken', user, id }),
+    revokeToken: async (user, id, ...further) =>
+      await alter({ kind: 'revokeToken', user, id }, further),
     async listUsers() {
       const until = deadline()
       const users: UserInfo[] = []

@@ -16,6 +16,7 @@ import type { UpgradeStatus } from '../../model/cluster/upgrade.ts'
 import type { GroupProgress, GroupSummary } from '../../model/group/summary.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
+import { checkKeysMayMove } from '../../model/topic/added-partitions.ts'
 import type { CompactionProgress } from '../../model/topic/compaction.ts'
 import type { BrokerView, NodeRole, RangeView, TopicView } from '../../model/topic/metadata.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
@@ -26,6 +27,7 @@ import {
   OFFSETS_TOPIC,
   TRANSACTIONS_TOPIC,
 } from '../../model/topic/system-topics.ts'
+import { checkTypedWindow } from '../../model/topic/typed-window.ts'
 import { checkTransactionalId } from '../../model/transaction/types.ts'
 import {
   describeCores,
@@ -61,6 +63,7 @@ import {
 } from '../../wire/native/topics.ts'
 import * as transactions from '../../wire/native/transactions.ts'
 import type {
+  AddPartitionsOptions,
   Admin,
   CallOptions,
   ClusterInfo,
@@ -73,6 +76,7 @@ import type {
   PartitionOffset,
   PolicyChanges,
   TrimmedPartition,
+  TrimOptions,
 } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { BROKER_ATTEMPT_MS } from '../network/timings.ts'
@@ -101,7 +105,7 @@ import {
   policyArgument,
 } from './arguments.ts'
 import type { ConfigChanges } from './config-api.ts'
-import { deleteRecordsBefore } from './delete-records.ts'
+import { applyTrim, planTrim } from './delete-records.ts'
 import { deleteGroup, describeGroup, readersAmong, resetOffsets } from './groups.ts'
 import type {
   GroupDescription,
@@ -111,6 +115,9 @@ import type {
   ResetTarget,
   TopicReaders,
 } from './groups-api.ts'
+import { type Lookup, lookupsWithin } from './preview/lookup.ts'
+import { previewDeletion, previewPolicy, previewTrim } from './preview/previews.ts'
+import type { ChangeOptions, DryRunOptions, PolicyPreview, RemovalPreview } from './preview-api.ts'
 import { ClusterRecovery } from './recovery.ts'
 import { endRemoval, listRemovals } from './removals.ts'
 import { scrubCluster } from './scrub.ts'
@@ -121,6 +128,7 @@ import { addRecordRequest, describeProgress, retryAllRecords } from './waiting-r
 
 const TOKEN_BYTES = 16
 const CALL_OPTIONS: readonly (keyof CallOptions)[] = ['timeoutMs', 'signal']
+const DRY_RUN_OPTIONS: readonly (keyof DryRunOptions)[] = [...CALL_OPTIONS, 'dryRun']
 const CREATE_OPTIONS: readonly (keyof CreateTopicOptions)[] = [
   'policy',
   'ifNotExists',
@@ -150,13 +158,22 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     return { ...view, created }
   }
 
-  async deleteTopic(name: string, options: CallOptions = {}): Promise<void> {
+  deleteTopic(name: string, options: DryRunOptions): Promise<RemovalPreview>
+  deleteTopic(name: string, options?: ChangeOptions): Promise<void>
+  async deleteTopic(name: string, options: unknown = {}): Promise<unknown> {
+    const input = this.cluster.callOptions.check('deleteTopic', options, DRY_RUN_OPTIONS)
+    const deadline = this.deadlineOf(input)
+    topicArgument(name)
+    if (!flagArgument('dryRun', input['dryRun'])) return await this.delete(name, deadline)
+    return await previewDeletion(this.lookups(deadline), await this.describe(name, deadline))
+  }
+
+  private async delete(name: string, deadline: Deadline): Promise<void> {
     let retried = false
     const onRetry = (): void => {
       retried = true
     }
-    const deadline = this.deadline('deleteTopic', options)
-    const what = `deleting topic '${topicArgument(name)}'`
+    const what = `deleting topic '${name}'`
     await this.cluster.checkSeeds(what, deadline)
     try {
       await this.cluster.call(what, deleteTopic, { name }, deadline, undefined, onRetry)
@@ -178,22 +195,30 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
   }
 
   async undoRemoval(topic: string, options: CallOptions = {}): Promise<PendingRemoval> {
-    const deadline = this.deadline('undoRemoval', options)
+    const deadline = this.changeDeadline('undoRemoval', options)
     return endRemoval(this.cluster, topicArgument(topic), 'undo', deadline)
   }
 
   async purgeRemoval(topic: string, options: CallOptions = {}): Promise<PendingRemoval> {
-    const deadline = this.deadline('purgeRemoval', options)
+    const deadline = this.changeDeadline('purgeRemoval', options)
     return endRemoval(this.cluster, topicArgument(topic), 'purge', deadline)
   }
 
+  alterTopic(name: string, changes: PolicyChanges, options: DryRunOptions): Promise<PolicyPreview>
+  alterTopic(name: string, changes: PolicyChanges, options?: ChangeOptions): Promise<TopicView>
   async alterTopic(
     name: string,
     changes: PolicyChanges,
-    options: CallOptions = {},
-  ): Promise<TopicView> {
+    options: unknown = {},
+  ): Promise<PolicyPreview | TopicView> {
     const request = { name: topicArgument(name), changes: policyArgument(changes) }
-    const deadline = this.deadline('alterTopic', options)
+    const input = this.cluster.callOptions.check('alterTopic', options, DRY_RUN_OPTIONS)
+    const deadline = this.deadlineOf(input)
+    if (flagArgument('dryRun', input['dryRun'])) {
+      const topic = await this.describe(name, deadline)
+      const nowMs = this.cluster.ports.clock.wall()
+      return await previewPolicy(this.lookups(deadline), topic, request.changes, nowMs)
+    }
     const what = `altering topic '${name}'`
     await this.change(what, alterTopic, request, deadline)
     return this.describe(name, deadline)
@@ -202,14 +227,22 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
   async addPartitions(
     name: string,
     partitions: number,
-    options: CallOptions = {},
+    options: AddPartitionsOptions = {},
   ): Promise<TopicView> {
-    const deadline = this.deadline('addPartitions', options)
+    const input = this.cluster.callOptions.check('addPartitions', options, [
+      ...CALL_OPTIONS,
+      'moveKeys',
+    ])
+    const deadline = this.deadlineOf(input)
     const request = {
       name: topicArgument(name),
       partitions: wholeArgument('partitions', partitions),
     }
     const what = `adding partitions to '${name}'`
+    if (!flagArgument('moveKeys', input['moveKeys'])) {
+      await this.cluster.checkSeeds(what, deadline)
+      checkKeysMayMove(await this.describe(name, deadline), request.partitions, 'moveKeys: true')
+    }
     await this.change(what, addPartitions, request, deadline)
     this.cluster.forgetTopic(name)
     return this.describe(name, deadline)
@@ -287,7 +320,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
   }
 
   async retryAllRecords(group: string, options: CallOptions = {}): Promise<number> {
-    return retryAllRecords(this.cluster, group, this.deadline('retryAllRecords', options))
+    return retryAllRecords(this.cluster, group, this.changeDeadline('retryAllRecords', options))
   }
 
   async retryRecord(
@@ -295,7 +328,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     record: RecordLocation,
     options: CallOptions = {},
   ): Promise<void> {
-    const deadline = this.deadline('retryRecord', options)
+    const deadline = this.changeDeadline('retryRecord', options)
     await addRecordRequest(this.cluster, 'retry', group, record, deadline)
   }
 
@@ -304,7 +337,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     record: RecordLocation,
     options: CallOptions = {},
   ): Promise<void> {
-    const deadline = this.deadline('giveUpRecord', options)
+    const deadline = this.changeDeadline('giveUpRecord', options)
     await addRecordRequest(this.cluster, 'give-up', group, record, deadline)
   }
 
@@ -319,7 +352,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
   }
 
   async deleteGroup(group: string, options: CallOptions = {}): Promise<void> {
-    await deleteGroup(this.cluster, group, this.deadline('deleteGroup', options))
+    await deleteGroup(this.cluster, group, this.changeDeadline('deleteGroup', options))
   }
 
   async listTransactions(
@@ -344,7 +377,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
   }
 
   async abortTransaction(transactionalId: string, options: CallOptions = {}): Promise<void> {
-    const deadline = this.deadline('abortTransaction', options)
+    const deadline = this.changeDeadline('abortTransaction', options)
     if (typeof transactionalId !== 'string')
       throw invalidArgument('the transactional id', transactionalId, 'a string is needed')
     checkTransactionalId(transactionalId)
@@ -357,7 +390,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     givenPartition: number,
     options: CallOptions = {},
   ): Promise<{ readonly firstOffset: number }> {
-    const deadline = this.deadline('abortHangingTransaction', options)
+    const deadline = this.changeDeadline('abortHangingTransaction', options)
     topicArgument(topic)
     const partition = wholeArgument('partition', givenPartition)
     const what = `aborting the hanging transaction in partition ${partition} of '${topic}'`
@@ -382,12 +415,14 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
   }
 
   async alterConfig(given: ConfigChanges, options: CallOptions = {}): Promise<void> {
-    const deadline = this.deadline('alterConfig', options)
+    const deadline = this.changeDeadline('alterConfig', options)
     const changes = checkConfigChanges(
       Object.entries(objectArgument('changes', given))
         .filter(([, value]) => value !== undefined)
         .map(([key, value]) => ({ key, value: textOf(key, value) })),
     )
+    for (const [key, value] of Object.entries(objectArgument('changes', given)))
+      checkTypedWindow(key, value)
     const what = 'changing the settings'
     await this.change(what, config.alterConfig, { changes }, deadline)
   }
@@ -399,7 +434,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
   }
 
   async finalizeUpgrade(options: CallOptions = {}): Promise<UpgradeStatus> {
-    const deadline = this.deadline('finalizeUpgrade', options)
+    const deadline = this.changeDeadline('finalizeUpgrade', options)
     const what = 'finalizing the upgrade'
     return await this.change(what, config.finalizeUpgrade, { dryRun: false }, deadline)
   }
@@ -458,7 +493,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
   }
 
   async setBrokerRole(nodeId: NodeId, role: NodeRole, options: CallOptions = {}): Promise<void> {
-    const deadline = this.deadline('setBrokerRole', options)
+    const deadline = this.changeDeadline('setBrokerRole', options)
     const request = { nodeId: nodeIdArgument(nodeId), role }
     checkRole(role)
     const what = `making broker ${nodeId} ${role}`
@@ -470,7 +505,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     staying: readonly NodeId[],
     options: CallOptions = {},
   ): Promise<boolean> {
-    const deadline = this.deadline('drainBroker', options)
+    const deadline = this.changeDeadline('drainBroker', options)
     if (!Array.isArray(staying))
       throw new EastGuardError(
         'INVALID_ARGUMENT',
@@ -485,7 +520,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     claim: RestartClaim,
     options: CallOptions = {},
   ): Promise<RestartLockHolder | undefined> {
-    const deadline = this.deadline('lockRestarts', options)
+    const deadline = this.changeDeadline('lockRestarts', options)
     const { token, origin } = objectArgument('the claim', claim)
     const request = {
       token: claimArgument('token', token),
@@ -496,7 +531,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
   }
 
   async unlockRestarts(token: string, options: CallOptions = {}): Promise<void> {
-    const deadline = this.deadline('unlockRestarts', options)
+    const deadline = this.changeDeadline('unlockRestarts', options)
     const request = { token: claimArgument('token', token) }
     await this.cluster.call('releasing the restart lock', unlockRestarts, request, deadline)
   }
@@ -527,7 +562,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     options: CallOptions = {},
   ): Promise<RangeView> {
     const ranges = { left: wholeArgument('left', left), right: wholeArgument('right', right) }
-    const deadline = this.deadline('mergeRanges', options)
+    const deadline = this.changeDeadline('mergeRanges', options)
     const child = await this.resize(topicArgument(topic), { kind: 'merge', ...ranges }, deadline)
     return child(0)
   }
@@ -569,7 +604,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     const input = objectArgument('{ segment, end }', at)
     const segment = wholeArgument('segment', input['segment'], Number.MAX_SAFE_INTEGER)
     const end = wholeArgument('end', input['end'], Number.MAX_SAFE_INTEGER)
-    const deadline = this.deadline('forceEnd', options)
+    const deadline = this.changeDeadline('forceEnd', options)
     const what = `ending segment ${segment} of range ${range} of '${topic}'`
     return this.change(what, forceEnd, { ...target, segment, end }, deadline)
   }
@@ -607,16 +642,30 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     return compactAndWait(this.cluster, topicArgument(topic), input, () => this.deadlineOf(input))
   }
 
+  deleteRecords(
+    topic: string,
+    before: number | OffsetAt,
+    options: TrimOptions & DryRunOptions,
+  ): Promise<RemovalPreview>
+  deleteRecords(
+    topic: string,
+    before: number | OffsetAt,
+    options?: TrimOptions & ChangeOptions,
+  ): Promise<readonly TrimmedPartition[]>
   async deleteRecords(
     topic: string,
     before: number | OffsetAt,
-    options: CallOptions & { readonly partitions?: readonly number[] } = {},
-  ): Promise<readonly TrimmedPartition[]> {
+    options: unknown = {},
+  ): Promise<RemovalPreview | readonly TrimmedPartition[]> {
     const input = optionalObject('the options argument of deleteRecords', options)
-    checkNames('deleteRecords', input, [...CALL_OPTIONS, 'partitions'])
+    checkNames('deleteRecords', input, [...DRY_RUN_OPTIONS, 'partitions'])
     const chosen = partitionsArgument(input['partitions'])
+    const dryRun = flagArgument('dryRun', input['dryRun'])
     const deadline = this.deadlineOf(input)
-    return deleteRecordsBefore(this.cluster, topicArgument(topic), before, chosen, deadline)
+    const trim = await planTrim(this.cluster, topicArgument(topic), before, chosen, deadline)
+    if (!dryRun) return await applyTrim(this.cluster, trim, deadline)
+    const cuts = new Map(trim.cuts.map(({ partition, offset }) => [partition, offset]))
+    return await previewTrim(this.lookups(deadline), await this.describe(topic, deadline), cuts)
   }
 
   /** A call that must not reach the wrong cluster. */
@@ -632,6 +681,14 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
 
   private deadline(call: keyof Admin, options: unknown): Deadline {
     return this.deadlineOf(this.cluster.callOptions.read(call, options, CALL_OPTIONS))
+  }
+
+  private changeDeadline(call: keyof Admin, options: unknown): Deadline {
+    return this.deadlineOf(this.cluster.callOptions.check(call, options, CALL_OPTIONS))
+  }
+
+  private lookups({ atMs, signal }: Deadline): Lookup {
+    return lookupsWithin(this, () => atMs - this.cluster.ports.clock.monotonic(), signal)
   }
 
   protected deadlineOf(options: Fields): Deadline {

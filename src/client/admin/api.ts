@@ -32,6 +32,7 @@ import type {
   ResetTarget,
   TopicReaders,
 } from './groups-api.ts'
+import type { ChangeOptions, DryRunOptions, PolicyPreview, RemovalPreview } from './preview-api.ts'
 import type { RecoveryAdmin } from './recovery-api.ts'
 import type { ScrubOptions, ScrubReport } from './scrub-api.ts'
 import type { TransactionInfo } from './transactions-api.ts'
@@ -50,6 +51,16 @@ export interface CreateTopicOptions extends CallOptions {
   readonly policy?: PolicyInput
   /** Succeed if the topic exists, unless a key in `policy` differs. Default: TOPIC_EXISTS. */
   readonly ifNotExists?: boolean
+}
+
+export interface AddPartitionsOptions extends CallOptions {
+  /** Allows it for a compacted topic, which then keeps the old value of every key that moves. */
+  readonly moveKeys?: boolean
+}
+
+export interface TrimOptions extends CallOptions {
+  /** Default: all. */
+  readonly partitions?: readonly number[]
 }
 
 /** Which offset `listOffsets` asks for. */
@@ -130,17 +141,24 @@ export interface Admin extends BackupAdmin, ConfigAdmin, RecoveryAdmin {
    * brokers are up to write to it.
    */
   createTopic(name: string, options?: CreateTopicOptions): Promise<CreatedTopic>
+  deleteTopic(name: string, options: DryRunOptions): Promise<RemovalPreview>
   /** Rejects with UNKNOWN_TOPIC, TOPIC_PROTECTED. */
-  deleteTopic(name: string, options?: CallOptions): Promise<void>
+  deleteTopic(name: string, options?: ChangeOptions): Promise<void>
   /** The deleted topics and changes of policy whose records are kept for `undo_window_ms`. */
   listRemovals(options?: CallOptions & { readonly topic?: string }): Promise<PendingRemovals>
   /** Brings a deleted topic back, or restores its retention and cleanup policy. Rejects with NO_PENDING_REMOVAL. */
   undoRemoval(topic: string, options?: CallOptions): Promise<PendingRemoval>
   /** Ends the topic's undo window now. Rejects with NO_PENDING_REMOVAL or TOPIC_PROTECTED. */
   purgeRemoval(topic: string, options?: CallOptions): Promise<PendingRemoval>
-  alterTopic(name: string, changes: PolicyChanges, options?: CallOptions): Promise<TopicView>
+  alterTopic(name: string, changes: PolicyChanges, options: DryRunOptions): Promise<PolicyPreview>
+  alterTopic(name: string, changes: PolicyChanges, options?: ChangeOptions): Promise<TopicView>
   /** Compacts everything written so far, except what `minCompactionLagMs` protects, and waits. */
   compactTopic(topic: string, options?: CompactOptions): Promise<CompactionProgress>
+  deleteRecords(
+    topic: string,
+    before: number | OffsetAt,
+    options: TrimOptions & DryRunOptions,
+  ): Promise<RemovalPreview>
   /**
    * Deletes the records before an offset, a time or the end. Returns the new start offsets. A time and
    * 'latest' stop at an open transaction.
@@ -148,10 +166,14 @@ export interface Admin extends BackupAdmin, ConfigAdmin, RecoveryAdmin {
   deleteRecords(
     topic: string,
     before: number | OffsetAt,
-    options?: CallOptions & { readonly partitions?: readonly number[] },
+    options?: TrimOptions & ChangeOptions,
   ): Promise<readonly TrimmedPartition[]>
-  /** Increases the partition count to `partitions`. Some keys then map to other partitions. */
-  addPartitions(name: string, partitions: number, options?: CallOptions): Promise<TopicView>
+  /** Increases the partition count to `partitions`. Some keys then map to other partitions, so a compacted topic needs `moveKeys`. */
+  addPartitions(
+    name: string,
+    partitions: number,
+    options?: AddPartitionsOptions,
+  ): Promise<TopicView>
   /** Rejects with UNKNOWN_TOPIC. */
   describeTopic(name: string, options?: CallOptions): Promise<TopicView>
   /**

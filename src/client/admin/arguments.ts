@@ -1,11 +1,13 @@
 // Checks of the arguments that only admin calls take. The rules are those of arguments.ts.
 
 import { types } from 'node:util'
+import { parseDuration } from '../../base/units.ts'
 import { RESTART_CLAIM_LENGTH_MAX } from '../../model/cluster/restart-lock.ts'
 import { type NodeId, nodeId } from '../../model/ids.ts'
 import { NODE_ROLES, type NodeRole } from '../../model/topic/metadata.ts'
 import { POLICY_ROWS, type TopicPolicy } from '../../model/topic/policy.ts'
 import { POLICY_PROPERTIES } from '../../model/topic/policy-keys.ts'
+import { checkTypedWindow } from '../../model/topic/typed-window.ts'
 import type { IsolationLevel, OffsetAt } from '../api.ts'
 import { ISOLATION_LEVELS } from '../offsets/isolation.ts'
 import {
@@ -35,7 +37,9 @@ export function policyArgument(value: unknown): Partial<TopicPolicy> {
       const needed = isOnOff ? "true, false, 'enabled' or 'disabled'" : 'a number or a word'
       throw invalidArgument(name, field, `${needed} is needed`)
     }
-    policy[name] = field
+    checkTypedWindow(row.name, field)
+    const isWithUnit = isWord && row.type === 'duration'
+    policy[name] = (isWithUnit ? parseDuration(field) : undefined) ?? field
   }
   return policy
 }

@@ -52,7 +52,7 @@ export abstract class ClusterBackups implements BackupAdmin {
   protected abstract deadlineOf(input: Fields): Deadline
 
   async backup(options: BackupOptions = {}): Promise<BackupJobResult> {
-    const input = this.cluster.callOptions.read('backup', options, JOB_OPTIONS)
+    const input = this.cluster.callOptions.check('backup', options, JOB_OPTIONS)
     // Every start has the same token, for which the brokers store only one backup.
     const token = this.newToken()
     return await this.runJob('backing up', input, (what) =>
@@ -61,7 +61,7 @@ export abstract class ClusterBackups implements BackupAdmin {
   }
 
   async restore(options: RestoreOptions = {}): Promise<BackupJobResult> {
-    const input = this.cluster.callOptions.read('restore', options, RESTORE_OPTIONS)
+    const input = this.cluster.callOptions.check('restore', options, RESTORE_OPTIONS)
     const request = restoreRequest(input)
     const { topics, allowGaps } = request
     const [topic = '', ...others] = topics
@@ -103,7 +103,7 @@ export abstract class ClusterBackups implements BackupAdmin {
   }
 
   async deleteBackup(id: string, options: object = {}): Promise<void> {
-    const input = this.cluster.callOptions.read('deleteBackup', options, CALL_OPTIONS)
+    const input = this.cluster.callOptions.check('deleteBackup', options, CALL_OPTIONS)
     const backupId = textOption({ id }, 'id')
     if (backupId === '') throw invalidArgument('id', id, 'an id from listBackups() is needed')
     const what = `deleting backup ${backupId}`

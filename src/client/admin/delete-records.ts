@@ -4,6 +4,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/timing.ts'
 import { backlogOf } from '../../model/group/lag.ts'
+import type { TopicId } from '../../model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import { deleteRecords } from '../../wire/native/records.ts'
 import type { OffsetAt, TrimmedPartition } from '../api.ts'
@@ -18,13 +19,19 @@ export const DELETION_MET_TRANSACTION =
 
 type Cut = Omit<TrimmedPartition, 'timestamp'>
 
-export async function deleteRecordsBefore(
+interface Trim {
+  readonly topic: string
+  readonly topicId: TopicId
+  readonly cuts: readonly Cut[]
+}
+
+export async function planTrim(
   cluster: Cluster,
   topic: string,
   before: unknown,
   chosen: readonly number[] | undefined,
   deadline: Deadline,
-): Promise<readonly TrimmedPartition[]> {
+): Promise<Trim> {
   const isOffset =
     typeof before === 'number' ||
     typeof before === 'bigint' ||
@@ -45,6 +52,15 @@ export async function deleteRecordsBefore(
     typeof at === 'number'
       ? await cutsAtOffset(cluster, route, partitions, at, deadline)
       : await cutsAtPosition(cluster, route, partitions, at, deadline)
+  return { topic, topicId, cuts }
+}
+
+export async function applyTrim(
+  cluster: Cluster,
+  { topic, topicId, cuts }: Trim,
+  deadline: Deadline,
+): Promise<readonly TrimmedPartition[]> {
+  const what = `deleting records of '${topic}'`
   const starts: TrimmedPartition[] = []
   const byPartition = new Map(cuts.map((cut) => [cut.partition, cut]))
   for (let i = 0; i < cuts.length; i += REQUEST_PARTITIONS_MAX) {

@@ -1,6 +1,11 @@
 // Public types of group administration.
 
-import type { GroupMember, GroupOffset, GroupSummary } from '../../model/group/summary.ts'
+import type {
+  DroppedRecords,
+  GroupMember,
+  GroupOffset,
+  GroupSummary,
+} from '../../model/group/summary.ts'
 
 export interface GroupPartition {
   readonly topic: string
@@ -62,6 +67,8 @@ export interface OffsetReset {
   readonly previous: number | null
   /** -1 if the commit was removed. */
   readonly offset: number
+  /** Present if a group that uses `run` moves forwards. */
+  readonly dropped?: DroppedRecords
 }
 
 export interface RecordLocation {

@@ -4,6 +4,7 @@ import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { type Deadline, remainingMs } from '../../base/timing.ts'
 import { groupActive, positionKey, unknownGroup } from '../../core/offsets/rules.ts'
+import { withDropped } from '../../model/group/dropped-records.ts'
 import { backlogOf, hasBacklog, totalBacklog } from '../../model/group/lag.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import { type CommittedOffset, type GroupOffsets, NO_OFFSET } from '../../model/group/offsets.ts'
@@ -20,6 +21,7 @@ import {
   outOfRange,
   recordEndsOf,
 } from '../offsets/lookup.ts'
+import { fetchGroupProgress } from '../offsets/progress.ts'
 import {
   type Fields,
   hasFields,
@@ -191,11 +193,15 @@ export async function resetOffsets(
     topics.map((topic) => resolveTarget(cluster, topic, chosen, target, deadline)),
   )
   const offsets = byTopic.flat()
+  const hasProgress = found?.kind === 'native'
+  const annotate = withDropped(
+    hasProgress ? await fetchGroupProgress(cluster, group, deadline) : [],
+  )
   if (!dryRun) await store(cluster, group, offsets, deadline)
   const before = new Map(current.map((commit) => [positionKey(commit), commit.offset]))
   return offsets.map((next) => {
     const { topic, partition, offset } = next
-    return { topic, partition, previous: before.get(positionKey(next)) ?? null, offset }
+    return annotate({ topic, partition, previous: before.get(positionKey(next)) ?? null, offset })
   })
 }
 

@@ -31,7 +31,7 @@ export abstract class ClusterRecovery extends ClusterBackups implements Recovery
     lost: readonly (string | number)[],
     options: object = {},
   ): Promise<RecoveryReport> {
-    const input = this.cluster.callOptions.read('recoverMetadata', options, [
+    const input = this.cluster.callOptions.check('recoverMetadata', options, [
       ...CALL_OPTIONS,
       'dryRun',
     ])
@@ -115,7 +115,7 @@ export abstract class ClusterRecovery extends ClusterBackups implements Recovery
 
   async resumeCollection(options: object = {}): Promise<void> {
     const deadline = this.deadlineOf(
-      this.cluster.callOptions.read('resumeCollection', options, CALL_OPTIONS),
+      this.cluster.callOptions.check('resumeCollection', options, CALL_OPTIONS),
     )
     const what = 'resuming garbage collection'
     await this.cluster.checkSeeds(what, deadline)

@@ -63,7 +63,6 @@ import {
 const WAITING_MAX = 1_000_000
 
 const SEND_OPTIONS: readonly (keyof SendOptions)[] = ['signal']
-const SEND_ADVICE = ' (acks, codec and deliveryTimeoutMs are options of producer())'
 
 /** A topic that is being looked up, and the records that wait for it. */
 interface Lookup {
@@ -190,7 +189,7 @@ export class BatchingProducer implements Producer {
 
   private signalOf(call: string, options: unknown): AbortSignal | undefined {
     if (options === undefined) return undefined
-    return signalOption(this.cluster.callOptions.read(call, options, SEND_OPTIONS, SEND_ADVICE))
+    return signalOption(this.cluster.callOptions.check(call, options, SEND_OPTIONS))
   }
 
   private accept(

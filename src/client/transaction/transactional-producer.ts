@@ -10,6 +10,7 @@ import { GroupLogConsumer } from '../group/group-consumer.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TransactionalSettings } from '../producer/settings.ts'
 import { invalidType, objectArgument } from '../validation/arguments.ts'
+import { checkNames } from '../validation/names.ts'
 import type { Transaction, TransactionInput } from './api.ts'
 import { Caller } from './caller.ts'
 import { ConsumedRecords } from './consumed-records.ts'
@@ -255,7 +256,9 @@ function explained(settings: TransactionalSettings, cause: unknown, abortError: 
 }
 
 function consumedOf(input: unknown): ConsumedRecords {
-  const { consumer, records } = objectArgument('the input of a transaction', input)
+  const fields = objectArgument('the input of a transaction', input)
+  checkNames('the input of a transaction', fields, ['consumer', 'records'])
+  const { consumer, records } = fields
   if (!(consumer instanceof GroupLogConsumer))
     throw invalidType('consumer', consumer, 'a consumer with a group is needed')
   return new ConsumedRecords(consumer.asTransactionInput(), records)

@@ -1,10 +1,10 @@
-// The options of a single call. An unknown name causes one warning and no error, because programs
-// that pass one have always run.
+// The options of a single call. A call that changes something refuses an unknown name, which may be
+// meant to hold it back. One that only reads warns once.
 
 import { TIMER_MS_MAX } from '../../base/timing.ts'
 import type { ClientLog } from '../api.ts'
 import { type Fields, hasFields, invalidArgument, isOmitted, optionalObject } from './arguments.ts'
-import { unknownName } from './names.ts'
+import { checkNames, unknownName } from './names.ts'
 
 /** Bounds the memory and the log lines spent on option names that never repeat. */
 const WARNINGS_MAX = 100
@@ -18,7 +18,24 @@ export class CallOptionsReader {
   }
 
   /** Returns the options of `call` as an object, and warns about those that are not in `names`. */
-  read(call: string, input: unknown, names: readonly string[], advice: string = ''): Fields {
+  read(call: string, input: unknown, names: readonly string[]): Fields {
+    const options = this.toObject(call, input)
+    for (const option of Object.keys(options)) {
+      if (names.includes(option) || !this.isFirst(`${call} ${option}`)) continue
+      const { message } = unknownName(call, option, names)
+      this.log.warn(`ignoring an unknown option: ${message}`, { call, option })
+    }
+    return options
+  }
+
+  /** The same for a call that changes something. Throws INVALID_ARGUMENT instead of warning. */
+  check(call: string, input: unknown, names: readonly string[]): Fields {
+    const options = this.toObject(call, input)
+    checkNames(call, options, names)
+    return options
+  }
+
+  private toObject(call: string, input: unknown): Fields {
     if (isSignal(input)) return { signal: input }
     // `list.map(call)` passes an index here.
     if (typeof input === 'number') {
@@ -26,13 +43,7 @@ export class CallOptionsReader {
         this.log.warn(`${call} ignores a number in place of its options`, { call })
       return {}
     }
-    const options = optionalObject(`the options argument of ${call}`, input)
-    for (const option of Object.keys(options)) {
-      if (names.includes(option) || !this.isFirst(`${call} ${option}`)) continue
-      const { message } = unknownName(call, option, names)
-      this.log.warn(`ignoring an unknown option: ${message}${advice}`, { call, option })
-    }
-    return options
+    return optionalObject(`the options argument of ${call}`, input)
   }
 
   private isFirst(key: string): boolean {
@@ -40,6 +51,11 @@ export class CallOptionsReader {
     this.warned.add(key)
     return true
   }
+}
+
+/** For a call that changes something and has no options. `further` are its surplus arguments. */
+export function checkNoOptions(call: string, further: readonly unknown[]): void {
+  for (const options of further) if (hasFields(options)) checkNames(call, options, [])
 }
 
 export function signalOption({ signal }: Fields): AbortSignal | undefined {

@@ -31,6 +31,10 @@ const GROUP_OPTIONS = [
   'onRevoked',
 ]
 
+const ANY_SEND: Advice = Object.fromEntries(
+  ['acks', 'codec', 'deliveryTimeoutMs'].map((name) => [name, 'it is an option of producer()']),
+)
+
 /** By the owner that error messages name. */
 const ADVICE: Readonly<Record<string, Advice>> = {
   'a client': {
@@ -43,6 +47,8 @@ const ADVICE: Readonly<Record<string, Advice>> = {
   },
   credentials: { username: 'use user' },
   'a producer': { compression: 'use codec', createPartitioner: 'use partitioner' },
+  send: ANY_SEND,
+  sendBatch: ANY_SEND,
   'a record': {
     messages: 'send takes one record, and sendBatch a list of them, each with its topic',
     acks: 'it is an option of the producer',

@@ -13,8 +13,7 @@ export function checkNames(owner: string, options: object, names: readonly strin
 
 export function unknownName(owner: string, name: string, names: readonly string[]): EastGuardError {
   const near = nearestName(name, names)
-  const hint =
-    adviceFor(owner, name) ??
-    (near === undefined ? `use ${names.join(', ')}` : `did you mean ${near}?`)
+  const known = names.length === 0 ? 'it takes no options' : `use ${names.join(', ')}`
+  const hint = adviceFor(owner, name) ?? (near === undefined ? known : `did you mean ${near}?`)
   return new EastGuardError('INVALID_ARGUMENT', `${owner} has no '${name}'; ${hint}`)
 }

@@ -10,7 +10,7 @@ import type {
 } from '../../model/http-api.ts'
 import type { CompactionStatus } from '../../model/topic/compaction.ts'
 import { PARTITIONS_MAX } from '../../model/topic/policy.ts'
-import { changePath, get, pathOf, post, queryOf, remove } from '../api.ts'
+import { changePath, get, pathOf, post, queryOf, refusal, remove } from '../api.ts'
 import { bytes, count, plural } from '../format.ts'
 import { type Fields, pause } from '../hooks.ts'
 import type { Denied } from '../permissions.ts'
@@ -91,8 +91,13 @@ export function DeleteTopic({ topic, denied }: TopicProps): VNode {
   )
 }
 
-function planPartitions(topic: ApiTopic, total: number): Plan {
+function planPartitions(topic: ApiTopic, total: number, moveKeys: boolean): Plan {
   const { name, partitions } = topic
+  if (topic.cleanupPolicy !== 'delete' && !moveKeys)
+    throw refusal(
+      `${name} is compacted, and would keep the old value of every key that moves`,
+      'split a range, or copy the records to a new topic',
+    )
   return {
     summary: (
       <>
@@ -111,7 +116,7 @@ function planPartitions(topic: ApiTopic, total: number): Plan {
     danger: 'Add partitions',
     typed: typedIfCritical(topic),
     async apply() {
-      await post(changePath(topic, 'partitions'), { total })
+      await post(changePath(topic, 'partitions'), { total, moveKeys })
       return `${name} has ${count(total)} partitions.`
     },
   }
@@ -122,7 +127,7 @@ export function AddPartitions({ topic, denied }: TopicProps): VNode {
     <Action
       title="Add partitions"
       blocked={denied.reshape}
-      review={(field) => planPartitions(topic, Number(field('total')))}
+      review={(field) => planPartitions(topic, Number(field('total')), field('moveKeys') !== '')}
     >
       <label>
         New total (now {count(topic.partitions)})
@@ -134,6 +139,11 @@ export function AddPartitions({ topic, denied }: TopicProps): VNode {
           required
         />
       </label>
+      {topic.cleanupPolicy !== 'delete' && (
+        <label class="inline">
+          <input name="moveKeys" type="checkbox" /> Move keys, although the topic is compacted
+        </label>
+      )}
       <p class="muted">
         For more write throughput, splitting a range is enough, and keeps every key in its
         partition.

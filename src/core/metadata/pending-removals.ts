@@ -197,7 +197,10 @@ export function deletionFault(
   return refuse(code, message, { name })
 }
 
-export function protectionFault({ name, policy }: Topic, what: string): Refusal | undefined {
+export function protectionFault(
+  { name, policy }: Pick<Topic, 'name' | 'policy'>,
+  what: string,
+): Refusal | undefined {
   if (policy.protection !== 'enabled') return undefined
   const message = `the topic '${name}' is protected against ${what}; if that is intended, first run: eg-cli alter-topic ${name} --config protection=disabled`
   return refuse('TOPIC_PROTECTED', message, { name, protection: policy.protection })

@@ -255,14 +255,14 @@ function addedRanges(
 }
 
 /** Refuses the operation if the topic is a system topic. */
-export function protectedFault(topic: Topic, what: string): Refusal | undefined {
+export function protectedFault(topic: Pick<Topic, 'name'>, what: string): Refusal | undefined {
   if (!isSystemTopic(topic.name)) return undefined
   return refuse('TOPIC_PROTECTED', `the system topic '${topic.name}' cannot be ${what}`, {
     name: topic.name,
   })
 }
 
-function fixedKeyFault(before: TopicPolicy, after: TopicPolicy): Refusal | undefined {
+export function fixedKeyFault(before: TopicPolicy, after: TopicPolicy): Refusal | undefined {
   const changed = POLICY_ROWS.find(
     ({ property, changes }) =>
       changes === 'no' && before[property] !== undefined && before[property] !== after[property],

@@ -48,6 +48,22 @@ export interface WaitingRecord {
   readonly pendingRequest: RecordRequest['action'] | null
 }
 
+export interface UnfinishedSpan {
+  /** With `key`, the records in it that have the key of the first one. With `rest`, all of them. */
+  readonly kind: 'key' | 'rest'
+  readonly offset: number
+  readonly lastOffset: number
+}
+
+/** The unfinished records of `run` that a reset passes over in one partition. */
+export interface DroppedRecords {
+  /** How many they are, at most. Records that have finished out of order do not count. */
+  readonly records: number
+  readonly waitingRecords: readonly WaitingRecord[]
+  /** The others. A span can include waiting records. */
+  readonly spans: readonly UnfinishedSpan[]
+}
+
 export interface PartitionProgressSummary {
   readonly topic: string
   readonly topicId: string

@@ -83,6 +83,16 @@ export function policyTexts(policy: Partial<TopicPolicy>): readonly (readonly [s
   return texts
 }
 
+/** Throws INVALID_POLICY for the keys that lay a topic out. */
+export function checkAlterable({ partitions, rangeMode, ranges }: Partial<TopicPolicy>): void {
+  if (partitions === undefined && rangeMode === undefined && ranges === undefined) return
+  throw new EastGuardError(
+    'INVALID_POLICY',
+    'partitions, range mode and ranges are fixed when a topic is created',
+    { hint: 'ADD_PARTITIONS raises the number of partitions' },
+  )
+}
+
 /** Describes each key that is set in `requested` and has another value in `present`. */
 export function policyDifferences(present: TopicPolicy, requested: Partial<TopicPolicy>): string[] {
   const inEffect = lacksMode(present) ? { ...present, deduplicationMode: 'id' } : present

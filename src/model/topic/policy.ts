@@ -398,7 +398,11 @@ export interface TopicPolicy
     Partial<ValuesOf<typeof OPTIONAL_KEYS>> {}
 
 /** A policy as a caller writes it: `true` and `false` stand for `enabled` and `disabled`. */
-export type PolicyInput = WithBooleans<Partial<TopicPolicy>>
+export interface PolicyInput
+  extends WithBooleans<Partial<Omit<TopicPolicy, 'deduplicationWindowMs'>>> {
+  /** In milliseconds, or with a unit, such as '1d'. */
+  readonly deduplicationWindowMs?: number | string
+}
 
 export const POLICY_TABLE: typeof REQUIRED_KEYS & typeof OPTIONAL_KEYS = {
   ...REQUIRED_KEYS,
@@ -522,6 +526,11 @@ export function localRetentionLimits(policy: TopicPolicy): RetentionLimits {
     retentionMs: policy.localRetentionMs ?? -1,
     retentionBytes: policy.localRetentionBytes ?? -1,
   }
+}
+
+/** Whether each partition has a range of its own, or is about to get one. */
+export function hasOwnRanges({ rangeMode, ranges, partitions }: TopicPolicy): boolean {
+  return rangeMode === 'fixed' && ranges === partitions
 }
 
 /** The part of a topic's size limit that decides about a range's segments. -1 stays -1. */

@@ -84,6 +84,15 @@ export function removesMore(before: TopicPolicy, after: TopicPolicy): boolean {
   return LIMIT_KEYS.some((key) => both[key] !== alone[key])
 }
 
+/** Whether the change starts compaction, or makes it remove records sooner. */
+export function compactsMore(before: TopicPolicy, after: TopicPolicy): boolean {
+  const [old, next] = [compactionPolicy(before), compactionPolicy(after)]
+  const isSooner =
+    next.minCompactionLagMs < old.minCompactionLagMs ||
+    next.deleteRetentionMs < old.deleteRetentionMs
+  return isCompacted(after) && (isSooner || !isCompacted(before))
+}
+
 /** `after`, changed so that it removes only what `before` would remove too. */
 export function keepingBoth(before: TopicPolicy, after: TopicPolicy): TopicPolicy {
   const [a, b] = [retentionLimits(before), retentionLimits(after)]

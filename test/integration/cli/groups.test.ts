@@ -39,7 +39,7 @@ test('groups are listed, described, reset and deleted', async () => {
     code: 'UNKNOWN_GROUP',
     hint: /give a topic/,
   })
-  await json('reset-offsets g 1 --topic t --partition 0')
+  await json('reset-offsets g 1 --topic t --partition 0 --yes')
   for (const [position, offset, skipped, repeated] of [
     ['earliest', 0, 0, 1],
     ['latest', 3, 2, 0],

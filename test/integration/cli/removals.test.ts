@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { loadConfig } from '../../../src/app/config/load.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { addUser, login, topicGrant } from '../../support/access.ts'
@@ -107,7 +106,7 @@ for (const [setting, removed] of [
         await c.sleep(i === 3 ? 610_000 : 1000)
       }
       assertEnded(
-        await runCli(c, `alter-topic t --config ${setting}`),
+        await runCli(c, `alter-topic t --config ${setting} --yes`),
         0,
         new RegExp(`about ${removed} records`),
       )
@@ -116,16 +115,15 @@ for (const [setting, removed] of [
     }))
 }
 
-test('alter-topic and reset-offsets ask only on a terminal, with a window and without --yes', () =>
+test('alter-topic and reset-offsets ask before they remove or skip records, and need --yes without a terminal', () =>
   simulate(unsecured(1), async (c) => {
     await filledTopic(c, 't', 10)
     const codes = async (step: number, flags: string, options = {}): Promise<number[]> => [
       (await runCli(c, `alter-topic t --config retention_ms=${10 - step}h${flags}`, options)).code,
       (await runCli(c, `reset-offsets g ${step} --topic t${flags}`, options)).code,
     ]
-    assert.deepEqual(await codes(1, '', NO), [0, 0])
-    await runCli(c, 'alter-config undo_window_ms=1d')
-    assert.deepEqual(await codes(2, ''), [0, 0])
+    assert.deepEqual(await codes(1, '', NO), [1, 1])
+    assert.deepEqual(await codes(2, ''), [2, 2])
     assert.deepEqual(await codes(3, ' --yes', NO), [0, 0])
     assert.deepEqual(await codes(4, '', YES), [0, 0])
     assert.deepEqual(await codes(5, '', NO), [1, 1])
@@ -164,7 +162,7 @@ test('the commands that a reset prints restore many partitions, and those withou
       offsets: [...wide, { topic: 't', partition: 1, offset: 3 }],
     })
     const before = await committed(c, '-g')
-    const reset = await runCli(c, 'reset-offsets -- -g latest')
+    const reset = await runCli(c, 'reset-offsets --yes -- -g latest')
     assertEnded(reset, 0, /will skip 1062 unread records/)
     assert.equal(await runPrinted(c, reset), 2)
     assert.deepEqual(await committed(c, '-g'), before)
@@ -174,10 +172,12 @@ test('a list of offsets is checked, and survives the removal of its records', ()
   simulate(unsecured(1), async (c) => {
     await filledTopic(c, 't', 5, { partitions: 2 })
     await c.admin.deleteRecords('t', 3, { partitions: [0] })
-    assertEnded(await runCli(c, 'reset-offsets g t:0-1=1'), 0, /no longer has 2 records/)
+    assertEnded(await runCli(c, 'reset-offsets g t:0-1=1 --yes'), 0, /no longer has 2 records/)
     for (const list of ['t:0=4,1=6', 't:0=4,2=0', 't:0=4,0=5', 't:0=4,typo:0=0', 't:0=4 --topic t'])
-      assert.notEqual((await runCli(c, `reset-offsets g ${list}`)).code, 0, list)
-    assert.deepEqual((await json(c, 'reset-offsets g latest'))['undo_positions'], ['t:0=3,1=1'])
+      assert.notEqual((await runCli(c, `reset-offsets g ${list} --yes`)).code, 0, list)
+    assert.deepEqual((await json(c, 'reset-offsets g latest --yes'))['undo_positions'], [
+      't:0=3,1=1',
+    ])
   }))
 
 test('a user who may only delete a topic can still do so, and sees no group', () =>
@@ -210,7 +210,7 @@ test('removals are listed, undone with the printed command, and purged after a q
   simulate(unsecured(1, WINDOW), async (c) => {
     for (const topic of ['a', 'b']) await filledTopic(c, topic, 5)
     const deleted = await runCli(c, 'delete-topic a --yes')
-    const altered = await runCli(c, 'alter-topic b --config retention_ms=2160')
+    const altered = await runCli(c, 'alter-topic b --config retention_ms=2160 --yes')
     assertEnded(
       await runCli(c, 'list-removals'),
       0,
@@ -301,14 +301,4 @@ test('the commands say when a policy is pending, and when an undo brings back on
       )
     await runCli(c, 'purge t --yes')
     assert.doesNotMatch((await runCli(c, 'describe-topic t')).err, /pending/)
-  }))
-
-test('a window that was meant in hours or seconds gets a warning, at run time and at a start', () =>
-  simulate(unsecured(1), async (c) => {
-    for (const value of ['24', '86400', '0', '1h']) {
-      const { err } = await runCli(c, `alter-config undo_window_ms=${value}`)
-      const { warnings } = loadConfig({ env: { EASTGUARD_UNDO_WINDOW_MS: value } })
-      for (const text of [err, warnings.join()])
-        assert.equal(text.includes('milliseconds'), Number(value) > 0, value)
-    }
   }))

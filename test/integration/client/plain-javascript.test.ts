@@ -129,14 +129,16 @@ test('the SDK converts unambiguous arguments such as a Map, Set, Date or numeric
   await assert.rejects(call(producer, 'send', RECORD, AbortSignal.abort()), { code: 'ABORTED' })
 })
 
-test('an unknown option of a call is ignored with one warning', async () => {
+test('an unknown option is refused by a call that writes, and causes one warning in one that reads', async () => {
   for (let i = 0; i < 3; i++) {
-    await call(producer, 'send', RECORD, { acks: 0 })
+    await assert.rejects(
+      call(producer, 'send', RECORD, { acks: 0 }),
+      /send has no 'acks'.*option of producer\(\)/,
+    )
     await call(admin, 'listTopics', { timeout: 5 })
   }
-  assert.equal(warnings.length, 2)
-  assert.match(warnings[0] ?? '', /send has no 'acks'.*options of producer\(\)/)
-  assert.match(warnings[1] ?? '', /did you mean timeoutMs/)
+  assert.equal(warnings.length, 1)
+  assert.match(warnings[0] ?? '', /did you mean timeoutMs/)
 })
 
 test('startBroker refuses wrong types and warns once about an unknown option', async (t) => {

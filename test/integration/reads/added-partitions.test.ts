@@ -41,7 +41,7 @@ for (const level of [2, 3]) {
       await c.sleep(1000)
       pausing.pause()
 
-      await c.admin.addPartitions('t', 3)
+      await c.admin.addPartitions('t', 3, { moveKeys: true })
       await write(c, 1, 'b')
       const writer = await addUser(
         c,

@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { policyArgument } from '../../../src/client/admin/arguments.ts'
+import { NO_IMPACT } from '../../../src/client/admin/preview/impact.ts'
 import type {
   Admin,
   BrokerInfo,
@@ -16,6 +17,7 @@ import type {
   ConsumerRecord,
   CreateTopicOptions,
   ForceableEnd,
+  PolicyChanges,
   Producer,
   ProducerOptions,
   ProducerRecord,
@@ -31,6 +33,8 @@ import { deferred } from '../time.ts'
 function unknown(name: string): EastGuardError {
   return new EastGuardError('UNKNOWN_TOPIC', `there is no topic ${name}`)
 }
+
+const NOTHING_REMOVED = { impact: NO_IMPACT, undoWindowMs: 0 }
 
 export class FakeClient implements Client {
   readonly topics: Map<string, TopicView> = new Map()
@@ -171,22 +175,31 @@ export class FakeClient implements Client {
       listRemovals: async () => ({ windowMs: 0, removals: [] }),
       undoRemoval: (topic) => Promise.reject(new EastGuardError('NO_PENDING_REMOVAL', topic)),
       purgeRemoval: (topic) => Promise.reject(new EastGuardError('NO_PENDING_REMOVAL', topic)),
-      deleteTopic: async (name) => {
+      deleteTopic: (async (name: string, options?: { readonly dryRun?: boolean }) => {
         find(name)
+        if (options?.dryRun) return NOTHING_REMOVED
         this.topics.delete(name)
-      },
-      alterTopic: async (name, changes) => {
+        return undefined
+      }) as Admin['deleteTopic'],
+      alterTopic: (async (
+        name: string,
+        changes: PolicyChanges,
+        options?: { readonly dryRun?: boolean },
+      ) => {
         const topic = find(name)
         const altered = { ...topic, policy: { ...topic.policy, ...policyArgument(changes) } }
+        if (options?.dryRun)
+          return { ...NOTHING_REMOVED, policy: altered.policy, canRemoveRecords: true }
         this.topics.set(name, altered)
         return altered
-      },
+      }) as Admin['alterTopic'],
       addPartitions: async (name, partitions) => {
         const topic = find(name)
         return { ...topic, policy: { ...topic.policy, partitions } }
       },
       compactTopic: () => Promise.reject(new Error('the fake client cannot compact')),
-      deleteRecords: () => Promise.reject(new Error('the fake client cannot delete records')),
+      deleteRecords: () =>
+        Promise.reject<never>(new Error('the fake client cannot delete records')),
       describeTopic: async (name) => find(name),
       describeReplicas: async (topic) => this.replicaViews(topic),
       describeTopics: async () => [...this.topics.values()],

@@ -28,7 +28,7 @@ test('the documented backup restores a systemd cluster at new addresses', async 
   cluster.cli('create-topic t -p 1 -r 3')
   cluster.cli('publish t k first')
   cluster.cli('publish t k second')
-  cluster.cli('reset-offsets g 1 --topic t')
+  cluster.cli('reset-offsets g 1 --topic t --yes')
   await whileStopped(backUp)
   cluster.cli('delete-group g --yes')
   cluster.cli('delete-topic t --yes')

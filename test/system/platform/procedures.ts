@@ -101,7 +101,7 @@ async function undo(platform: Platform): Promise<void> {
   const beganMs = Date.now()
   const deleted = [inputOf(0), inputOf(1), outputOf(2)]
   for (const flow of deleted.keys()) excused.add(flow)
-  await cli(platform, 'alter-topic', inputOf(3), '--config', 'retention_ms=2160')
+  await cli(platform, 'alter-topic', inputOf(3), '--config', 'retention_ms=2160', '--yes')
   for (const topic of deleted) await cli(platform, 'delete-topic', topic, '--yes')
   await pause(MISTAKE_MS)
   for (const topic of [...deleted, inputOf(3)]) await cli(platform, 'undo', topic)

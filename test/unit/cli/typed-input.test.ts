@@ -31,7 +31,7 @@ test('alter-topic refuses 6M, accepts Kafka names, and prints old and new values
   assert.equal(refused.code, 2)
   assert.match(refused.err, /ambiguous: write 6min for minutes or 180d for months/)
   const { out } = await rig.script(
-    'alter-topic t --config retention.ms=1h30m --config retentionBytes=1G --config "Tier = STANDARD"',
+    'alter-topic t --config retention.ms=1h30m --config retentionBytes=1G --config "Tier = STANDARD" --yes',
   )
   assert.deepEqual(out.trimEnd().split('\n').toSorted(), [
     '  retention_bytes: no limit -> 1.0 GiB',

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { ClusterAdmin } from '../../../src/client/admin/admin.ts'
 import type { Cluster } from '../../../src/client/network/cluster.ts'
+import { CallOptionsReader } from '../../../src/client/validation/call-options.ts'
 import { systemClock } from '../../../src/io/clock/system-clock.ts'
 import { operationName } from '../../../src/wire/native/operations.ts'
 
@@ -19,7 +20,7 @@ function scripted(...answers: readonly object[]) {
       random: { bytes: (n: number) => new Uint8Array(n) },
     },
     settings: { requestTimeoutMs: 1000 },
-    callOptions: { read: (_call: string, input: object) => input },
+    callOptions: new CallOptionsReader(console),
     checkSeeds: async () => undefined,
     async call(_what: string, { operation }: { operation: number }) {
       const answer = answers[sent.push(operationName(operation)) - 1]

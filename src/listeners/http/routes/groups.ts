@@ -4,6 +4,7 @@ import * as z from 'zod'
 import { forEachConcurrently } from '../../../base/concurrently.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { deadlineIn, remainingMs, within } from '../../../base/timing.ts'
+import { withDropped } from '../../../model/group/dropped-records.ts'
 import type { ApiGroup, ApiList, ApiListedGroup, ApiReset } from '../../../model/http-api.ts'
 import { commitsOf, currentEnds, groupPartitions, reportedEnds, statusOf } from '../group-lag.ts'
 import { POSITION, resolvePosition } from '../offsets.ts'
@@ -82,7 +83,10 @@ async function resetOffsets(
 ): Promise<ApiReset> {
   const { api, context, name: group } = call
   const topic = await findSameTopic(call, body.topic, query)
-  const commits = commitsOf(await api.offsets.fetch(context, group), topic.name)
+  const stored = await api.offsets.fetch(context, group)
+  const commits = commitsOf(stored, topic.name)
+  const progress =
+    stored?.kind === 'native' ? await api.offsets.describeProgress(context, group) : []
   const startOf = (partition: number): number => topic.logStartOffsets[partition] ?? 0
   const found = await resolvePosition(call, topic, body.to, body.partition, startOf)
   const partitions = Array.from(found, ([partition, offset]) => ({
@@ -101,7 +105,7 @@ async function resetOffsets(
     }))
     await api.offsets.reset(context, { group, kind: 'native', offsets })
   }
-  return { topicId: topic.topicId, partitions }
+  return { topicId: topic.topicId, partitions: partitions.map(withDropped(progress)) }
 }
 
 export const GROUP_ROUTES: readonly Route[] = [

@@ -5,7 +5,9 @@ import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { backlogOf } from '../../../model/group/lag.ts'
 import type { ApiResized, ApiTrimmed } from '../../../model/http-api.ts'
+import { checkKeysMayMove } from '../../../model/topic/added-partitions.ts'
 import { COMPACTION_PHASES } from '../../../model/topic/compaction.ts'
+import { defaultMode } from '../../../model/topic/deduplication-mode.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { isSystemTopic } from '../../../model/topic/name.ts'
 import { PARTITIONS_MAX } from '../../../model/topic/policy.ts'
@@ -138,7 +140,9 @@ export const TOPIC_CHANGE_ROUTES: readonly Route[] = [
       if (!dryRun) return detailsOf(await api.topics.alter(context, ref, changes))
       await api.topics.checkAlter(context, ref, changes)
       const topic = await api.topics.route(context, ref)
-      return detailsOf({ ...topic, policy: alteredPolicy(topic.policy, changes) })
+      const after = alteredPolicy(topic.policy, changes)
+      const mode = defaultMode(topic.policy, after, api.cluster.featureLevels(context).current)
+      return detailsOf({ ...topic, policy: { ...after, ...mode } })
     },
   ),
   jsonRoute(
@@ -149,12 +153,25 @@ export const TOPIC_CHANGE_ROUTES: readonly Route[] = [
       summary: 'Raise the number of partitions, which maps keys to other partitions',
       cost: ENCODED,
       query: SAME_TOPIC,
-      body: z.strictObject({ total: z.int().min(1).max(PARTITIONS_MAX) }),
+      body: z.strictObject({
+        total: z.int().min(1).max(PARTITIONS_MAX),
+        moveKeys: z
+          .boolean()
+          .default(false)
+          .describe(
+            'Allows it for a compacted topic, which then keeps the old value of every key that moves.',
+          ),
+      }),
       example: { total: 8 },
       response: TOPIC,
     },
-    async (call, query, { total }) =>
-      detailsOf(await call.api.topics.addPartitions(call.context, await refOf(call, query), total)),
+    async (call, query, { total, moveKeys }) => {
+      const { api, context } = call
+      const ref = await refOf(call, query)
+      if (!moveKeys)
+        checkKeysMayMove(await api.topics.route(context, ref), total, '"moveKeys": true')
+      return detailsOf(await api.topics.addPartitions(context, ref, total))
+    },
   ),
   jsonRoute(
     {

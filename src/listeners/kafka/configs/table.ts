@@ -200,7 +200,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   'retention.bytes': {
     type: long(),
     synonym: 'log.retention.bytes',
-    doc: 'Each partition keeps this much. More than 256 partitions share the sum. Negative: no limit.',
+    doc: 'Each partition keeps this much. It is refused for more than 256 partitions. Negative: no limit.',
   },
   'retention.ms': {
     type: long(-1n),

@@ -1,3 +1,4 @@
+import { checkLimitStaysPerPartition } from '../../../model/topic/added-partitions.ts'
 import { PARTITIONS_MAX } from '../../../model/topic/policy.ts'
 import { CREATE_PARTITIONS } from '../../../wire/kafka/messages/create-partitions.ts'
 import type { Item, RequestOf } from '../../../wire/kafka/schema.ts'
@@ -57,6 +58,7 @@ async function grow(
     return invalidAssignment(
       `at most ${MANUAL_RANGES_MAX} added partitions can have differing replicas`,
     )
+  checkLimitStaysPerPartition({ name, policy }, count)
   if (validateOnly) return undefined
   // Kafka's size limit is per partition, so the topic's limit grows too.
   let total = policy.partitions

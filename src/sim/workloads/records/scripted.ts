@@ -199,7 +199,12 @@ export class ScriptedClient {
     }
     const what = `given ${width} partitions`
     this.track(
-      this.changed(topic, what, this.client.admin().addPartitions(topic.name, width), done),
+      this.changed(
+        topic,
+        what,
+        this.client.admin().addPartitions(topic.name, width, { moveKeys: true }),
+        done,
+      ),
     )
   }
 

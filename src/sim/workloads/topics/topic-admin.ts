@@ -101,7 +101,7 @@ export class TopicAdmin implements Workload {
     const { context, admin, topic } = this
     const requestedMs = context.nowMs()
     const total = topic.partitions.length + count
-    await retry(context, () => admin.addPartitions(topic.plan.name, total))
+    await retry(context, () => admin.addPartitions(topic.plan.name, total, { moveKeys: true }))
     while (topic.partitions.length < total) topic.partitionsRequestedMs.push(requestedMs)
     context.count('added partitions', count)
   }

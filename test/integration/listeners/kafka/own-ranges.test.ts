@@ -162,7 +162,12 @@ test('only a limit that newly takes effect on up to 256 partitions gives them ra
       ['written-back', { retentionBytes: 1_599_999 }, (c) => c.replace(limit), false],
       ['validate', {}, (c) => c.replace(limit, true), false],
       ['validate-edit', {}, (c) => c.edit([[SET, NAME, LIMIT]], true), false],
-      ['more', { partitions: 257 }, (c) => c.replace(limit), false],
+      [
+        'more',
+        { partitions: 257, retentionBytes: 257 * Number(LIMIT) },
+        (c) => c.replace(limit),
+        false,
+      ],
       ['none', {}, (c) => c.replace({ [NAME]: '-1' }), false],
       ['huge', {}, (c) => c.replace({ [NAME]: '9223372036854775807' }), false],
       ['other', { retentionBytes: 4_000_000 }, (c) => c.edit([[SET, 'segment.ms', '5000']]), false],
@@ -250,18 +255,10 @@ test('256 partitions get their ranges despite max_ranges, while more are added [
   simulate(KAFKA_CLUSTER, async (cluster) => {
     await crowdedTopic(cluster, { partitions: 256, maxRanges: 2 })
     await setLimit(cluster)
-    await cluster.admin.addPartitions(topic, 300)
+    await assert.rejects(cluster.admin.addPartitions(topic, 300), /at most 256 partitions/)
+    await cluster.admin.addPartitions(topic, 257)
     t.diagnostic(`the splits took ${await timed(cluster, () => untilRanges(cluster, 257))} ms`)
     await assertIsolated(cluster, 255)
-    const { ranges } = await cluster.admin.describeTopic(topic)
-    const wide = ranges.filter((r) => r.state === 'active' && r.endPartition > r.firstPartition + 1)
-    assert.deepEqual(
-      wide.map(({ firstPartition }) => firstPartition),
-      [256],
-    )
-    await assert.rejects(cluster.admin.splitRange(topic, wide[0]?.range ?? 0), {
-      code: 'RANGE_FIXED',
-    })
   }))
 
 test('ranges that were split and merged stay apart, also if the limit is removed at once [long]', () =>

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { CREATE_PARTITIONS } from '../../../../src/wire/kafka/messages/create-partitions.ts'
 import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
 import { readAll } from '../../../support/client/read.ts'
@@ -85,7 +86,7 @@ test('partitions get their own ranges up to a count, and only for a real limit',
     const assignments = [0, 1].map((partitionIndex) => ({ partitionIndex, brokerIds: [2] }))
     for (const [name, value, shape, ranges] of [
       ['most', '1', { numPartitions: 256 }, 256],
-      ['more', '1', { numPartitions: 257 }, 1],
+      ['more', '-1', { numPartitions: 257 }, 1],
       ['none', '-1', { numPartitions: 2 }, 1],
       ['huge', '9223372036854775807', { numPartitions: 2 }, 1],
       ['pinned', '0', { numPartitions: -1, replicationFactor: -1, assignments }, 2],
@@ -96,8 +97,32 @@ test('partitions get their own ranges up to a count, and only for a real limit',
       })
       assert.equal(await rangesOf(name), ranges, name)
     }
-    await client.call(CREATE_PARTITIONS, { topics: [{ name: 'pinned', count: 1000 }] })
-    assert.equal(await rangesOf('pinned'), 257)
+  }))
+
+test('a limit that more than 256 partitions would share is refused, unless it is unchanged', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await connectKafka(cluster)
+    const refusal = /at most 256 partitions/
+    const create = async (name: string, numPartitions: number): Promise<string> => {
+      const configs = [{ name: NAME, value: LIMIT[NAME] }]
+      const topics = [{ name, numPartitions, replicationFactor: 1, configs }]
+      return (await client.call(CREATE_TOPICS, { topics })).topics[0]?.errorMessage ?? ''
+    }
+    assert.match(await create('wide', 300), refusal)
+    await create('grown', 2)
+    for (const validateOnly of [true, false]) {
+      const topics = [{ name: 'grown', count: 300 }]
+      const { results } = await client.call(CREATE_PARTITIONS, { topics, validateOnly })
+      assert.match(results[0]?.errorMessage ?? '', refusal)
+    }
+
+    const policy = { partitions: 300, retentionBytes: 300 * Number(LIMIT[NAME]) }
+    await cluster.admin.createTopic(topic, { policy })
+    const configs = new ConfigClient(client)
+    assert.equal(await configs.edit([[SET, NAME, '500000']]), KAFKA_ERROR.INVALID_CONFIG)
+    assert.equal((await configs.explicit())[NAME], LIMIT[NAME])
+    await configs.replace({ ...LIMIT, 'retention.ms': '5000000' })
+    assert.equal((await configs.explicit())['retention.ms'], '5000000')
   }))
 
 test('at feature level 3 a later limit is shared, and warns once when it empties a partition, but not when age does [long]', () =>

@@ -1,46 +1,27 @@
 // Estimates what a topic's new policy would remove if it applied now. The brokers' own rules are in
 // broker/maintenance/retention.ts.
 
-import { ENVELOPE_BYTES } from '../../model/segment/entry.ts'
-import type { TopicView } from '../../model/topic/metadata.ts'
-import {
-  compactionPolicy,
-  isCompacted,
-  rangeLimitBytes,
-  retentionLimits,
-  type TopicPolicy,
-} from '../../model/topic/policy.ts'
-import { type Cuts, cutsAt, type Impact, impactLines, impactOf } from './impact.ts'
+import { ENVELOPE_BYTES } from '../../../model/segment/entry.ts'
+import type { TopicView } from '../../../model/topic/metadata.ts'
+import { rangeLimitBytes, retentionLimits, type TopicPolicy } from '../../../model/topic/policy.ts'
+import { compactsMore } from '../../../model/topic/removal.ts'
+import type { Impact } from '../preview-api.ts'
+import { type Cuts, impactOf } from './impact.ts'
 import type { Lookup } from './lookup.ts'
 
 export async function policyImpact(
   lookUp: Lookup,
   topic: TopicView,
   after: TopicPolicy,
-): Promise<{ impact: Impact | undefined; lines: string[] }> {
-  const { name, policy } = topic
-  if (compactsMore(policy, after)) {
-    const impact = await impactOf(lookUp, topic, 'all')
-    const headline = (records: string): string =>
-      `compaction keeps only the newest record of each key, so this would remove ${records} of ${name}`
-    return { impact, lines: impactLines(impact, headline, 'up to ') }
-  }
+  nowMs: number,
+): Promise<Impact | undefined> {
+  if (compactsMore(topic.policy, after)) return await impactOf(lookUp, topic, 'all', 'upper-bound')
   const [byAge, bySize] = await Promise.all([
-    cutsByAge(lookUp, topic, after),
+    cutsByAge(lookUp, topic, after, nowMs),
     cutsBySize(lookUp, topic, after),
   ])
-  const impact = await impactOf(lookUp, topic, byAge && bySize && highest([...byAge, ...bySize]))
-  const headline = (records: string): string =>
-    `as of now, the new policy would remove ${records} of ${name}`
-  return { impact, lines: impactLines(impact, headline, 'about ') }
-}
-
-function compactsMore(before: TopicPolicy, after: TopicPolicy): boolean {
-  const [old, next] = [compactionPolicy(before), compactionPolicy(after)]
-  const isSooner =
-    next.minCompactionLagMs < old.minCompactionLagMs ||
-    next.deleteRetentionMs < old.deleteRetentionMs
-  return isCompacted(after) && (isSooner || !isCompacted(before))
+  if (byAge === undefined || bySize === undefined) return undefined
+  return await impactOf(lookUp, topic, highest([...byAge, ...bySize]), 'estimate')
 }
 
 /** Retention ignores the timestamps that producers set, so those decide only within a segment. */
@@ -48,13 +29,14 @@ async function cutsByAge(
   lookUp: Lookup,
   topic: TopicView,
   after: TopicPolicy,
+  nowMs: number,
 ): Promise<Cuts | undefined> {
   const { retentionMs } = retentionLimits(after)
-  const timestampMs = Date.now() - retentionMs
+  const timestampMs = nowMs - retentionMs
   if (retentionMs < 0 || timestampMs < topic.createdAtMs) return new Map()
-  const found = await cutsAt(lookUp, topic.name, { timestampMs })
+  const found = await lookUp((admin, call) => admin.listOffsets(topic.name, { timestampMs }, call))
   if (found === undefined) return undefined
-  const cuts = new Map(found)
+  const cuts = new Map(found.map(({ partition, offset }) => [partition, offset]))
   for (const { segment, starts } of segmentsOf(topic)) {
     const bound = segment.openedAtMs <= timestampMs ? Math.max : Math.min
     for (const [partition, start] of starts)

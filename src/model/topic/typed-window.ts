@@ -1,0 +1,20 @@
+// Refuses an undo or deduplication window that was typed in hours or seconds, but without its unit.
+// Only clients and the HTTP listener check this, so that stored values and Kafka's tools keep working.
+
+import { bareDurationFault } from '../../base/bare-duration.ts'
+import { EastGuardError } from '../../base/errors.ts'
+
+const USUAL_WINDOW_MS = 86_400_000
+const WINDOW_ERRORS: Readonly<Record<string, 'INVALID_POLICY' | 'INVALID_CONFIG'>> = {
+  deduplication_window_ms: 'INVALID_POLICY',
+  undo_window_ms: 'INVALID_CONFIG',
+}
+
+/** Accepts any other key. */
+export function checkTypedWindow(key: string, typed: unknown): void {
+  const code = Object.hasOwn(WINDOW_ERRORS, key) ? WINDOW_ERRORS[key] : undefined
+  // A number such as 5000 was written by somebody who counts in milliseconds.
+  if (code === undefined || /^[1-5]?\d000$/.test(String(typed).trim())) return
+  const fault = bareDurationFault(String(typed), USUAL_WINDOW_MS)
+  if (fault !== undefined) throw new EastGuardError(code, `${key}: ${fault}`)
+}
