@@ -134,8 +134,8 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'a stopping broker discards the requests of a producer with acks=0',
     file: 'src/listeners/kafka/connection.js',
-    find: 'this.usesNoAcks !== true ||',
-    replace: 'true ||',
+    find: 'isProduce && hasNoAcks(frame)',
+    replace: 'false',
     judge: { file: MOVE_TESTS, test: 'before it saw the close' },
   },
   {

@@ -520,7 +520,7 @@ const CLIENTS: readonly Row[] = [
     auth.KEYS_REFRESH_WAIT_MS,
     'the login fails, and the fetch continues',
   ],
-  ['the rest of a frame', key('frame_timeout_ms'), CLOSED],
+  ['another 4 KiB of a frame', key('frame_timeout_ms'), CLOSED],
   ['a client to read its responses', key('answer_timeout_ms'), CLOSED],
   [
     'records for a fetch',
@@ -554,10 +554,12 @@ const CLIENTS: readonly Row[] = [
   ],
   ['a request on an idle Kafka connection', kafka.CONNECTION_IDLE_MS_MAX, CLOSED],
   [
-    'the rest of an HTTP request',
-    `${time(httpServer.HTTP_REQUEST_TIMEOUT_MS)}, which Node.js checks every 30 s`,
+    'the headers of an HTTP request',
+    `${time(httpServer.HTTP_STALL_MS)}, which Node.js checks every 30 s`,
     CLOSED,
   ],
+  ['another 4 KiB of an HTTP body', httpServer.HTTP_STALL_MS, CLOSED],
+  ['a whole HTTP request', httpServer.HTTP_REQUEST_TIMEOUT_MS, CLOSED],
   ['any traffic until an HTTP response has been sent', httpServer.HTTP_IDLE_TIMEOUT_MS, CLOSED],
   ['a request on an idle HTTP connection', httpServer.HTTP_KEEP_ALIVE_MS, CLOSED],
   [

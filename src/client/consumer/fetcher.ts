@@ -13,6 +13,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { Backoff, deadlineIn } from '../../base/timing.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { ConsumeData } from '../../wire/native/consume-data.ts'
+import { OPERATION } from '../../wire/native/operations.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { mostInformative, retriesTimedOut } from '../network/failures.ts'
 import {
@@ -205,7 +206,7 @@ export class Fetcher<P extends ReadPartition> {
       const fetchState = byPartition.get(partition)
       return fetchState?.stream === stream ? fetchState : undefined
     }
-    const connection = this.cluster.at(replica?.address)
+    const connection = this.cluster.connectionFor(OPERATION.CONSUME, replica?.address)
     const stream = new FetchStream(connection, route.view.name, positions, Math.max(1, share), {
       opened: (partition, end) => this.onOpened(stateOf(partition), end),
       pushed: (partition, data) => this.onData(stateOf(partition), data),

@@ -16,9 +16,10 @@ export interface Call {
   readonly requestId: number
   readonly frame: readonly Uint8Array[]
   readonly reply: Reply
-  readonly deadlineMs: number
+  readonly timeoutMs: number
+  deadlineMs: number
   /** The request times out early if it has not been written by this time. */
-  readonly writtenByMs: number
+  writtenByMs: number
   readonly onWritten: (() => void) | undefined
   written: boolean
 }
@@ -78,6 +79,16 @@ export class PendingCalls {
       this.stopTimer()
     }
     return call
+  }
+
+  /** Starts the time-outs of the matching requests again. */
+  restartTimeouts(matches: (call: Call) => boolean): void {
+    const nowMs = this.clock.monotonic()
+    for (const call of this.calls.values()) {
+      if (!matches(call)) continue
+      call.deadlineMs = nowMs + call.timeoutMs
+      call.writtenByMs = call.deadlineMs
+    }
   }
 
   takeAll(): Call[] {

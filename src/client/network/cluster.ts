@@ -207,7 +207,7 @@ export class Cluster {
     return this.connectionsTo(address).shared
   }
 
-  /** Like `at`, but heartbeats and commits do not share a connection with produce requests. */
+  /** Like `at`, but heartbeats and commits do not share a connection with records. */
   connectionFor(operation: number, address: Address | undefined): BrokerConnection {
     return this.connectionsTo(address).for(operation)
   }
@@ -620,16 +620,16 @@ export class Cluster {
 }
 
 /**
- * A client's connections to one broker. There is one, unless the client sends both produce requests
- * and group requests. A broker stops reading a connection while its produce requests wait, which
- * heartbeats and commits cannot afford, so they move to a second one as soon as that is ready.
+ * A client's connections to one broker. There is one, unless it carries both records and group
+ * requests. Heartbeats and commits cannot wait behind records on a slow line, nor while the broker
+ * stops reading a producer, so they take a second one, unless the broker refuses that.
  */
 class BrokerConnections {
   readonly shared: BrokerConnection
   private readonly clock: Clock
   private readonly create: () => BrokerConnection
   private forGroups: BrokerConnection | undefined
-  private hasProduced = false
+  private carriesRecords = false
   private hasUsedGroups = false
   private nextOpenMs = Number.NEGATIVE_INFINITY
 
@@ -644,23 +644,21 @@ class BrokerConnections {
   }
 
   for(operation: number): BrokerConnection {
-    if (operation === OPERATION.PRODUCE && !this.hasProduced) {
-      this.hasProduced = true
-      if (this.hasUsedGroups) this.openForGroups()
+    if (operation === OPERATION.PRODUCE || operation === OPERATION.CONSUME) {
+      if (this.hasUsedGroups && !this.carriesRecords) (this.forGroups ??= this.create()).connect()
+      this.carriesRecords = true
     }
     if (!GROUP_OPERATIONS.has(operation)) return this.shared
     this.hasUsedGroups = true
-    if (this.forGroups?.ready === true) return this.forGroups
-    if (this.hasProduced) this.openForGroups()
-    return this.shared
-  }
-
-  private openForGroups(): void {
-    const nowMs = this.clock.monotonic()
-    if (nowMs < this.nextOpenMs) return
-    this.nextOpenMs = nowMs + SECOND_CONNECTION_RETRY_MS
+    if (!this.carriesRecords) return this.shared
     this.forGroups ??= this.create()
-    this.forGroups.connect()
+    if (!this.forGroups.isRefused) return this.forGroups
+    const nowMs = this.clock.monotonic()
+    if (this.shared.ready && nowMs >= this.nextOpenMs) {
+      this.nextOpenMs = nowMs + SECOND_CONNECTION_RETRY_MS
+      this.forGroups.connect()
+    }
+    return this.shared
   }
 }
 

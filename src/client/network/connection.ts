@@ -22,6 +22,7 @@ import { describeTopics } from '../../wire/native/describe-topics.ts'
 import {
   isCloseNotice,
   operationOf,
+  readReceipt,
   readResponse,
   requestFrame,
   requestIdOf,
@@ -60,7 +61,8 @@ export interface ClusterIdentity {
 
 /** Maximum requests queued while the connection is opening or at capacity. */
 const WAITING_MAX = 2 * REQUESTS_IN_FLIGHT_MAX
-/** Byte position of the request id in a frame, after length, operation and version. */
+/** Byte positions in a request frame, which begins with length, operation, version and id. */
+const OPERATION_AT = 4
 const REQUEST_ID_AT = 6
 
 export class BrokerConnection {
@@ -124,6 +126,11 @@ export class BrokerConnection {
     return this.state === 'ready'
   }
 
+  /** Whether the last attempt to open it failed. */
+  get isRefused(): boolean {
+    return this.lastError !== undefined && this.lastError.code !== 'CONNECTION_LOST'
+  }
+
   /** Whether an idle connection keeps the process alive. Pending requests do, by their timer. */
   keepProcessAlive(keeps: boolean): void {
     this.keepsProcessAlive = keeps
@@ -149,6 +156,7 @@ export class BrokerConnection {
       requestId,
       frame,
       reply,
+      timeoutMs,
       deadlineMs: nowMs + timeoutMs,
       writtenByMs: nowMs + writtenInMs,
       onWritten,
@@ -326,6 +334,8 @@ export class BrokerConnection {
   }
 
   private hasCapacity(): boolean {
+    // A closing stream would swallow a batch that has no response.
+    if (this.closingStream === this.stream) return false
     return !this.backPressured && this.written < this.inFlightMax && !this.idleProbe.isRunning
   }
 
@@ -409,13 +419,15 @@ export class BrokerConnection {
       clientName: this.settings.clientName,
       clusterId: this.cluster.clusterId ?? '',
       wantsCloseNotice: true,
+      wantsReceipts: true,
     })
     this.sendHandshake(stream, frame, (payload) => this.onHelloResponse(stream, payload))
   }
 
   private sendHandshake(stream: Stream, frame: Uint8Array, onResponse: Reply['onResponse']): void {
     if (this.stream !== stream) return
-    const deadlineMs = this.ports.clock.monotonic() + this.settings.connectTimeoutMs
+    const timeoutMs = this.settings.connectTimeoutMs
+    const deadlineMs = this.ports.clock.monotonic() + timeoutMs
     const reply: Reply = {
       onResponse,
       onFailure: (error) => {
@@ -427,6 +439,7 @@ export class BrokerConnection {
       requestId,
       frame: [frame],
       reply,
+      timeoutMs,
       deadlineMs,
       writtenByMs: deadlineMs,
       onWritten: undefined,
@@ -517,10 +530,20 @@ export class BrokerConnection {
       this.streams.get(requestId)?.onPush(frame)
       return
     }
+    const lastProduceId = readReceipt(frame)
+    if (lastProduceId !== undefined) return this.onReceipt(lastProduceId)
     const call = this.calls.take(requestId)
     if (call === undefined) return
     this.written--
     call.reply.onResponse(frame)
+  }
+
+  /** A batch that is still on its way must not be sent again, which would only load the line more. */
+  private onReceipt(lastProduceId: number): void {
+    this.calls.restartTimeouts(
+      ({ requestId, frame }) =>
+        requestId > lastProduceId && frame[0]?.[OPERATION_AT] === OPERATION.PRODUCE,
+    )
   }
 
   private openFailed(cause: unknown): void {

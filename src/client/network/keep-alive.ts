@@ -5,7 +5,8 @@
 //                       └────5 s more───> dead
 //
 // Silence is counted in timer ticks, so that a pause of the client is not blamed on the broker. If
-// back-pressure blocks the ping, the broker may only be busy and gets 20 s.
+// back-pressure blocks the ping, the broker may only be busy and gets 20 s. On a slow line the ping
+// waits behind the requests, and the broker's receipts are the data.
 
 import type { Clock, Timer } from '../../ports/clock.ts'
 import { DEAD_TICKS, DEAD_WITHOUT_PING_TICKS, KEEP_ALIVE_TICK_MS, PING_TICKS } from './timings.ts'

@@ -14,6 +14,7 @@ import {
   HTTP_IDLE_TIMEOUT_MS,
   HTTP_KEEP_ALIVE_MS,
   HTTP_REQUEST_TIMEOUT_MS,
+  HTTP_STALL_MS,
 } from './timings.ts'
 
 export const nodeHttp: Http = { serve }
@@ -40,7 +41,7 @@ function serve(
     const server = createServer(
       {
         requestTimeout: HTTP_REQUEST_TIMEOUT_MS,
-        headersTimeout: HTTP_REQUEST_TIMEOUT_MS,
+        headersTimeout: HTTP_STALL_MS,
         ServerResponse: TrackedResponse as typeof ServerResponse,
       },
       (request, response) => void answer(handler, request, response),
@@ -115,6 +116,9 @@ function whenClosed({ socket }: IncomingMessage, response: ServerResponse): Prom
   })
 }
 
+/** A body of which less arrives within HTTP_STALL_MS has stalled. */
+const PROGRESS_BYTES = 4096
+
 interface BodyProgress {
   pendingBytes: number
   doneBytes: number
@@ -130,6 +134,11 @@ async function readBody(
   // One buffer, because a chunk of one byte would cost a hundred as an object.
   const body = Buffer.allocUnsafe(Number(request.headers['content-length'] ?? maxBytes))
   progress.pendingBytes = body.length
+  let checkedBytes = 0
+  const stallCheck = setInterval(() => {
+    if (progress.doneBytes - checkedBytes < PROGRESS_BYTES) request.socket.destroy()
+    checkedBytes = progress.doneBytes
+  }, HTTP_STALL_MS).unref()
   return new Promise<Uint8Array | undefined>((resolve) => {
     request.on('data', (chunk: Buffer) => {
       if (chunk.length > body.length - progress.doneBytes) resolve(undefined)
@@ -143,6 +152,7 @@ async function readBody(
     })
     request.on('close', () => resolve(undefined))
   }).finally(() => {
+    clearInterval(stallCheck)
     progress.pendingBytes = 0
   })
 }

@@ -1,9 +1,12 @@
 // The time-outs of the HTTP server's connections.
 
 /**
- * A request must arrive completely in this time, so that a slow client cannot hold a connection.
+ * The headers must arrive in this time, and a body must make progress in it, so that a stalled
+ * client cannot hold a connection.
  */
-export const HTTP_REQUEST_TIMEOUT_MS = 10_000
+export const HTTP_STALL_MS = 10_000
+/** A request must arrive completely in this time, even if it is refused unread. */
+export const HTTP_REQUEST_TIMEOUT_MS = 600_000
 /**
  * A request without traffic for this long is disconnected, because its client has stopped reading.
  */

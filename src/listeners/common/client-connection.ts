@@ -6,6 +6,9 @@ import type { ClientMemory, MemoryBudget, Transfer } from '../../broker/api.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Connection } from '../../ports/streams.ts'
 
+/** A request that arrives more slowly than this much per `frame_timeout_ms` has stalled. */
+const PROGRESS_BYTES = 4096
+
 export abstract class ClientConnection {
   protected readonly socket: Connection
   protected readonly memory: ClientMemory
@@ -17,6 +20,7 @@ export abstract class ClientConnection {
   /** When the client last made progress, on the monotonic clock. */
   protected activeAt: number
   private lastSentBytes = 0
+  private lastReceivedBytes = 0
 
   /** The subclass must close `memory` when the socket has closed. */
   constructor(socket: Connection, clock: Clock, budget: MemoryBudget, unsentBytesMax?: number) {
@@ -56,11 +60,19 @@ export abstract class ClientConnection {
     return this.clock.monotonic()
   }
 
-  /** The time since the client's last progress. Reading a part of a response counts. */
+  /** The time since the client's last progress. A part of a request or of a response counts. */
   protected inactiveMs(now: number): number {
-    if (this.socket.sentBytes !== this.lastSentBytes) this.activeAt = now
+    if (this.hasReceivedMore() || this.socket.sentBytes !== this.lastSentBytes) this.activeAt = now
     this.lastSentBytes = this.socket.sentBytes
     return now - this.activeAt
+  }
+
+  /** Whether the request that is arriving has made progress since this last returned true. */
+  protected hasReceivedMore(): boolean {
+    const { doneBytes, pendingBytes } = this.receiving()
+    const hasMore = doneBytes - this.lastReceivedBytes >= PROGRESS_BYTES
+    if (hasMore || pendingBytes === 0) this.lastReceivedBytes = doneBytes
+    return hasMore && pendingBytes > 0
   }
 
   protected setPaused(paused: boolean): void {

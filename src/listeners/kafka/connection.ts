@@ -24,6 +24,7 @@ import type { Timer } from '../../ports/clock.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../wire/kafka/messages/offset-for-leader-epoch.ts'
 import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
+import { hasNoAcks } from '../../wire/kafka/produce-codec.ts'
 import { ClientConnection } from '../common/client-connection.ts'
 import { frameMemory, RequestReader } from '../common/request-reader.ts'
 import { CutOffRule } from './cut-off.ts'
@@ -73,8 +74,10 @@ export class KafkaConnection extends ClientConnection {
   private hasOnlySequences = true
   /** Whether it has discarded input that may hold batches, or closed before answering one. */
   private hasDropped = false
-  /** Set once the broker has closed its end but still takes batches; see `drain`. */
-  private lingering: 'reading' | 'socket-closed' | undefined
+  /** Set while a stopping broker takes only batches with acks=0; see `drain`. */
+  private lingering: 'answering' | 'reading' | 'socket-closed' | undefined
+  /** While answering: the requests that must complete before the broker closes its end. */
+  private owedResponses = 0
   private throttleTimer: Timer | undefined
   /** Infinity unless the next Produce request is waiting for the quota. */
   private throttledUntil = Number.POSITIVE_INFINITY
@@ -135,7 +138,7 @@ export class KafkaConnection extends ClientConnection {
         this.delayed = request
         if (request.isFetch && context.hidesMoves === true) this.forwardableRequestAt = this.now()
         if (this.phase === 'closed') request.cancel()
-        else if (this.phase !== 'open') request.finish()
+        else if (!this.takesRequests) request.finish()
         else this.makeWayForNext()
       },
       onProduce: (acks, isIdempotent) => {
@@ -169,6 +172,9 @@ export class KafkaConnection extends ClientConnection {
       onClose: () => {
         if (this.lingering === undefined || this.phase !== 'open') return this.onClosed()
         this.lingering = 'socket-closed'
+        this.owedResponses = 0
+        this.blocked = false
+        this.delayed?.finish()
         this.advance()
       },
     })
@@ -177,7 +183,11 @@ export class KafkaConnection extends ClientConnection {
   /** Whether it is within a SASL exchange, which may also be a renewal. */
   get isLoggingIn(): boolean {
     const { phase } = this.session.sasl
-    return this.phase === 'open' && (phase === 'requests' || phase === 'bare-tokens')
+    return this.takesRequests && (phase === 'requests' || phase === 'bare-tokens')
+  }
+
+  private get takesRequests(): boolean {
+    return this.phase === 'open' && this.lingering === undefined
   }
 
   /** Before the login, it holds one request at a time. */
@@ -203,12 +213,24 @@ export class KafkaConnection extends ClientConnection {
   }
 
   /**
-   * A client with acks=0 never resends, so its requests are served until it has closed its end too.
-   * Closing this end makes it look for the new leaders.
+   * A client never resends a batch with acks=0, and any connection may be about to bring one. So
+   * those are stored until the client has closed its end too, and all other requests are dropped.
+   * Closing this end makes the client look for the new leaders.
    */
   override drain(): void {
-    if (this.usesNoAcks !== true || this.phase !== 'open') return super.drain()
-    this.lingering ??= 'reading'
+    if (this.session.sasl.login.isRequired) return super.drain()
+    if (!this.takesRequests) return
+    this.lingering = 'answering'
+    this.owedResponses = this.usesNoAcks === true ? 0 : this.inFlight.size
+    this.hasDropped ||= this.producesInBacklog > 0 || this.paused || this.frames.midFrame
+    this.delayed?.finish()
+    this.advance()
+  }
+
+  private endIfAnswered(): void {
+    if (this.lingering !== 'answering' || this.owedResponses > 0) return
+    this.lingering = 'reading'
+    this.blocked = false
     this.socket.end()
   }
 
@@ -219,7 +241,7 @@ export class KafkaConnection extends ClientConnection {
 
   private onData(chunk?: Uint8Array): void {
     if (chunk !== undefined) this.startedSinceRead = 0
-    this.hasDropped ||= chunk !== undefined && this.phase !== 'open'
+    this.hasDropped ||= chunk !== undefined && !this.takesRequests
     this.read(chunk)
     this.advance()
     this.makeWayForNext()
@@ -264,11 +286,18 @@ export class KafkaConnection extends ClientConnection {
   /** Starts the requests that may run now, and pauses or resumes reading. */
   private advance(): void {
     let produced = false
+    this.endIfAnswered()
     while (this.phase === 'open' && !this.blocked && !this.awaitsMemory) {
       if (this.reader.canResume) this.read()
       const frame = this.backlog.peek()
       if (frame === undefined || this.memory.isBackedUp) break
       const isProduce = isProduceFrame(frame)
+      if (this.lingering !== undefined && !(isProduce && hasNoAcks(frame))) {
+        this.hasDropped ||= isProduce
+        this.takeFromBacklog(frame)
+        this.reader.release(frameMemory(frame.length))
+        continue
+      }
       if (this.inFlight.size > 0 && !(isProduce && this.mayOverlap())) break
       if (isProduce && this.lingering === undefined && this.isThrottled()) break
       const key = getI16(frame, 0)
@@ -278,9 +307,7 @@ export class KafkaConnection extends ClientConnection {
         break
       }
       if (this.session.cutOff.delays(key) || this.refusesAsCutOff(key)) break
-      this.backlog.shift()
-      this.backlogBytes -= frameMemory(frame.length)
-      if (isProduce) this.producesInBacklog--
+      this.takeFromBacklog(frame)
       this.start(frame, new InFlight(this.outcomes, key, frame.length, this.now()))
       produced ||= isProduce
     }
@@ -296,6 +323,12 @@ export class KafkaConnection extends ClientConnection {
     // Time spent paused does not count towards the frame timeout.
     if (this.paused && !pauses && !this.blocked) this.activeAt = this.now()
     this.setPaused(pauses)
+  }
+
+  private takeFromBacklog(frame: Uint8Array): void {
+    this.backlog.shift()
+    this.backlogBytes -= frameMemory(frame.length)
+    if (isProduceFrame(frame)) this.producesInBacklog--
   }
 
   /** Closes the connection if so. The frames of a login have no API key. */
@@ -443,7 +476,8 @@ export class KafkaConnection extends ClientConnection {
     ) {
       this.inFlight.shift()
       this.inFlightBytes -= first.bytes
-      if (first.response.length === 0 || this.lingering !== undefined) continue
+      const isOwed = this.lingering === undefined || this.owedResponses-- > 0
+      if (first.response.length === 0 || !isOwed) continue
       if (!this.socket.write(first.response)) this.blocked = true
     }
     this.memory.setUnsent(this.socket.queuedBytes)
@@ -486,7 +520,7 @@ export class KafkaConnection extends ClientConnection {
   }
 
   private reject(reason: string): void {
-    if (this.phase === 'open') this.events.onRejected(reason)
+    if (this.takesRequests) this.events.onRejected(reason)
     super.drain()
   }
 

@@ -9,16 +9,21 @@
 //   no common version, wrong cluster           UNSUPPORTED_VERSION, CLUSTER_MISMATCH, closed
 //   frame too large or too small               FRAME_TOO_LARGE, MALFORMED_REQUEST, closed
 //   bad operation, version or body             error response, stays open
-//   frame incomplete after frame_timeout_ms    closed
+//   frame stalled for frame_timeout_ms         closed
+//   frames still arriving at each check        a receipt, if the hello asked for them
 //   too many requests or bytes in flight       reading pauses
 //   the broker's memory budget is used up      reading pauses; a stalled client is closed
 //   client does not read responses             reading pauses; closed after answer_timeout_ms
 //   client does not close after the broker     closed after answer_timeout_ms
 //
 // The produce requests in one received chunk share a group commit.
+//
+// A client never resends a batch with acks=0, so a stopping broker stores those until the client has
+// closed its end too.
 
 import { EastGuardError } from '../../base/errors.ts'
 import {
+  ACKS_NONE,
   type BrokerApi,
   type Login,
   type RequestContext,
@@ -36,6 +41,7 @@ import {
   errorFrame,
   operationOf,
   readRequest,
+  receiptFrame,
   requestIdOf,
   responseFrame,
   versionOf,
@@ -48,6 +54,7 @@ import {
   VERSION_MAX,
   VERSION_MIN,
 } from '../../wire/native/operations.ts'
+import { produceAcks } from '../../wire/native/produce.ts'
 import { ClientConnection } from '../common/client-connection.ts'
 import { frameMemory, RequestReader } from '../common/request-reader.ts'
 import { Dispatcher } from './dispatcher.ts'
@@ -78,6 +85,12 @@ export class NativeConnection extends ClientConnection {
   private readScheduled = false
   private awaitsHello = true
   private owesCloseNotice = false
+  private wantsReceipts = false
+  private lastProduceId = 0
+  /** The bytes received by the last check, if that fell within a frame. */
+  private receivedWhenChecked: number | undefined
+  /** Set while a stopping broker takes only batches with acks=0. */
+  private lingering: 'reading' | 'socket-closed' | undefined
   private version = 0
   /** The hello deadline, then the start times of the other timeouts, on the monotonic clock. */
   private helloDeadline: number
@@ -103,7 +116,7 @@ export class NativeConnection extends ClientConnection {
     const { context, memory } = this
     this.writer = new ResponseWriter(socket, memory, () => this.onBlocked())
     this.reader = new RequestReader(this.frames, memory, {
-      hasRoom: () => this.phase === 'open' && !this.isFull,
+      hasRoom: () => this.isReading && !this.isFull,
       isLongLogin: (length) => length > HELLO_BYTES_MAX && this.login.isRequired,
       onFrame: (frame) => this.onFrame(frame),
       onGranted: () => this.onData(),
@@ -135,13 +148,41 @@ export class NativeConnection extends ClientConnection {
         this.hasHalfClosed = true
         this.updateFlowControl()
       },
-      onClose: () => this.onClose(),
+      onClose: () => {
+        if (this.lingering === undefined) return this.onClose()
+        this.lingering = 'socket-closed'
+        this.updateFlowControl()
+      },
     })
+  }
+
+  private get isReading(): boolean {
+    return this.phase === 'open' || this.lingering !== undefined
+  }
+
+  override drain(): void {
+    if (this.phase === 'open' && !this.awaitsHello && !this.login.isRequired)
+      this.lingering = 'reading'
+    if (this.lingering === undefined) this.refuseInput()
+    else super.drain()
+  }
+
+  override destroy(): void {
+    if (this.lingering === 'socket-closed') return this.onClose()
+    this.lingering = undefined
+    super.destroy()
+  }
+
+  /** Takes no further input, and closes after the responses in flight. */
+  private refuseInput(): void {
+    if (this.lingering === 'reading') this.lingering = undefined
+    this.reader.discard()
+    super.drain()
   }
 
   /** Without a chunk, continues with the bytes that were held back. */
   private onData(chunk?: Uint8Array): void {
-    if (this.phase !== 'open') return
+    if (!this.isReading) return
     const seen = this.framesSeen
     try {
       this.reader.read(chunk)
@@ -163,12 +204,14 @@ export class NativeConnection extends ClientConnection {
     const operation = operationOf(frame)
     const requestId = requestIdOf(frame)
     try {
-      if (this.awaitsHello) this.handleHello(operation, requestId, frame)
+      if (this.lingering !== undefined) this.takeWhileStopping(frame)
+      else if (this.awaitsHello) this.handleHello(operation, requestId, frame)
       else if (operation === OPERATION.AUTHENTICATE) this.handleLogin(requestId, frame)
       else if (this.login.isRequired) this.fatal(operation, requestId, this.login.reject())
       // Not as a response, so that the client resends the request with a new token.
       else if (this.login.hasExpired) this.fatal(0, 0, this.login.reject())
       else if (operation === OPERATION.PRODUCE && versionOf(frame) === this.version) {
+        this.lastProduceId = requestId
         this.requests.produce(frame)
       } else {
         this.checkRequest(frame)
@@ -182,7 +225,13 @@ export class NativeConnection extends ClientConnection {
     }
     // A request that is still in flight has charged its frame again.
     this.reader.release(frameMemory(frame.length))
-    return this.phase === 'open'
+    return this.isReading
+  }
+
+  private takeWhileStopping(frame: Uint8Array): void {
+    const isProduce = operationOf(frame) === OPERATION.PRODUCE && versionOf(frame) === this.version
+    if (isProduce && produceAcks(frame) === ACKS_NONE && !this.login.hasExpired)
+      this.requests.produce(frame)
   }
 
   private checkRequest(frame: Uint8Array): void {
@@ -214,6 +263,7 @@ export class NativeConnection extends ClientConnection {
     this.version = version
     this.awaitsHello = false
     this.owesCloseNotice = request.wantsCloseNotice === true
+    this.wantsReceipts = request.wantsReceipts === true
     this.frames.frameBytesMax = this.login.isRequired
       ? HELLO_BYTES_MAX + this.login.jwtBytesMax
       : this.settings.frameBytesMax
@@ -244,7 +294,7 @@ export class NativeConnection extends ClientConnection {
         const response = step.done && lifetimeMs > 0 ? encodeLifetime(lifetimeMs) : step.response
         this.writer.push(responseFrame(authenticate, requestId, { response, done: step.done }))
       } catch (error) {
-        if (this.login.lifetimeMs === 0) this.drain()
+        if (this.login.lifetimeMs === 0) this.refuseInput()
         throw error
       } finally {
         this.authenticating = undefined
@@ -253,19 +303,23 @@ export class NativeConnection extends ClientConnection {
   }
 
   private onProgress(): void {
-    if (this.paused || this.phase === 'draining') this.updateFlowControl()
+    if (this.paused || this.phase !== 'open') this.updateFlowControl()
   }
 
   /** Pauses or resumes reading, and ends a draining connection after its last response. */
   private updateFlowControl(): void {
-    if (this.phase === 'draining' && this.requests.inFlight === 0) {
+    if (this.phase === 'closed') return
+    const { inFlight, withoutResponse } = this.requests
+    if (this.lingering === 'socket-closed' && withoutResponse === 0 && !this.reader.isHolding)
+      return this.onClose()
+    if (this.phase === 'draining' && inFlight === withoutResponse) {
       if (this.owesCloseNotice && !this.hasHalfClosed) this.writer.push(closeNoticeFrame())
       this.owesCloseNotice = false
       this.writer.flush()
       this.end()
     }
     if (this.hasHalfClosed) this.endAfterInput()
-    if (this.phase !== 'open') return
+    if (!this.isReading) return
     if (this.reader.canResume) this.readLater()
     // An admitted frame has its memory, and pausing in it would look like a stalled client.
     const pauses = this.reader.isHolding || (this.isFull && this.frames.missingBytes === 0)
@@ -330,6 +384,8 @@ export class NativeConnection extends ClientConnection {
     const { frameTimeoutMs, answerTimeoutMs } = this.settings
     // Other clients may have released the memory whose lack paused this one.
     this.onProgress()
+    this.acknowledgeBytes()
+    if (this.hasReceivedMore() && this.frameStartedAt !== undefined) this.frameStartedAt = now
     if (this.phase === 'open' && this.awaitsHello && now >= this.helloDeadline)
       this.disconnect('did not send a hello')
     else if (this.login.isRequired && now >= this.helloDeadline) this.disconnect('did not log in')
@@ -351,6 +407,16 @@ export class NativeConnection extends ClientConnection {
     }
   }
 
+  /** On a slow line, the client's ping waits behind its requests, and it would give this broker up. */
+  private acknowledgeBytes(): void {
+    const before = this.receivedWhenChecked
+    const { doneBytes } = this.reader.transfer
+    this.receivedWhenChecked = this.frames.midFrame ? doneBytes : undefined
+    const isMoving = before !== undefined && doneBytes > before && this.frames.midFrame
+    if (isMoving && this.wantsReceipts && this.phase === 'open')
+      this.writer.push(receiptFrame(this.lastProduceId))
+  }
+
   private disconnect(reason: string): void {
     this.destroyWith(`a client ${reason} in time and was disconnected`)
   }
@@ -362,7 +428,7 @@ export class NativeConnection extends ClientConnection {
   private destroyWith(message: string): void {
     const { host, port } = this.socket.remote
     this.ports.log.info(message, { client: `${host}:${port}` })
-    this.socket.destroy()
+    this.destroy()
   }
 
   protected receiving(): Transfer {
@@ -376,17 +442,17 @@ export class NativeConnection extends ClientConnection {
   /** Sends the error and closes the connection. */
   private fatal(operation: number, requestId: number, error: EastGuardError): void {
     this.writer.push(errorFrame(operation, requestId, error))
-    this.drain()
+    this.refuseInput()
   }
 
   protected onDraining(): void {
-    this.reader.discard()
     this.requests.stop()
     this.updateFlowControl()
   }
 
   private onClose(): void {
     this.phase = 'closed'
+    this.lingering = undefined
     this.login.close()
     this.reader.discard()
     this.requests.fetches.cancel()

@@ -68,6 +68,7 @@ export class Dispatcher {
     this.streams = new StreamHandler(broker, writer, context, memory)
     this.fetches = new FetchHandler(writer)
     this.produces = new ProduceHandler(
+      broker,
       writer,
       context,
       (batches, bytes) => this.onStarted(batches, bytes),
@@ -75,8 +76,13 @@ export class Dispatcher {
     )
   }
 
+  /** The part of `inFlight` that gets no response: the batches with acks=0. */
+  get withoutResponse(): number {
+    return this.produces.withoutResponse
+  }
+
   produce(frame: Uint8Array): void {
-    this.produces.handle(this.host.broker, frame)
+    this.produces.handle(frame)
   }
 
   /** Takes a known operation other than PRODUCE. Throws if the request is refused unread. */

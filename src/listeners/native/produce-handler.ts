@@ -1,6 +1,6 @@
 // The produce requests in flight on one connection. Each batch occupies a slot in parallel arrays,
 // so its response needs no promise or closure. A multi-batch request gets its response when its
-// last batch completes.
+// last batch completes. A client with acks=0 hears of no redirect, so its batches are forwarded.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import {
@@ -45,10 +45,15 @@ interface MultiBatchRequest {
   readonly bytes: number
 }
 
+type ProduceRequest = Parameters<BrokerApi['records']['produce']>[1]
+
 /** Marks an acks=0 request, which gets no response. Real request ids are unsigned. */
 const NO_RESPONSE = -1
 
 export class ProduceHandler implements ProduceSink {
+  /** The batches in flight that have acks=0. */
+  withoutResponse = 0
+  private readonly records: BrokerApi['records']
   private readonly writer: ResponseWriter
   private readonly context: RequestContext
   private readonly onTaken: (batches: number, bytes: number) => void
@@ -58,15 +63,19 @@ export class ProduceHandler implements ProduceSink {
   private indexes: number[] = []
   private several: (MultiBatchRequest | undefined)[] = []
   private free: number[] = []
+  /** By slot, the batches with acks=0 that have not been forwarded. */
+  private readonly forwardable = new Map<number, ProduceRequest>()
   /** The unanswered requests with several batches, by id. */
   private readonly unanswered = new Map<number, MultiBatchRequest>()
 
   constructor(
+    { records }: BrokerApi,
     writer: ResponseWriter,
     context: RequestContext,
     onTaken: (batches: number, bytes: number) => void,
     onAnswered: (bytes: number) => void,
   ) {
+    this.records = records
     this.writer = writer
     this.context = context
     this.onTaken = onTaken
@@ -77,7 +86,7 @@ export class ProduceHandler implements ProduceSink {
    * Handles a produce frame. Throws MALFORMED_REQUEST or INVALID_ACKS before submitting any batch.
    * Calls `onTaken` first, because a rejected batch completes synchronously.
    */
-  handle({ records }: BrokerApi, frame: Uint8Array): void {
+  handle(frame: Uint8Array): void {
     const count = produceCount(frame)
     const transaction =
       produceAcks(frame) === ACKS_TRANSACTION ? transactionOf(frame, count) : undefined
@@ -90,13 +99,14 @@ export class ProduceHandler implements ProduceSink {
     const bytes = frame.length + count * frameMemory(0)
     const several = count === 1 ? undefined : { results: [], left: count, bytes }
     if (several !== undefined && requestId !== NO_RESPONSE) this.unanswered.set(requestId, several)
+    if (acks === ACKS_NONE) this.withoutResponse += count
     this.onTaken(count, bytes)
     let at = PRODUCE_SLOTS_AT
     for (let i = 0; i < count; i++) {
       const batchAt = at + SLOT_HEAD_BYTES
       const end = batchAt + slotBatchLength(frame, at)
       const slot = this.open(requestId, several === undefined ? bytes : 0, i, several)
-      records.produce(this.context, {
+      const request: ProduceRequest = {
         topicIdBytes: frame,
         topicIdAt: at,
         partition: slotPartition(frame, at),
@@ -110,7 +120,9 @@ export class ProduceHandler implements ProduceSink {
         slot,
         continuesRequest: i > 0,
         transaction,
-      })
+      }
+      if (acks === ACKS_NONE) this.forwardable.set(slot, request)
+      this.records.produce(this.context, request)
       at = end
     }
   }
@@ -140,6 +152,10 @@ export class ProduceHandler implements ProduceSink {
   private close(slot: number): void {
     const several = this.several[slot]
     this.several[slot] = undefined
+    if (this.requestIds[slot] === NO_RESPONSE) {
+      this.withoutResponse--
+      this.forwardable.delete(slot)
+    }
     this.free.push(slot)
     this.onAnswered(several?.left === 0 ? several.bytes : (this.bytes[slot] as number))
   }
@@ -168,6 +184,7 @@ export class ProduceHandler implements ProduceSink {
     redirect?: Redirect,
     duplicates?: readonly DuplicateRecord[],
   ): void {
+    if (error === 'NOT_LEADER' && this.forward(slot)) return
     const result: ProduceResult = {
       error,
       message,
@@ -186,6 +203,16 @@ export class ProduceHandler implements ProduceSink {
     if (several !== undefined) this.settle(several, slot, result)
     else if (requestId !== NO_RESPONSE) this.writer.push(producedFrame(requestId, [result]))
     this.close(slot)
+  }
+
+  /** The quota has been charged by the first attempt. */
+  private forward(slot: number): boolean {
+    const request = this.forwardable.get(slot)
+    if (request === undefined) return false
+    this.forwardable.delete(slot)
+    const context: RequestContext = { appliesQuota: true, ...this.context, routing: 'forward' }
+    this.records.produce(context, { ...request, deadline: 0, sink: this })
+    return true
   }
 
   private settle(several: MultiBatchRequest, slot: number, result: ProduceResult): void {

@@ -2,7 +2,13 @@
 // general codec.
 
 import { Truncated } from '../../base/cursor.ts'
-import { finishResponse, type RequestHeader, startRequest, startResponse } from './frame.ts'
+import {
+  decodeHeader,
+  finishResponse,
+  type RequestHeader,
+  startRequest,
+  startResponse,
+} from './frame.ts'
 import { PRODUCE } from './messages/produce.ts'
 import type { KafkaReader } from './primitives.ts'
 import type { Item, RequestOf } from './schema.ts'
@@ -36,6 +42,19 @@ export function decodeProduce(header: RequestHeader): ProduceRequest {
   for (let left = r.arrayLength('topicData'); left > 0; left--) topicData.push(readTopic(r))
   r.endStruct()
   return { transactionalId, acks, timeoutMs, topicData }
+}
+
+/** Whether a Produce frame has acks=0. False if it is malformed. */
+export function hasNoAcks(frame: Uint8Array): boolean {
+  try {
+    const header = decodeHeader(frame)
+    const r = startRequest(PRODUCE, header)
+    if (header.version >= 3) r.string()
+    return r.i16() === 0
+  } catch (error) {
+    if (error instanceof Truncated) return false
+    throw error
+  }
 }
 
 function readTopic(r: KafkaReader): TopicData {

@@ -72,6 +72,20 @@ export function isCloseNotice(frame: Uint8Array): boolean {
   return operationOf(frame) === 0 && requestIdOf(frame) === 0 && statusOf(frame) === 0
 }
 
+const RECEIPT_ID = 1
+
+/** Tells a client that its bytes are arriving, and which PRODUCE request was the last complete one. */
+export function receiptFrame(lastProduceId: number): Uint8Array {
+  return close(open(0, 0, RECEIPT_ID).u16(0).u32(lastProduceId))
+}
+
+/** The request id in a receipt; undefined for any other frame. */
+export function readReceipt(frame: Uint8Array): number | undefined {
+  const isReceipt =
+    operationOf(frame) === 0 && requestIdOf(frame) === RECEIPT_ID && statusOf(frame) === 0
+  return isReceipt ? getU32(frame, RESPONSE_BODY_AT) : undefined
+}
+
 /** Longer strings are truncated so that an error always fits in a frame. */
 const ERROR_TEXT_MAX = 8192
 

@@ -15,8 +15,8 @@ const LOST_BROKERS: s.Schema<readonly NodeId[] | undefined> = {
   },
   read: (r) => (r.left === 0 ? undefined : NODES.read(r)),
 }
-/** Left out of the message unless it is true, as it is by clients before release 0.5.0. */
-const WANTS_CLOSE_NOTICE: s.Schema<true | undefined> = {
+/** Left out of the message unless it is true, as it is by older clients. */
+const WISH: s.Schema<true | undefined> = {
   minBytes: 0,
   write(w, wants) {
     if (wants === true) w.u8(1)
@@ -33,7 +33,9 @@ export const hello = {
       clientName: s.text,
       /** Empty: any cluster. */
       clusterId: s.text,
-      wantsCloseNotice: s.omittable(WANTS_CLOSE_NOTICE),
+      wantsCloseNotice: s.omittable(WISH),
+      /** Only together with `wantsCloseNotice`, whose byte comes first. */
+      wantsReceipts: s.omittable(WISH),
     }),
   ),
   response: s.extensible(

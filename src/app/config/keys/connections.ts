@@ -77,9 +77,9 @@ export const CONNECTION_KEYS = {
     least: 10,
     most: 3_600_000,
     section: 'Connections',
-    what: 'A connection is closed if a partly received frame is not completed within this time. Idle connections stay open. While other clients wait for memory, a frame that has stalled is given up after about a second.',
-    raising: 'tolerates slower networks; unfinished frames hold memory longer',
-    lowering: 'frees the memory of unfinished frames sooner; slow networks may fail',
+    what: 'A connection is closed if a partly received frame neither ends nor grows by 4 KiB within this time. Idle connections stay open. While other clients wait for memory, a frame that has stalled is given up after about a second.',
+    raising: 'tolerates longer stalls of the network; unfinished frames hold memory longer',
+    lowering: 'frees the memory of unfinished frames sooner; a short stall closes the connection',
   },
   answer_timeout_ms: {
     kind: 'duration',

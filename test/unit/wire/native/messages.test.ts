@@ -143,7 +143,7 @@ it('unknown trailing fields in a HELLO request are ignored', () => {
   fc.assert(
     fc.property(hello.request, fc.uint8Array({ maxLength: 20 }), (fields, more) => {
       // Unknown fields follow the last known one.
-      const value = { ...(fields as object), wantsCloseNotice: true }
+      const value = { ...(fields as object), wantsCloseNotice: true, wantsReceipts: true }
       const payload = payloadOf(requestFrame(hello.message, 1, 1, value))
       const longer = new Uint8Array([...payload, ...more])
       assert.deepEqual(plain(readRequest(hello.message, longer)), plain(value))
