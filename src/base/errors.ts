@@ -294,6 +294,12 @@ export const ERRORS = {
     meaning: 'the record has a deduplication id, but its topic has no deduplication window',
     hint: 'set a window, as in: eg-cli alter-topic TOPIC --config deduplication_window_ms=1d',
   },
+  PARTIALLY_STORED: {
+    number: 59,
+    retriable: false,
+    meaning: 'an HTTP write stored only some of its records',
+    hint: 'send again only the records whose result has an error',
+  },
   DEDUPLICATION_FULL: {
     number: 38,
     retriable: false,

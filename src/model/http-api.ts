@@ -197,6 +197,8 @@ interface ApiHeldBack {
 }
 
 export interface ApiProduced {
+  /** Present if only some records were stored. */
+  readonly error?: ApiError
   readonly results: readonly {
     partition: number
     offset: number | null

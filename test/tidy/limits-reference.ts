@@ -279,7 +279,7 @@ const HTTP: readonly Row[] = [
   [
     'bytes of an `Idempotency-Key`',
     constant('listeners/http/idempotency-key', 'KEY_BYTES_MAX'),
-    'refused if the topic has a deduplication window',
+    'refused',
   ],
   ['partitions of a read', constant('listeners/http/routes/read', 'PARTITIONS_MAX'), 'refused'],
   [

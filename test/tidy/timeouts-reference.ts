@@ -565,7 +565,7 @@ const CLIENTS: readonly Row[] = [
   [
     'records that were sent over HTTP to be acknowledged',
     http.HTTP_PRODUCE_TIMEOUT_MS,
-    'those records fail; the status is 207 if others were stored',
+    'those records fail; the error has every result if others were stored',
   ],
   [
     'a response from the schema registry',

@@ -2,7 +2,6 @@
 
 import { Buffer } from 'node:buffer'
 import { createHash, hash } from 'node:crypto'
-import type { EastGuardError } from '../../base/errors.ts'
 import type { HttpRequest } from '../../ports/http.ts'
 import { fromJsonBytes } from './json-bytes.ts'
 import type { NewRecord } from './record-body.ts'
@@ -14,15 +13,15 @@ const HASH_CHARACTERS = 16
 /** A string of RFC 8941, the form that the header's specification uses. Most clients omit the quotes. */
 const QUOTED = /^"((?:[^"\\]|\\["\\])*)"$/
 
-export const IDEMPOTENCY_KEY_HELP: string = `On a topic with a deduplication window, a repeated request with this key stores nothing twice. It has 1 to ${KEY_BYTES_MAX} bytes. Other topics ignore it. A strict topic keeps the keys of each user apart, and refuses a changed request with status 422.`
+export const IDEMPOTENCY_KEY_HELP: string = `On a topic with a deduplication window, a repeated request with this key stores nothing twice. It has 1 to ${KEY_BYTES_MAX} bytes. Other topics refuse it. A strict topic keeps the keys of each user apart, and refuses a changed request with status 422.`
 
-/** Returns the error for an invalid key, because only a topic with a window refuses it. */
-export function idempotencyKey({ headers }: HttpRequest): string | EastGuardError | undefined {
+/** Throws INVALID_ARGUMENT. */
+export function idempotencyKey({ headers }: HttpRequest): string | undefined {
   const sent = headers['idempotency-key']
   if (sent === undefined) return undefined
   const key = QUOTED.exec(sent)?.[1]?.replace(/\\(.)/g, '$1') ?? sent
   if (key.length > 0 && key.length <= KEY_BYTES_MAX) return key
-  return invalid(
+  throw invalid(
     `an Idempotency-Key needs 1 to ${KEY_BYTES_MAX} bytes, and this one has ${key.length}`,
     'send a value that only this request and its retries have, such as a UUID',
   )

@@ -48,7 +48,12 @@ function operationOf(route: Route): object {
     }),
     responses: {
       200: { description: route.isStream ? 'The data of each event' : 'Success', content: result },
-      ...('isPartial' in route && { 207: { description: 'Some items failed', content: result } }),
+      ...('errorOf' in route && {
+        424: {
+          description: 'Only some items succeeded, and the request must not be repeated',
+          content: result,
+        },
+      }),
       default: { $ref: '#/components/responses/Error' },
     },
   }

@@ -29,6 +29,7 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
   RECORDS_LOST: 410,
   BATCH_TOO_LARGE: 413,
   DEDUPLICATION_CONFLICT: 422,
+  PARTIALLY_STORED: 424,
   TOO_MANY_REQUESTS: 429,
   LOGIN_THROTTLED: 429,
   CONNECTION_QUOTA: 429,
@@ -91,11 +92,12 @@ export function errorBody({ code, message, hint, retriable }: EastGuardError): A
   return { code, message, hint: HINTS[code] ?? fallback ?? hint, retriable }
 }
 
+export function statusOf({ code, retriable }: Pick<ApiError, 'code' | 'retriable'>): number {
+  return STATUS[code as ErrorCode] ?? (retriable ? 503 : 400)
+}
+
 export function errorResponse(error: EastGuardError): HttpResponse {
-  const status =
-    error instanceof HttpError
-      ? error.status
-      : (STATUS[error.code] ?? (error.retriable ? 503 : 400))
+  const status = error instanceof HttpError ? error.status : statusOf(error)
   // A Basic challenge would make browsers store the password and send it unasked.
   const headers = status === 401 ? { 'www-authenticate': 'Bearer' } : {}
   return { ...json(status, { error: errorBody(error) }), headers }

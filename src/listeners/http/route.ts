@@ -9,10 +9,11 @@ import type {
   RequestContext,
   RequestCost,
 } from '../../broker/api.ts'
+import type { ApiError } from '../../model/http-api.ts'
 import type { HttpRequest, HttpResponse } from '../../ports/http.ts'
 import type { SchemaDecoder } from '../../ports/schemas.ts'
 import { readJson } from './json-body.ts'
-import { jsonBytes } from './responses.ts'
+import { jsonBytes, statusOf } from './responses.ts'
 import { parseBody, parseQuery } from './validation.ts'
 
 /** The costs of routes. An item is a JSON value of the body. */
@@ -62,8 +63,8 @@ interface Definition<Query, Body, Result> {
   readonly prepare?: (body: unknown, text: string) => void
   /** Rejects if the caller may not use the route. Runs before the body is read. */
   authorize?(call: Call): Promise<void>
-  /** Whether the result is a partial failure, which has status 207. */
-  isPartial?(result: Result): boolean
+  /** The error of a result that is a partial failure, which gives the response its status. */
+  errorOf?(result: Result): ApiError | undefined
 }
 
 export interface Route extends Definition<unknown, unknown, unknown> {
@@ -95,7 +96,8 @@ export function jsonRoute<Query, Body, Result>(
         let status = 200
         const bytes = await buildBody(call, cost, async () => {
           const result = await handle(call, query as Query, body as Body)
-          status = definition.isPartial?.(result) ? 207 : 200
+          const error = definition.errorOf?.(result)
+          status = error === undefined ? 200 : statusOf(error)
           return result
         })
         return { status, contentType: 'application/json', body: bytes }

@@ -285,6 +285,7 @@ export const RECORD_PAGE: z.ZodType<Api.ApiRecordPage> = z.object({
 })
 
 export const PRODUCED: z.ZodType<Api.ApiProduced> = z.object({
+  error: ERROR.exactOptional().describe('Present if only some records were stored.'),
   results: z.array(
     z.object({
       partition: int,

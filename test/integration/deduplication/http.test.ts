@@ -29,7 +29,7 @@ function recordOf(value: string): object {
 async function post(http: HttpClient, given: string | object[]): Promise<string> {
   const records = typeof given === 'string' ? given.split(' ').map(recordOf) : given
   const { status, outcome, body } = await http.send<ApiProduced>(POST, { records })
-  if (outcome !== 'ok') return `${status} ${outcome}`
+  if (!('results' in body)) return `${status} ${outcome}`
   const mark = (duplicate?: boolean) => (duplicate === undefined ? '' : duplicate ? 'd' : 'n')
   return body.results
     .map(({ offset, duplicate, error }) => error?.code ?? `${offset}${mark(duplicate)}`)
@@ -134,11 +134,11 @@ test('an Idempotency-Key covers each record by its index, with or without quotes
       )
   }))
 
-test('a topic without a window ignores any Idempotency-Key, and refuses a request with an id', () =>
+test('a topic without a window refuses an Idempotency-Key and a request with an id', () =>
   withWindow({ deduplicationWindowMs: 0 }, async (http, c) => {
     assert.equal(await post(http, '-x a'), '400 DEDUPLICATION_DISABLED')
-    for (const [offset, key] of ['k', 'k', '', 'k'.repeat(600)].entries())
-      assert.equal(await post(keyed(c, key), '-'), `${offset}`)
+    assert.equal(await post(keyed(c, 'k'), '-'), '400 DEDUPLICATION_DISABLED')
+    assert.equal(await post(http, '-'), '0')
   }))
 
 test('a record that is written as it was read, as the console resends it, is stored again', () =>
@@ -235,8 +235,8 @@ test('the OpenAPI document has the header, the id and the result', () => {
 
 for (const [stale, actual, expected] of [
   [0, 60_000, ['0n', '0d', '1n']],
-  [60_000, 0, ['0', '1', '400 DEDUPLICATION_DISABLED']],
-  [0, 0, ['0', '1', '400 DEDUPLICATION_DISABLED']],
+  [60_000, 0, Array(3).fill('400 DEDUPLICATION_DISABLED')],
+  [0, 0, Array(3).fill('400 DEDUPLICATION_DISABLED')],
 ] as const)
   test(`a broker with a stale window of ${stale} ms follows the leader's of ${actual} ms`, (t) =>
     withWindow({ deduplicationWindowMs: actual }, async (http, c) => {

@@ -34,7 +34,7 @@ async function post(c: Cluster, ids: readonly number[]): Promise<string> {
     'POST /v1/topics/t/records',
     { records: ids.map(recordOf) },
   )
-  if (outcome !== 'ok') return `${status} ${outcome}`
+  if (!('results' in body)) return `${status} ${outcome}`
   return body.results.map((each) => each.error?.code ?? (each.duplicate ? 'd' : 'n')).join(' ')
 }
 

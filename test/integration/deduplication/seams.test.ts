@@ -71,7 +71,7 @@ async function post(c: Cluster, value: string, user = 'admin'): Promise<string> 
   const { outcome, body } = await httpWithKey(c, user, 'k').send<ApiProduced>(POST, {
     records: [0, 1].map((partition) => ({ partition, key: 'k0', value })),
   })
-  if (outcome !== 'ok') return outcome
+  if (!('results' in body)) return outcome
   return body.results
     .map((each) => each.error?.code ?? (each.duplicate ? 'duplicate' : 'new'))
     .join(' ')

@@ -41,7 +41,7 @@ async function post(c: Cluster, user: string, ...given: (string | object)[]): Pr
   const { status, outcome, body } = await http.send<ApiProduced>('POST /v1/topics/t/records', {
     records,
   })
-  if (outcome !== 'ok') return `${status} ${outcome}`
+  if (!('results' in body)) return `${status} ${outcome}`
   return body.results
     .map((each) => each.error?.code ?? (each.duplicate ? 'duplicate' : 'new'))
     .join(' ')

@@ -130,21 +130,22 @@ async function produce(call: Call, records: readonly NewRecord[]): Promise<Writt
   const { topic, isFresh } = await api.topics.lookUp(context, { name })
   const deadline = deadlineIn(ports.clock, HTTP_PRODUCE_TIMEOUT_MS)
   const hasWindow = (topic.policy.deduplicationWindowMs ?? 0) > 0
+  const key = idempotencyKey(request)
   if (hasWindow || !isFresh) {
-    const key = idempotencyKey(request)
-    if (hasWindow && key instanceof EastGuardError) throw key
     const written =
-      typeof key === 'string'
-        ? await writeWithKey(call, topic, records, deadline, key)
-        : await write(call, topic, records, deadline)
+      key === undefined
+        ? await write(call, topic, records, deadline)
+        : await writeWithKey(call, topic, records, deadline, key)
     if (isFresh || !written.every(foundNoWindow))
       return written.map((each) =>
         foundNoWindow(each) ? { ...each, outcome: windowInDoubt(name) } : each,
       )
   }
   const index = records.findIndex(({ deduplicationId }) => deduplicationId !== null)
-  if (index < 0) return await write(call, topic, records, deadline)
-  const message = `record ${index} has a deduplicationId, but the topic has no deduplication window`
+  if (index < 0 && key === undefined) return await write(call, topic, records, deadline)
+  const what =
+    index < 0 ? 'the request has an Idempotency-Key' : `record ${index} has a deduplicationId`
+  const message = `${what}, but the topic has no deduplication window`
   throw new EastGuardError('DEDUPLICATION_DISABLED', message)
 }
 
@@ -166,6 +167,21 @@ function resultOf({ partition, hasId, outcome }: Written): ApiProduced['results'
   return hasId ? { partition, offset, error: null, duplicate } : { partition, offset, error: null }
 }
 
+/** Clients repeat a request after a retriable status, which would store a record without an id twice. */
+function partialFailure(
+  written: readonly Written[],
+  failures: readonly EastGuardError[],
+): EastGuardError {
+  const cause = failures.find(({ retriable }) => !retriable) ?? (failures[0] as EastGuardError)
+  const message = `${failures.length} of ${written.length} records failed, and the others are stored: ${cause.message}`
+  if (cause.retriable && written.every(({ hasId }) => hasId))
+    return new EastGuardError(cause.code, message, {
+      retriable: true,
+      hint: 'repeat the whole request',
+    })
+  return new EastGuardError('PARTIALLY_STORED', message)
+}
+
 export const PRODUCE_ROUTE: Route = jsonRoute(
   {
     id: 'produce',
@@ -184,7 +200,7 @@ export const PRODUCE_ROUTE: Route = jsonRoute(
       const denial = api.records.produceDenial(context, topicId)
       if (denial !== undefined) throw denial
     },
-    isPartial: ({ results }) => results.some(({ error }) => error !== null),
+    errorOf: ({ error }) => error,
   },
   async (call, _query, { records }) => {
     const written = await produce(call, records)
@@ -192,6 +208,8 @@ export const PRODUCE_ROUTE: Route = jsonRoute(
       .map(({ outcome }) => outcome)
       .filter((outcome) => outcome instanceof EastGuardError)
     if (failures[0] !== undefined && failures.length === written.length) throw failures[0]
-    return { results: written.map(resultOf) }
+    const results = written.map(resultOf)
+    if (failures.length === 0) return { results }
+    return { error: errorBody(partialFailure(written, failures)), results }
   },
 )

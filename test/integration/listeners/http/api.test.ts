@@ -66,7 +66,8 @@ test('any broker serves HTTP writes and paged reads of remote partitions, and re
     }
     cutOff(cluster, brokerHost(2))
     const partial = await via(0).send<ApiProduced>(WRITE, { records })
-    assert.equal(partial.status, 207)
+    assert.deepEqual([partial.status, partial.outcome], [424, 'PARTIALLY_STORED'])
+    assert.equal(partial.body.error?.retriable, false)
     assert.ok(
       partial.body.results.every(({ offset, error }) => (offset === null) !== (error === null)),
     )

@@ -111,6 +111,6 @@ async function post(
     return undefined
   }
   if (status === 200) return (JSON.parse(body) as ApiProduced).results
-  if (status === 207 || status === 503) return undefined
+  if (status === 503) return undefined
   throw new Error(`status ${status}: ${body}`)
 }
