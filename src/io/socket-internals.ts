@@ -22,7 +22,7 @@ interface Internals {
 export const internals = { of: (socket: object): Internals => socket }
 
 /** Sockets have none on Windows. */
-export function descriptorOf(socket: net.Socket): number | undefined {
+export function descriptorOf(socket: net.Socket | net.Server): number | undefined {
   const fd = internals.of(socket)._handle?.fd
   return typeof fd === 'number' && fd >= 0 ? fd : undefined
 }

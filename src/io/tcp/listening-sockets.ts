@@ -1,45 +1,62 @@
-// Node accepts one connection per listening socket and event loop turn. When a restarted broker's turns
-// take 50 ms, the last of 80 clients would wait for four seconds. Where Node has `reusePort`, several
-// sockets therefore share a port, and the kernel spreads the connections over them.
+// Node accepts one connection per server and event loop turn. When a restarted broker's turns take
+// 50 ms, the last of 80 clients would wait for four seconds. Several servers therefore accept from
+// duplicates of one socket, which keeps the port to itself.
+//
+// Before Node 26.9, nothing can duplicate a descriptor. Several sockets then share the port through
+// `reusePort`, which another program of the same user can join.
 
 import { once } from 'node:events'
 import type net from 'node:net'
 import type { Address } from '../../ports/streams.ts'
+import { libcFunction } from '../libc.ts'
+import { descriptorOf } from '../socket-internals.ts'
 
 /** The accept backlog. All clients of a cluster may reconnect within a second. */
-const BACKLOG = 1024
+const BACKLOG = 4096
+/** From Linux's fcntl.h. Child processes must not inherit the socket. */
+const F_DUPFD_CLOEXEC = 1030
 
 type Servers = [net.Server, ...net.Server[]]
 
-/**
- * Returns up to `count` servers. Rejects if another socket already listens on the port. The check is not
- * atomic, so it can miss a process of the same user that makes this call at the same instant.
- */
+/** Returns up to `count` servers. Rejects if another socket already listens on the port. */
 export async function listenOn(
   address: Address,
   count: number,
   create: () => net.Server,
 ): Promise<Servers> {
-  const exclusive = await bind(create(), address, false)
+  const exclusive = await listen(create(), { host: address.host, port: address.port })
+  if (count === 1 || process.platform !== 'linux') return [exclusive]
+  const fd = descriptorOf(exclusive)
+  const fcntl = libcFunction('fcntl', 3)
+  if (fd !== undefined && fcntl !== undefined) {
+    const duplicate = () => listen(create(), { fd: fcntl(fd, F_DUPFD_CLOEXEC, 0) })
+    return await withOthers(exclusive, count, duplicate)
+  }
   // The system could give a port that it has chosen to another process.
-  if (count === 1 || address.port === 0 || process.platform !== 'linux') return [exclusive]
+  if (address.port === 0) return [exclusive]
   // A host name may resolve to another address each time.
   const bound = { host: (exclusive.address() as net.AddressInfo).address, port: address.port }
   exclusive.close()
-  const first = await bind(create(), bound, true).catch(() => bind(create(), bound, false))
-  const others = await Promise.allSettled(
-    Array.from({ length: count - 1 }, () => bind(create(), bound, true)),
-  )
+  const share = () => listen(create(), { ...bound, reusePort: true })
+  return await withOthers(await share().catch(() => listen(create(), bound)), count, share)
+}
+
+/** A port works with fewer servers too. */
+async function withOthers(
+  first: net.Server,
+  count: number,
+  another: () => Promise<net.Server>,
+): Promise<Servers> {
+  const others = await Promise.allSettled(Array.from({ length: count - 1 }, another))
   return [first, ...others.flatMap((each) => (each.status === 'fulfilled' ? each.value : []))]
 }
 
-async function bind(
+async function listen(
   server: net.Server,
-  { host, port }: Address,
-  reusePort: boolean,
+  on: (Address & { readonly reusePort?: true }) | { readonly fd: number },
 ): Promise<net.Server> {
-  const options = { host, port, backlog: BACKLOG, reusePort }
-  await once(server.listen(options), 'listening')
+  // With a descriptor, Node takes the backlog only as an argument.
+  await once(server.listen({ ...on, backlog: BACKLOG }, BACKLOG), 'listening')
   // A failed accept (such as EMFILE) does not stop the listener.
   return server.on('error', () => undefined)
 }
