@@ -22,6 +22,7 @@ RUN chmod +x build/bin/*.js \
 USER 1000:1000
 WORKDIR /var/lib/eastguard
 VOLUME /var/lib/eastguard
+# A broker that other machines can reach starts only once EASTGUARD_AUTH is set, to required or off.
 ENV EASTGUARD_HOST=0.0.0.0
 ENV EASTGUARD_DATA_DIR=/var/lib/eastguard/data
 EXPOSE 2921 2922 2922/udp 2923 2924

@@ -8,6 +8,7 @@ x-broker: &broker
   stop_grace_period: 60s
 
 x-environment: &environment
+  EASTGUARD_AUTH: "off"
   EASTGUARD_JOIN_SEED_NODES: broker-1:2922,broker-2:2922,broker-3:2922
   EASTGUARD_KAFKA_PORT: "9092"
   EASTGUARD_ADVERTISE_KAFKA_HOST: 127.0.0.1

@@ -36,6 +36,7 @@ import { offerCores } from './startup/cores.ts'
 import { activateDeferredShards } from './startup/deferred-shards.ts'
 import { type Discovery, openDiscovery } from './startup/discovery.ts'
 import { bindListeners, type Listeners } from './startup/listeners.ts'
+import { LocalOnly } from './startup/local-only.ts'
 import {
   isForRecovery,
   joinMetadata,
@@ -63,8 +64,11 @@ export async function startServer(options: ServerOptions): Promise<RunningBroker
   const limits = options.settings.memory ?? memoryLimits(DEFAULT_MEMORY_BYTES)
   const memory = new MemoryBudget(shutdown.stage(), limits)
   try {
+    const localOnly = options.settings.isLocalOnly ? new LocalOnly(options.ports) : undefined
     return await runPhases({
       ...options,
+      ports: localOnly?.ports ?? options.ports,
+      localOnly,
       memory,
       shutdown,
       fatal,

@@ -79,6 +79,8 @@ export interface ServerSettings
   /** The absolute path of the data directory. With `walDir`, node.json records it to detect a copy. */
   readonly dataDir?: string
   readonly host: string
+  /** Every port turns away the peers that do not come over loopback. */
+  readonly isLocalOnly?: boolean
   /** Failure domain: brokers with the same label are assumed to fail together. */
   readonly hostLabel: string
   /** Absent: this broker is its server's only core. Cores after the first need feature level 4. */

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { text as textOf } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { PortPool } from '../../src/app/test-cluster/port-pool.ts'
+import { isLoopback } from '../../src/base/loopback.ts'
 import { within } from './time.ts'
 
 /** The build whose brokers run. `bench figures --against` sets the variable. */
@@ -158,7 +159,7 @@ export async function spawnBroker(
         'pipe',
         ...(options.program === undefined ? [] : ['ipc' as const]),
       ],
-      env: { ...process.env, ...options.env },
+      env: { ...(!isLoopback(host) && { EASTGUARD_AUTH: 'off' }), ...process.env, ...options.env },
     },
   )
   let text = ''

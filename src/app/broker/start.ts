@@ -38,6 +38,7 @@ import type {
 } from '../../server/types.ts'
 import { authOptions } from '../config/auth.ts'
 import { clusterKeyReader } from '../config/cluster-key.ts'
+import { checkExposure, isLocalOnly } from '../config/exposure.ts'
 import type { ResolvedConfig } from '../config/key.ts'
 import { listenersOf } from '../config/listeners.ts'
 import { CLUSTER_PORT_DEFAULT, defaultPolicy, type LoadedConfig } from '../config/load.ts'
@@ -81,6 +82,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
   const { config, clusterKeys = [], log, core } = options
   if (config.cores > 1 && core === undefined)
     throw new EastGuardError('INVALID_CONFIG', "only 'eastguard server' runs several cores")
+  checkExposure(config)
   loadBrokerAddons()
   const auth = authOptions(config)
   const clock = systemClock({ keepAlive: false })
@@ -236,6 +238,7 @@ export function settingsOf(
 function portSettings(config: ResolvedConfig) {
   return {
     host: config.host,
+    isLocalOnly: isLocalOnly(config),
     advertiseHost: config.advertiseHost,
     advertisePorts: {
       client: config.advertiseClientPort,

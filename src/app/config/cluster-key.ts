@@ -1,13 +1,12 @@
 // Loads cluster keys from the configuration or a key file. Messages never contain key material.
 
-import { existsSync, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
-import { join } from 'node:path'
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import type { Log } from '../../ports/log.ts'
 import { decodeText } from './file.ts'
 import type { ResolvedConfig } from './key.ts'
-import { isGuessable, type KeyLine, keyLines, mistakeIn } from './key-lines.ts'
+import { type KeyLine, mistakeIn, splitKeyFile } from './key-lines.ts'
 import { secretFileName } from './paths.ts'
 
 const CHARACTERS_MIN = 16
@@ -15,8 +14,9 @@ const CHARACTERS_MIN = 16
 const KEYS_MAX = 4
 
 const TOO_SHORT = `has a key of less than ${CHARACTERS_MIN} characters: 'openssl rand -base64 32' generates a suitable key`
-const GUESSABLE =
-  'looks like a comment, but every line is a key, and that one is easy to guess: delete the line'
+/** Release 0.5.0 encrypts with the first line, whatever it is, so skipping it would cut this broker off. */
+const LEADING_COMMENT =
+  'is a comment before the first key. If running brokers read this file, they may be encrypting with that line: rotate first, as docs/operate/security.md#rotate-the-key describes, until a real key is the first line. Otherwise delete the line, or move it below the key'
 
 /** Appends to `faults` and `warnings`. */
 export function readClusterKeys(
@@ -54,15 +54,10 @@ export function readClusterKeys(
     faults.push(`${source} does not exist`)
     return []
   }
-  const lines = keyLines(text)
-  faults.push(...faultsIn(source, lines))
+  const file = splitKeyFile(text)
+  const lines = file.keys
+  faults.push(...faultsIn(source, file))
   warnings.push(...warningsAbout(source, lines))
-  // A broker that has run before may be encrypting with that line, so it must still start.
-  const comment = lines.find(isGuessable)
-  if (comment !== undefined && !existsSync(join(config.dataDir, 'node.json')))
-    faults.push(
-      `${placeOf(source, comment)} ${GUESSABLE}. If running brokers use it, rotate their key first, or give it as cluster_key`,
-    )
   return lines.map((line) => utf8(line.key))
 }
 
@@ -77,13 +72,11 @@ export function clusterKeyReader(
 ): (() => Promise<readonly Uint8Array[]>) | undefined {
   if (path === '' || statSync(path, { throwIfNoEntry: false })?.isFile() !== true) return undefined
   const source = secretFileName('cluster_key_file', path)
-  const atStart = initial.map((key) => fromUtf8(key))
-  let previous = atStart
+  let previous = initial.map((key) => fromUtf8(key))
   return async () => {
-    const lines = keyLines(decodeText(await fs.readFile(path)))
-    const faults = faultsIn(source, lines)
-    const comment = lines.find((line) => isGuessable(line) && !atStart.includes(line.key))
-    if (comment !== undefined) faults.push(`${placeOf(source, comment)} ${GUESSABLE}`)
+    const file = splitKeyFile(decodeText(await fs.readFile(path)))
+    const lines = file.keys
+    const faults = faultsIn(source, file)
     if (faults.length > 0) throw new Error(faults.join('; '))
     const added = lines.filter(({ key }) => !previous.includes(key))
     for (const warning of warningsAbout(source, added)) log.warn(warning)
@@ -92,7 +85,9 @@ export function clusterKeyReader(
   }
 }
 
-function faultsIn(source: string, lines: readonly KeyLine[]): string[] {
+function faultsIn(source: string, file: ReturnType<typeof splitKeyFile>): string[] {
+  const { keys: lines, leadingComment } = file
+  if (leadingComment !== undefined) return [`${placeOf(source, leadingComment)} ${LEADING_COMMENT}`]
   if (lines.length === 0 || lines.length > KEYS_MAX)
     return [`${source} has ${lines.length} lines with keys: 1 to ${KEYS_MAX} are needed`]
   return lines

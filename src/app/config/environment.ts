@@ -1,5 +1,5 @@
 // Finds configuration keys among environment variables. Other software writes to the environment
-// too, so an unknown variable is never an error.
+// too, so an unknown variable is an error only if it is evidently a misspelled key.
 
 import { nearestName } from '../../base/nearest-name.ts'
 import { CONFIG_KEYS, type ConfigKey, variableOf } from './key.ts'
@@ -61,16 +61,40 @@ export function findVariable(env: Environment, key: ConfigKey): string | undefin
   )
 }
 
-/** Values are left out: a misspelled variable may hold a secret. */
-export function unknownVariableWarnings(env: Environment): string[] {
+/** The words that people leave out of a key, or replace with their own. */
+const OPTIONAL_WORDS =
+  /^default_|_(ms|millis|seconds|secs|minutes|mins|hours|days|bytes|mb|gb|file|path)$/g
+/** Two slips turn a shorter key into another word, such as HOST into HOME. */
+const FUZZY_LENGTH_MIN = 8
+
+function stemOf(key: string): string {
+  return key.replace(OPTIONAL_WORDS, '')
+}
+
+/** The keys that `written` probably means. */
+function meantKeys(written: string): readonly ConfigKey[] {
+  const sameStem = CONFIG_KEYS.filter((key) => stemOf(key) === stemOf(written))
+  const near = nearestName(written, CONFIG_KEYS)
+  if (near !== undefined && (near.length >= FUZZY_LENGTH_MIN || sameStem.includes(near)))
+    return [near]
+  return sameStem
+}
+
+/** Appends to `faults` and `warnings`. Values are left out: a misspelled variable may hold a secret. */
+export function checkVariables(env: Environment, faults: string[], warnings: string[]): void {
   const known = new Set([...CONFIG_KEYS.map(variableOf), ...CLIENT_VARIABLES])
-  return Object.keys(env)
+  const unknown = Object.keys(env)
     .filter((name) => name.startsWith(PREFIX) && !known.has(name))
     .filter((name) => !name.startsWith('EASTGUARD_CLIENT_TLS'))
     .filter((name) => isSet(env, name) && !SERVICE_LINK.test(name))
-    .map((name) => {
-      const near = nearestName(name.slice(PREFIX.length).toLowerCase(), CONFIG_KEYS)
-      const hint = near === undefined ? '' : `; did you mean ${variableOf(near)}?`
-      return `ignoring the unknown environment variable ${name}${hint}`
-    })
+  for (const name of unknown) {
+    const meant = meantKeys(name.slice(PREFIX.length).toLowerCase()).map(variableOf)
+    // A script may fill the file of EASTGUARD_X_FILE from a variable EASTGUARD_X of its own.
+    if (meant.length === 0 || isSet(env, `${name}_FILE`))
+      warnings.push(`ignoring the unknown environment variable ${name}`)
+    else
+      faults.push(
+        `${name} (environment): there is no such key; did you mean ${meant.join(' or ')}?`,
+      )
+  }
 }

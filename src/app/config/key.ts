@@ -22,6 +22,8 @@ export interface KeySpec {
   /** In bytes for sizes, milliseconds for durations. */
   readonly least?: number
   readonly most?: number
+  /** For a duration that is off by default: a typical value, by which a bare number is judged. */
+  readonly usual?: string
   /** -1, "no limit", is allowed too. */
   readonly unlimited?: true
   /** `auto` is allowed too. The loader replaces it with a number. */
@@ -99,6 +101,9 @@ type ValueOf<S extends KeySpec> = S extends { readonly choices: readonly (infer 
 /** All values by camelCase key. Sizes are bytes, durations are milliseconds, -1 is no limit. */
 export type ResolvedConfig = {
   readonly [K in ConfigKey as Camel<K>]: ValueOf<(typeof KEYS)[K]>
+} & {
+  /** Whether `auth` was given, even as `off`. */
+  readonly isAuthChosen: boolean
 }
 
 export type ConfigValue =

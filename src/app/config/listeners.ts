@@ -114,7 +114,7 @@ function loginFaults(config: ResolvedConfig, { login, tls }: ListenerConfig): st
 function exposureWarnings(config: ResolvedConfig, { host, login, tls }: ListenerConfig): string[] {
   const isClosed =
     config.auth === 'required' || login !== undefined || tls?.requireClientCertificate === true
-  if (isClosed || LOOPBACK.test(host)) return []
+  if (isClosed || !config.isAuthChosen || LOOPBACK.test(host)) return []
   return [
     `host is ${host}: other machines can connect, and no authentication is required. Set login, or use a firewall.`,
   ]

@@ -16,7 +16,6 @@ import { isShardCount } from '../../model/cluster/shards.ts'
 import { HOST_BYTES_MAX, NAME_BYTES_MAX } from '../../model/cluster/swim.ts'
 import { minInsyncDefault, POLICY_DEFAULTS, type TopicPolicy } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
-import { undoWindowWarnings } from '../../model/topic/removal.ts'
 import { authFaults } from './auth.ts'
 import { readClusterKeys } from './cluster-key.ts'
 import {
@@ -26,7 +25,8 @@ import {
   coreConfigs,
   countCores,
 } from './cores.ts'
-import { type Environment, findVariable, unknownVariableWarnings } from './environment.ts'
+import { checkVariables, type Environment, findVariable } from './environment.ts'
+import { exposureWarnings } from './exposure.ts'
 import { type FileInputs, readConfigFile, shownKey } from './file.ts'
 import { LOOPBACK, socketHost, WILDCARDS } from './hosts.ts'
 import {
@@ -44,13 +44,13 @@ import { checkListeners } from './listeners.ts'
 import { parseMapList } from './map-list.ts'
 import { deriveMemory, memoryFaults, memoryWarnings } from './memory.ts'
 import { objectStorageFaults, objectStorageWarnings } from './object-storage.ts'
-import { ISSUER_LIST, oidcWarnings } from './oidc.ts'
+import { ISSUER_LIST } from './oidc.ts'
 import { expandPath, isFileContent, isSecretFile } from './paths.ts'
 import { isClusterAddress, portFaults } from './ports.ts'
 import { availableMemory } from './resource-limits.ts'
 import { checkSchemaRegistry } from './schema-registry.ts'
 import { checkTls } from './tls.ts'
-import { parseValue, shownValue } from './values.ts'
+import { missingUnitFault, parseValue, shownValue } from './values.ts'
 
 export interface ConfigSource {
   readonly kind: 'caller' | 'flag' | 'environment' | 'file' | 'default'
@@ -61,6 +61,8 @@ export interface ConfigSource {
 export interface ConfigInputs extends FileInputs, CoreInputs {
   /** Values from an embedding program. They override all other sources. */
   readonly given?: Readonly<Record<string, unknown>>
+  /** Values from an embedding program that every other source overrides. */
+  readonly fallbacks?: Readonly<Record<string, unknown>>
   /** Command-line values by key. */
   readonly flags?: Readonly<Record<string, string>>
   /** The name of the machine, for derived defaults. */
@@ -90,14 +92,9 @@ interface SourcedValue {
 /** Throws INVALID_CONFIG with one line for everything that is wrong. */
 export function loadConfig(inputs: ConfigInputs): LoadedConfig {
   const faults: string[] = []
-  const warnings = unknownVariableWarnings(inputs.env ?? {})
-  const file = readConfigFile(inputs, faults, warnings)
-  const layers = [
-    keyedLayer(file?.values ?? {}, () => ({ kind: 'file', where: file?.path ?? '' }), faults),
-    environmentLayer(inputs.env ?? {}),
-    keyedLayer(inputs.flags ?? {}, (key) => ({ kind: 'flag', where: flagOf(key) }), faults),
-    keyedLayer(inputs.given ?? {}, () => ({ kind: 'caller', where: 'options' }), faults),
-  ]
+  const warnings: string[] = []
+  checkVariables(inputs.env ?? {}, faults, warnings)
+  const layers = layersOf(inputs, faults, warnings)
   const values: Record<string, ConfigValue> = {}
   const sources: Record<string, ConfigSource> = {}
   for (const key of CONFIG_KEYS) {
@@ -116,7 +113,10 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
       continue
     }
     const parsed = parseValue(spec, given === undefined ? spec.default : given.raw)
-    if (isFileContent(key, given?.raw))
+    // A program's numbers are milliseconds by convention.
+    const unitFault = source.kind === 'caller' ? undefined : missingUnitFault(spec, given?.raw)
+    if (unitFault !== undefined) faults.push(`${key} (${describeSource(source)}): ${unitFault}`)
+    else if (isFileContent(key, given?.raw))
       faults.push(badValue(key, given?.raw, source, 'the path of a file, not its content'))
     else if (!parsed.ok) faults.push(badValue(key, given?.raw, source, parsed.expected))
     else if (typeof parsed.value !== 'string') values[camelKey(key)] = parsed.value
@@ -143,7 +143,8 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
   const { availableBytes = availableMemory() } = inputs
   const cores = countCores(values, inputs, availableBytes)
   const sized = deriveMemory({ ...values, cores }, cores, availableBytes)
-  const config = derive(sized, inputs.machineName ?? hostname())
+  const isAuthChosen = sources['auth'] !== DEFAULT_SOURCE
+  const config = { ...derive(sized, inputs.machineName ?? hostname()), isAuthChosen }
   faults.push(...relationFaults(config))
   const lastCore = coreConfig(config, cores - 1)
   const perCore = (text: string): string =>
@@ -165,13 +166,29 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
     ...(values['cores'] === 'auto' && { hasAutoCores: true }),
     warnings: [
       ...warnings,
-      ...warningsOf(config, clusterKeys.length > 0),
+      ...exposureWarnings(config, clusterKeys.length > 0),
       ...memoryWarnings(lastCore, availableBytes / cores).map(perCore),
       ...clusterSizeWarnings(config),
       ...objectStorageWarnings(config),
-      ...undoWindowWarnings(config.undoWindowMs),
     ],
   }
+}
+
+/** From the lowest precedence to the highest. */
+function layersOf(
+  inputs: ConfigInputs,
+  faults: string[],
+  warnings: string[],
+): readonly ReadonlyMap<ConfigKey, SourcedValue>[] {
+  const file = readConfigFile(inputs, faults, warnings)
+  const caller = (): ConfigSource => ({ kind: 'caller', where: 'options' })
+  return [
+    keyedLayer(inputs.fallbacks ?? {}, caller, faults),
+    keyedLayer(file?.values ?? {}, () => ({ kind: 'file', where: file?.path ?? '' }), faults),
+    environmentLayer(inputs.env ?? {}),
+    keyedLayer(inputs.flags ?? {}, (key) => ({ kind: 'flag', where: flagOf(key) }), faults),
+    keyedLayer(inputs.given ?? {}, caller, faults),
+  ]
 }
 
 /** The default configuration with the given snake_case overrides. */
@@ -407,26 +424,4 @@ export function defaultPolicy(config: ResolvedConfig, replicationFactor: number)
     tier: POLICY_DEFAULTS.tier,
     transactions: config.defaultTransactions,
   }
-}
-
-function warningsOf(config: ResolvedConfig, hasClusterKey: boolean): string[] {
-  const warnings: string[] = []
-  const needsNoLogin = config.auth !== 'required' || config.walrusUser !== ''
-  if (config.walrusPort >= 0 && !LOOPBACK.test(config.walrusHost) && needsNoLogin) {
-    warnings.push(
-      `walrus_host is ${config.walrusHost}: other machines can use the Walrus protocol without a login. Use a firewall or client certificates.`,
-    )
-  }
-  if (LOOPBACK.test(config.host)) return warnings
-  if (config.auth !== 'required') {
-    warnings.push(
-      `host is ${config.host}: other machines can connect, and no authentication is required. Set auth to required, or use a firewall or host 127.0.0.1.`,
-    )
-  }
-  if (!hasClusterKey) {
-    warnings.push(
-      `host is ${config.host}, and there is no cluster key: anyone who can reach cluster_port or data_port can pose as a broker, and traffic between brokers is unencrypted. Set cluster_key_file on all brokers.`,
-    )
-  }
-  return [...warnings, ...oidcWarnings(config)]
 }

@@ -1,6 +1,7 @@
 // Checks the object storage keys, and maps them to settings. No message quotes their values.
 
-import { resolve, sep } from 'node:path'
+import { readdirSync, realpathSync } from 'node:fs'
+import { basename, dirname, join, resolve, sep } from 'node:path'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { parseObjectStoreUrl } from '../../io/object-store/location.ts'
 import type { ObjectStoreOptions } from '../../io/object-store/options.ts'
@@ -8,9 +9,7 @@ import { ABANDONED_MS, type ServerSettings } from '../../server/types.ts'
 import type { ResolvedConfig } from './key.ts'
 import { readAuthorities } from './setting-file.ts'
 
-/** A shorter interval is a number that was meant as hours or minutes. */
 const INTERVAL_MS_MIN = 1000
-const SHORT_INTERVAL_MS = 300_000
 const ENDPOINT = /^https?:\/\/(?!https?:)[^\s@?#]+$/i
 
 export function objectStorageFaults(config: ResolvedConfig): string[] {
@@ -19,11 +18,15 @@ export function objectStorageFaults(config: ResolvedConfig): string[] {
   if (url === '' && config.backupIntervalMs > 0)
     faults.push('backup_interval_ms is set, but there is no object_store_url to back up to')
   if (config.backupIntervalMs > 0 && config.backupIntervalMs < INTERVAL_MS_MIN)
-    faults.push('backup_interval_ms is below one second; give a unit, as in 24h')
+    faults.push('backup_interval_ms is below one second')
   if (/\$[{(]/.test(url))
     faults.push('object_store_url contains a variable, which is not expanded; write its value')
   try {
-    if (url !== '') parseObjectStoreUrl(url)
+    const inner = storeInDataDir(config)
+    if (inner !== undefined && !holdsFiles(inner))
+      faults.push(
+        'object_store_url lies in data_dir, so its records and backups would be lost with it: use a bucket, or a directory on another disk',
+      )
   } catch (error) {
     faults.push(messageOf(error).replace('the object store URL', 'object_store_url'))
   }
@@ -45,9 +48,35 @@ export function objectStorageFaults(config: ResolvedConfig): string[] {
   return faults
 }
 
+/** The store's directory, if that lies in `data_dir`. Throws if the URL is invalid. */
+function storeInDataDir({ objectStoreUrl: url, dataDir }: ResolvedConfig): string | undefined {
+  const location = url === '' ? undefined : parseObjectStoreUrl(url)
+  if (location?.kind !== 'file') return undefined
+  const directory = realPath(location.directory)
+  return (directory + sep).startsWith(realPath(resolve(dataDir)) + sep) ? directory : undefined
+}
+
+/** Follows the symbolic links in the part of the path that exists. */
+function realPath(path: string): string {
+  try {
+    return realpathSync(path)
+  } catch {
+    return dirname(path) === path ? path : join(realPath(dirname(path)), basename(path))
+  }
+}
+
+/** When in doubt, it does. */
+function holdsFiles(directory: string): boolean {
+  try {
+    return readdirSync(directory).length > 0
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== 'ENOENT'
+  }
+}
+
 /** Requires a configuration without faults. */
 export function objectStorageWarnings(config: ResolvedConfig): string[] {
-  const { objectStoreUrl: url, backupIntervalMs, dataDir } = config
+  const { objectStoreUrl: url } = config
   const location = url === '' ? undefined : parseObjectStoreUrl(url)
   const warnings: string[] = []
   const forS3 = [...Object.values(objectStoreOptions(config)), config.objectStoreCaFile]
@@ -56,13 +85,9 @@ export function objectStorageWarnings(config: ResolvedConfig): string[] {
       "the object store's endpoint, region, addressing, CA, encryption and keys have no effect without an s3:// object_store_url",
     )
   }
-  if (location?.kind === 'file' && `${location.directory}${sep}`.startsWith(resolve(dataDir) + sep))
+  // It may hold the only copy of some records, so the broker must start.
+  if (storeInDataDir(config) !== undefined)
     warnings.push('object_store_url lies in data_dir, so its records and backups are lost with it')
-  if (backupIntervalMs > 0 && backupIntervalMs < SHORT_INTERVAL_MS) {
-    warnings.push(
-      `a backup starts every ${backupIntervalMs / 1000} s; a backup_interval_ms without a unit is in milliseconds`,
-    )
-  }
   return warnings
 }
 

@@ -140,6 +140,10 @@ function issuerFaults(entry: IssuerEntry): string[] {
     faults.push(
       `${key('issuer')} needs ${key('audience')}, or tokens for any other service could log in`,
     )
+  for (const audience of entry.audience.filter((each) => SHARED_AUDIENCE.test(each)))
+    faults.push(
+      `${key('audience')} has '${audience}', which tokens for other services have too, so those services could log in as their callers: give this cluster its own audience at the issuer, as docs/operate/oidc.md describes`,
+    )
   // Without discovery the issuer is only compared, so it may be any text.
   const issuerFault = jwksUrl === '' && jwksFile === '' ? urlFault(issuer) : undefined
   if (issuerFault !== undefined)
@@ -153,17 +157,6 @@ function issuerFaults(entry: IssuerEntry): string[] {
       faults.push(`${given} has no effect with ${key('jwks_file')}: remove one`)
   }
   return faults
-}
-
-export function oidcWarnings(config: ResolvedConfig): string[] {
-  return issuersOf(config).flatMap((entry) =>
-    entry.audience
-      .filter((audience) => SHARED_AUDIENCE.test(audience))
-      .map(
-        (audience) =>
-          `${keyOf(entry, 'audience')} has '${audience}', which tokens for other services have too, so those services could log in as their callers: give this cluster its own audience at the issuer`,
-      ),
-  )
 }
 
 /** Undefined if OIDC is off. Throws INVALID_CONFIG. Makes no request. */

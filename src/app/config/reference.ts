@@ -22,7 +22,8 @@ The file is UTF-8, or UTF-16 with a byte order mark, with any line endings.
 In a path, \`~/\`, \`$NAME\` and \`\${NAME}\` are expanded, and surrounding quotes and white space are removed. A variable that is not set is an error. A path that
 exists exactly as written is used as it is, with a warning. A name or label over 64 bytes is shortened to its beginning and a hash.
 
-An unknown key or a bad value stops the start with a message that names key, value and source. An unknown \`EASTGUARD_*\`
+An unknown key or a bad value stops the start with a message that names key, value and source. So does a duration without a unit that was evidently
+not meant as milliseconds, such as \`undo_window_ms=24\`, and an \`EASTGUARD_*\` variable that resembles a key. Any other unknown \`EASTGUARD_*\`
 variable gives a warning. The variables that Kubernetes sets for a Service (\`EASTGUARD_SERVICE_HOST\`,
 \`EASTGUARD_CLIENT_PORT=tcp://...\`) are ignored.
 

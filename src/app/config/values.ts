@@ -2,6 +2,7 @@
 // from flags and environment variables.
 
 import * as z from 'zod'
+import { bareDurationFault } from '../../base/bare-duration.ts'
 import { durationAmbiguity, parseDuration, parseInteger, parseSize } from '../../base/units.ts'
 import type { ConfigValue, KeySpec } from './key.ts'
 
@@ -93,6 +94,16 @@ export function parseValue(spec: ValueSpec, raw: unknown): Parsed {
     spec.kind === 'duration' && typeof raw === 'string' ? durationAmbiguity(raw) : undefined
   if (ambiguity !== undefined) return { ok: false, expected: `a duration, but ${ambiguity}` }
   return { ok: false, expected: result.error.issues[0]?.message ?? 'another value' }
+}
+
+/** Below this, a setting is usually given in milliseconds. */
+const USUAL_MS_MIN = 1000
+
+/** Why a typed duration needs a unit, if it does. */
+export function missingUnitFault(spec: KeySpec, raw: unknown): string | undefined {
+  if (spec.kind !== 'duration' || (typeof raw !== 'string' && typeof raw !== 'number')) return
+  const usualMs = parseDuration(spec.usual ?? spec.default) ?? 0
+  return usualMs < USUAL_MS_MIN ? undefined : bareDurationFault(raw, usualMs)
 }
 
 /** Hides values that a wrong indentation has put under another key, because they may be secrets. */

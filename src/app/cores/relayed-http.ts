@@ -28,7 +28,7 @@ export class RelayedHttp implements Http {
         rawPath: path,
         headers: {},
         query: {},
-        remote: { host: '', port: 0 },
+        remote: { host: '127.0.0.1', port: 0 },
         closed,
         transfers: () => [],
         disconnect: close,

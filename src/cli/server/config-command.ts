@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { authOptions } from '../../app/config/auth.ts'
 import { coreConfigs } from '../../app/config/cores.ts'
+import { checkExposure } from '../../app/config/exposure.ts'
 import type { ListenerEntry } from '../../app/config/key.ts'
 import {
   CONFIG_KEYS,
@@ -44,8 +45,9 @@ export function addConfigCommands(program: Command, output: () => Output, env: E
       const out = output()
       const loaded = configFromFlags(options, env)
       const { config } = loaded
-      // These throw if a file cannot be used, as a start would.
+      // These throw where a start would.
       oidcOptions(config)
+      checkExposure(config)
       objectStoreCa(config)
       schemaDecoderOf(config)
       await checkStoredCores(config)

@@ -60,6 +60,8 @@ export function walrusConfig(flags: WalrusFlags, env: Environment): LoadedConfig
   const loaded = loadConfig({
     readFile: readTextFile,
     exists: existsSync,
+    // The Walrus protocol has no login.
+    fallbacks: { auth: 'off' },
     env: {
       // Free ports let several nodes run on one machine.
       EASTGUARD_CLIENT_PORT: '0',

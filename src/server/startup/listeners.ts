@@ -19,6 +19,7 @@ import { NativeListener } from '../../listeners/native/listener.ts'
 import { WalrusListener } from '../../listeners/walrus/listener.ts'
 import type { Address, Streams } from '../../ports/streams.ts'
 import type { BoundListener, ListenerAddresses, NamedListenerSettings } from '../types.ts'
+import type { Protocol } from './local-only.ts'
 import type { Startup } from './state.ts'
 
 export interface Listeners {
@@ -43,7 +44,7 @@ export async function bindListeners(startup: Startup): Promise<Listeners> {
       walrus &&
       (await all.bind(
         new WalrusListener(
-          { ...ports, streams: tls ?? ports.streams, memory },
+          { ...ports, streams: streamsOf(startup, 'walrus', tls), memory },
           { ...settings, ...walrus },
         ),
         { host, port: walrus.port },
@@ -98,23 +99,30 @@ function namedListener(
     : nativeListener(startup, tls, named)
 }
 
+function streamsOf({ ports, localOnly }: Startup, protocol: Protocol, tls?: Streams): Streams {
+  return localOnly?.streams(protocol, tls) ?? tls ?? ports.streams
+}
+
 function nativeListener(
-  { ports, settings }: Startup,
+  startup: Startup,
   tls: Streams | undefined,
   named?: NamedListener,
 ): TcpListener {
-  return new NativeListener({ ...ports, streams: tls ?? ports.streams }, { ...settings, named })
+  const { ports, settings } = startup
+  const streams = streamsOf(startup, 'native', tls)
+  return new NativeListener({ ...ports, streams }, { ...settings, named })
 }
 
 function kafkaListener(
-  { ports, settings, auth }: Startup,
+  startup: Startup,
   own: KafkaSettings,
   tls: Streams | undefined,
   named?: NamedListener,
 ): TcpListener {
+  const { ports, settings, auth } = startup
   const isCertificateOnly = named?.loginMethods?.every((method) => method === 'certificate')
   return new KafkaListener(
-    { ...ports, streams: tls ?? ports.streams },
+    { ...ports, streams: streamsOf(startup, 'kafka', tls) },
     {
       ...settings,
       ...own,

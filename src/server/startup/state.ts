@@ -8,6 +8,7 @@ import type { HttpApi } from '../../listeners/http/http-api.ts'
 import type { DecommissionWatcher } from '../lifecycle/decommission-watcher.ts'
 import type { FatalErrorHandler } from '../lifecycle/fatal-error-handler.ts'
 import type { ServerOptions } from '../types.ts'
+import type { LocalOnly } from './local-only.ts'
 
 export interface Startup extends ServerOptions {
   /**
@@ -15,6 +16,7 @@ export interface Startup extends ServerOptions {
    * id.
    */
   settings: ServerOptions['settings']
+  readonly localOnly?: LocalOnly | undefined
   readonly shutdown: Scope
   readonly fatal: FatalErrorHandler
   /** The reason reported by /readyz. Undefined between start-up and shutdown. */

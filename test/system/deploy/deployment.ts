@@ -108,7 +108,10 @@ export class Deployment implements AsyncDisposable {
     const [first = {}] = this.brokers
     return this.run(['eg-cli', ...line.split(' ')], {
       EASTGUARD_SEEDS: `${LOOPBACK}:${first['EASTGUARD_CLIENT_PORT']}`,
-      ...('EASTGUARD_AUTH' in first && { EASTGUARD_USER: 'admin', EASTGUARD_PASSWORD: SECRET }),
+      ...(first['EASTGUARD_AUTH'] === 'required' && {
+        EASTGUARD_USER: 'admin',
+        EASTGUARD_PASSWORD: SECRET,
+      }),
     })
   }
 

@@ -6,7 +6,7 @@ export const AUTH_KEYS = {
     default: 'off',
     choices: ['off', 'optional', 'required'],
     section: 'Authentication',
-    what: 'Whether clients must log in and have grants. With optional, anonymous clients keep their access, which is only for securing a running cluster: see docs/operate/security.md.',
+    what: 'Whether clients must log in and have grants. With optional, anonymous clients keep their access, which is only for securing a running cluster: see docs/operate/security.md. Until this key is set, even to off, every port serves only loopback, and a broker that is bound beyond it refuses to start if it advertises another address or has a seed at one.',
   },
   admin_password_file: {
     kind: 'text',
@@ -33,7 +33,7 @@ export const AUTH_KEYS = {
     kind: 'list',
     default: '',
     section: 'Authentication',
-    what: 'A JWT must name one of these in its audience claim. Required with oidc_issuer. Choose a value that tokens for other services do not have.',
+    what: 'A JWT must name one of these in its audience claim. Required with oidc_issuer. Choose a value that tokens for other services do not have; well-known shared ones, such as account, are refused.',
   },
   oidc_audience_claim: {
     kind: 'text',

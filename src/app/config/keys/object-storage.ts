@@ -80,6 +80,7 @@ export const OBJECT_STORAGE_KEYS = {
   backup_interval_ms: {
     kind: 'duration',
     default: '0',
+    usual: '6h',
     least: 0,
     most: 31_536_000_000,
     section: 'Object storage',

@@ -31,33 +31,55 @@ test('a cluster key is read from the environment, the config file or a key file 
   assert.deepEqual(two.clusterKeys, [utf8(NEXT), utf8(KEY)])
 })
 
-test('a comment in the key file is refused, unless the broker may already use it as a key', async () => {
-  const dir = tempDir('key')
-  const [path, text] = [join(dir, 'key'), `# the key of our cluster\n${KEY}\n`]
-  const inputs = { flags: { cluster_key_file: path, data_dir: dir }, ...holding(text, path) }
-  assert.match(faultOf(inputs), /looks like a comment.*delete the line/)
-  writeFileSync(join(dir, 'node.json'), '{}')
-  const { config, clusterKeys, warnings } = loadConfig(inputs)
-  assert.match(warnings.join(), /looks like a comment/)
+const GENERATED = `${'c2VjcmV0'.repeat(5)}abc=`
+const COMMENTS = [
+  `#${GENERATED}`,
+  `//${GENERATED}`,
+  `////${GENERATED}`,
+  `//${'ab'.repeat(32)}`,
+  `;${GENERATED}`,
+  `\u200b# ${GENERATED}`,
+  '// production key',
+  '/* production key */',
+  '#old',
+]
 
-  writeFileSync(path, `${NEXT}\n${text}`)
-  const reload =
-    clusterKeyReader(config, clusterKeys, { warn: (text) => assert.fail(text) }) ?? assert.fail()
-  assert.deepEqual(await reload(), [utf8(NEXT), ...clusterKeys])
-  writeFileSync(path, `${text}# rotated on Monday`)
-  await assert.rejects(reload(), /looks like a comment/)
+test('a comment in the key file is no key, at the start or at a reload', async () => {
+  const path = join(tempDir('key'), 'key')
+  const text = [KEY, ...COMMENTS, NEXT].join('\n')
+  writeFileSync(path, text)
+  const loaded = loadConfig({ flags: { cluster_key_file: path }, ...holding(text, path) })
+  assert.deepEqual([loaded.clusterKeys, loaded.warnings], [[utf8(KEY), utf8(NEXT)], []])
+  const reload = clusterKeyReader(loaded.config, [], { warn: assert.fail }) ?? assert.fail()
+  assert.deepEqual(await reload(), loaded.clusterKeys)
+  writeFileSync(path, `#${KEY}\n${NEXT}`)
+  await assert.rejects(reload(), /line 1 .* comment before the first key/)
 })
 
-test('a line that was not meant as a key stays one, with one warning that gives only its number', async () => {
+test('a comment before the first key is refused, even if the broker has run before', () => {
+  const dir = tempDir('key')
+  writeFileSync(join(dir, 'node.json'), '{}')
+  for (const comment of COMMENTS) {
+    const fault = faultOf({ flags: { ...FILE, data_dir: dir }, ...holding(`\n${comment}\n${KEY}`) })
+    assert.match(fault, /line 2 .* comment before the first key.*rotate first/)
+    assert.ok(!fault.includes(GENERATED))
+  }
+})
+
+test('a generated key may begin with two slashes', () => {
+  for (const bytes of [16, 24, 32, 48]) {
+    const key = Buffer.alloc(bytes, 'ffff0102', 'hex').toString('base64')
+    assert.ok(key.startsWith('//'))
+    assert.deepEqual(loadConfig({ flags: FILE, ...holding(key) }).clusterKeys, [utf8(key)])
+  }
+})
+
+test('a key that was probably mistyped stays as it is, with one warning that gives only its number', async () => {
   const path = join(tempDir('key'), 'key')
   const load = (text: string) =>
     loadConfig({ flags: { cluster_key_file: path }, ...holding(text, path) })
   const old = 'c2VjcmV0'.repeat(4)
   for (const [line, cause] of [
-    [`#${old}`, /looks like a comment/],
-    [`//${old}`, /looks like a comment/],
-    [`// retired: ${old}`, /looks like a comment/],
-    [`;${old}`, /looks like a comment/],
     [`${old} # retired`, /end with a comment/],
     [`${NEXT}\r${old}`, /CR line ends/],
     [`${old}\u200b`, /invisible/],
@@ -77,7 +99,6 @@ test('a line that was not meant as a key stays one, with one warning that gives 
     assert.deepEqual(logged, warnings)
   }
   assert.deepEqual(load(`${KEY}\r\n//${'a'.repeat(41)}=\r\n${old}#1\r`).warnings, [])
-  assert.match(faultOf({ flags: FILE, ...holding(`${KEY}\n#old`) }), /line 2 .* like a comment/)
 })
 
 test('errors about a cluster key do not reveal the key', () => {
@@ -85,7 +106,7 @@ test('errors about a cluster key do not reveal the key', () => {
     faultOf({ flags: { cluster_key: SHORT } }),
     faultOf({ flags: FILE, ...holding(`${KEY}\n${SHORT}`) }),
     faultOf({ flags: { ...FILE, cluster_key: KEY }, ...holding(NEXT) }),
-    loadConfig({ env: { EASTGUARD_CLUSTERKEY: KEY } }).warnings.join(),
+    faultOf({ env: { EASTGUARD_CLUSTERKEY: KEY } }),
     faultOf({ given: { cluster_key: [KEY] } }),
     faultOf(holding(`cluster_ky: ${KEY}`, 'eastguard.yaml')),
     faultOf(holding(`cluster_key: [${KEY}`, 'eastguard.yaml')),
@@ -113,7 +134,7 @@ test('a cluster key file must exist, be readable and hold one to four keys', () 
 })
 
 test('listening beyond loopback without a cluster key causes a warning', () => {
-  const host = { host: '0.0.0.0' }
+  const host = { host: '0.0.0.0', auth: 'off' }
   const warned = (inputs: ConfigInputs): boolean =>
     loadConfig(inputs).warnings.some((line) => line.includes('no cluster key'))
   assert.ok(warned({ flags: host }))

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { readTextFile } from '../../../../src/app/config/file.ts'
 import { configOf, type LoadedConfig, loadConfig } from '../../../../src/app/config/load.ts'
+import { faultOf } from '../../../support/config-fault.ts'
 import { inTempDir } from '../../../support/virtual-time.ts'
 
 function fromFiles(files: Readonly<Record<string, string>>): LoadedConfig {
@@ -27,11 +28,37 @@ test('Kubernetes service variables are ignored, even when they are named like a 
   assert.deepEqual(warnings, [])
 })
 
-test('an unknown environment variable gives a warning that omits its value', () => {
-  assert.deepEqual(loadConfig({ env: { EASTGUARD_CLIENT_PROT: '3000' } }).warnings, [
-    'ignoring the unknown environment variable EASTGUARD_CLIENT_PROT; did you mean EASTGUARD_CLIENT_PORT?',
-  ])
-  assert.match(loadConfig({ env: { EASTGUARD_PORT: '3000' } }).warnings.join(), /EASTGUARD_PORT/)
+test('a misspelled variable is refused with the likely key, and without its value', () => {
+  for (const [written, meant] of [
+    ['CLIENT_PROT', 'CLIENT_PORT'],
+    ['DEFAULT_RETENTION', 'DEFAULT_RETENTION_MS'],
+    ['RETENTION_HOURS', 'DEFAULT_RETENTION_MS'],
+    ['MEMORY', 'MEMORY_BYTES'],
+    ['TLS_CERT', 'TLS_CERT_FILE'],
+  ]) {
+    const fault = faultOf({ env: { [`EASTGUARD_${written}`]: '30d' } })
+    assert.match(fault, new RegExp(`did you mean EASTGUARD_${meant}`))
+    assert.doesNotMatch(fault, /30d/)
+  }
+})
+
+test('an unrelated variable gives only a warning', () => {
+  const names = 'PORT HOME PATH URL VERSION SOAK LOADS TEST_CLUSTER CHURN_TOPICS WEEK_EVERY_MS'
+  for (const name of names.split(' '))
+    assert.deepEqual(loadConfig({ env: { [`EASTGUARD_${name}`]: '3' } }).warnings, [
+      `ignoring the unknown environment variable EASTGUARD_${name}`,
+    ])
+})
+
+test('a typed duration that was not meant as milliseconds is refused with its likely meaning', () => {
+  const readFile = (path: string) => (path === 'eastguard.yaml' ? 'undo_window_ms: 24' : undefined)
+  assert.match(faultOf({ readFile }), /undo_window_ms \(file .*Write 24h/)
+  assert.match(faultOf({ flags: { backup_interval_ms: '3600' } }), /Write 1h/)
+  assert.match(faultOf({ env: { EASTGUARD_DEFAULT_RETENTION_MS: '604800' } }), /Write 7d/)
+  assert.match(faultOf({ flags: { drain_timeout_ms: '30' } }), /Write 30s/)
+  const flags = { undo_window_ms: '24ms', default_retention_ms: '86400000', flush_age_ms: '50' }
+  assert.equal(loadConfig({ flags }).config.undoWindowMs, 24)
+  assert.equal(configOf({ undo_window_ms: 24 }).undoWindowMs, 24)
 })
 
 test('enumerated config values ignore case, and log levels accept the names other loggers use', () => {

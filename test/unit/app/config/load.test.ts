@@ -68,7 +68,7 @@ test('a YAML file with ports, hosts, vnodes_per_node and seeds is loaded', () =>
   })
   assert.deepEqual(config.joinSeedNodes, ['127.0.0.1:2922'])
   assert.equal(config.advertiseHost, '127.0.0.1')
-  assert.match(warnings.join(), /no authentication/)
+  assert.match(warnings.join(), /serves only this machine/)
 })
 
 test('a broker with a wildcard host advertises the machine name', () => {

@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { type LoadedConfig, loadConfig } from '../../../../src/app/config/load.ts'
 import { objectStoreCa, objectStoreOptions } from '../../../../src/app/config/object-storage.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 const SECRET = 'hunter2'
 const S3 = { object_store_url: 's3://bucket/prefix' }
@@ -74,12 +77,22 @@ test('object storage keys accept units, and values that end with a line break', 
 })
 
 test('object storage keys that are valid but unlikely to be meant give a warning', () => {
-  const warningOf = (values: Values): string => load(values).warnings.join()
   assert.match(load(KEY_PAIR, {}).warnings.join(), /no effect without an s3:/)
-  assert.match(warningOf({ backup_interval_ms: '86400' }), /every 86.4 s/)
-  const data = { data_dir: '/srv/data' }
-  assert.match(warningOf({ ...data, object_store_url: 'file:///srv/data/store' }), /in data_dir/)
-  assert.equal(warningOf({ ...data, object_store_url: 'file:///srv/data-store' }), '')
+})
+
+test('a store inside data_dir is refused, unless it holds data', () => {
+  const dir = tempDir('store')
+  const at = (path: string): Values => ({
+    data_dir: join(dir, 'data'),
+    object_store_url: `file://${join(dir, path)}`,
+  })
+  assert.throws(() => load(at('data/store')), /lies in data_dir/)
+  assert.deepEqual(load(at('data-store')).warnings, [])
+  mkdirSync(join(dir, 'data/store'), { recursive: true })
+  symlinkSync(join(dir, 'data'), join(dir, 'link'))
+  assert.throws(() => load(at('link/store')), /lies in data_dir/)
+  writeFileSync(join(dir, 'data/store/object'), '')
+  assert.match(load(at('data/store')).warnings.join(), /lies in data_dir/)
 })
 
 test('the addressing and encryption keys reach the store', () => {

@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { authOptions } from '../../../../src/app/config/auth.ts'
 import { configOf } from '../../../../src/app/config/load.ts'
-import { oidcWarnings } from '../../../../src/app/config/oidc.ts'
 import { inTempDir } from '../../../support/virtual-time.ts'
 
 const OIDC = { auth: 'required', oidc_issuer: 'https://issuer.test', oidc_audience: 'a,b' }
@@ -55,13 +54,13 @@ test('further issuers need distinct names and tokens, and inherit no claims', ()
     assert.throws(() => configOf({ ...OIDC, oidc_issuers: issuers }), { message })
 })
 
-test("an audience that all of an issuer's clients have causes a warning", () => {
-  assert.deepEqual(oidcWarnings(configOf(OIDC)), [])
-  for (const audience of ['account', 'api://default', 'sts.amazonaws.com'])
-    assert.match(
-      oidcWarnings(configOf({ ...OIDC, oidc_audience: audience })).join(),
-      /other services/,
-    )
+test("an audience that all of an issuer's clients have is refused", () => {
+  const message = /audience has .* other services/
+  for (const audience of ['account', 'api://default', 'sts.amazonaws.com']) {
+    assert.throws(() => configOf({ ...OIDC, oidc_audience: `eastguard,${audience}` }), { message })
+    const issuers = [{ name: 'staff', issuer: 'https://staff.test', audience }]
+    assert.throws(() => configOf({ ...OIDC, oidc_issuers: issuers }), { message })
+  }
 })
 
 test('a file of the OIDC settings that cannot be used stops the start', () =>
