@@ -26,7 +26,7 @@ const REFUSAL_TIMEOUT_MS = 5000
 interface Refusal {
   /** How much of the first request the answer needs, after its length. */
   readonly headBytes: number
-  answer(head: Uint8Array): readonly Uint8Array[]
+  readonly answer: (head: Uint8Array) => readonly Uint8Array[]
 }
 
 function refusedError(): EastGuardError {
