@@ -69,6 +69,7 @@ export class MemberOffsets {
           : await claimProgress(cluster, { group, partitions }, deadline)
       const unread: { owned: OwnedPartition; at: OffsetAt }[] = []
       for (const [i, owned] of partitions.entries()) {
+        if (owned.phase === 'ended') continue
         const { offset = NO_OFFSET, metadata = '' } = claimed.offsets[i] ?? {}
         owned.incarnation = claimed.incarnation
         owned.committed = offset
@@ -82,15 +83,19 @@ export class MemberOffsets {
         const found = await this.findOffsets(batch, entry.at, deadline)
         for (const [i, owned] of batch.entries()) owned.position = found[i] ?? 0
       }
-      const [resumed, ...more] = partitions.filter(({ committed }) => committed !== NO_OFFSET)
+      const [resumed, ...more] = partitions.filter(
+        ({ committed, phase }) => phase !== 'ended' && committed !== NO_OFFSET,
+      )
       if (resumed !== undefined && reading.onOffsetOutOfRange === 'latest')
         await this.resetOutOfRange([resumed, ...more], signal)
       // Otherwise the next owner would look the start up again, and skip the records in between.
       // With progress, the commit also lets the next owner notice if this one crashes at once.
-      const isDue = ({ committed, position }: OwnedPartition): boolean =>
-        stored !== undefined ||
-        commitMetadata !== undefined ||
-        (committed === NO_OFFSET ? from !== 'earliest' : position !== committed)
+      // A partition that was given up meanwhile would get no last commit, and so look like a crash.
+      const isDue = ({ committed, position, phase }: OwnedPartition): boolean =>
+        phase !== 'ended' &&
+        (stored !== undefined ||
+          commitMetadata !== undefined ||
+          (committed === NO_OFFSET ? from !== 'earliest' : position !== committed))
       await this.sendPlanned(
         partitions
           .filter(isDue)
@@ -169,9 +174,28 @@ export class MemberOffsets {
    * 'latest'. Rejects only if retrying cannot help.
    */
   async autoCommit(partitions: readonly OwnedPartition[], signal: AbortSignal): Promise<void> {
+    const held = partitions.filter((owned) => owned.assigned)
+    await this.commitFinished(held, signal)
+  }
+
+  /** The last commit, which a partition also needs if it is given up during its claim. */
+  async release(
+    partitions: readonly OwnedPartition[],
+    isClosing: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const held = partitions.filter((owned) => owned.assigned || owned.hasSentProgress)
+    for (const owned of held) owned.progress?.release(isClosing)
+    await this.commitFinished(held, signal)
+  }
+
+  private async commitFinished(
+    partitions: readonly OwnedPartition[],
+    signal: AbortSignal,
+  ): Promise<void> {
     const { clock, log } = this.cluster.ports
     const commits = partitions
-      .filter((owned) => owned.assigned && !owned.fenced)
+      .filter((owned) => !owned.fenced)
       .flatMap((owned) => {
         const offset = this.settings.autoCommit
           ? owned.finished
@@ -227,6 +251,7 @@ export class MemberOffsets {
     const offsets = request.offsets.map((commit, i) => {
       const { owned } = commits[i] as Commit
       const source = owned.progress as PartitionProgress
+      owned.hasSentProgress = true
       // The brokers ignore an offset below the committed one, and would ignore its progress too.
       const offset = request.rewind ? commit.offset : Math.max(commit.offset, owned.committed)
       return { source, progress: source.snapshot(), ...commit, offset }

@@ -51,6 +51,8 @@ export class OwnedPartition implements PartitionEpoch {
   /** Stored with every commit. */
   metadata = ''
   progress: PartitionProgress | undefined
+  /** A commit of its progress has been sent, so the next owner counts a crash unless a last one follows. */
+  hasSentProgress = false
   readonly queueShare: QueueShare = { tasks: 0, bytes: 0, stoppedAbove: 0 }
   seeks = 0
   /** Counts the seeks after which the first commit may move the offset back. */

@@ -312,8 +312,8 @@ export class Rebalancer {
       await this.waitForCalls(partitions)
       await this.waitForApplication(announce(), signal)
       earlyCommit.cancel()
-      for (const owned of partitions) owned.progress?.release(reason === 'close')
-      await this.offsets.autoCommit(partitions, signal)
+      // A session that has ended meanwhile must not commit the partitions that it has lost.
+      if (!signal.aborted) await this.offsets.release(partitions, reason === 'close', signal)
     } finally {
       earlyCommit.cancel()
       this.end(partitions)
