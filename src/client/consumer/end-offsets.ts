@@ -1,12 +1,14 @@
 // Where a consumer with `stopAtEnd` stops: at the high watermark, so that it gets every acknowledged
 // record, or before an open transaction that it must not wait for.
 
+import { EastGuardError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/timing.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
 import { highWatermarks, offsetsAt } from '../offsets/lookup.ts'
 import { endBefore, ownWrites } from '../transaction/own-writes.ts'
 import type { ConsumerSettings } from './settings.ts'
+import type { HeldRange } from './transaction-wait.ts'
 
 export interface End {
   readonly offset: number
@@ -16,6 +18,18 @@ export interface End {
 
 export function stopsEarly(topic: string, partition: number, offset: number): string {
   return `the read ends at the open transaction at offset ${offset} of '${topic}', partition ${partition}, without the records that follow it`
+}
+
+function behindOwnTransaction(range: HeldRange): EastGuardError {
+  const { topic, partition, offset } = range
+  return new EastGuardError(
+    'INVALID_ARGUMENT',
+    `a read inside a transaction cannot get the records behind that transaction, which is open at offset ${offset} of '${topic}', partition ${partition}`,
+    {
+      hint: "read before the transaction's first send to the topic, or set onOpenTransaction: 'stop' to leave those records out",
+      detail: { ...range, openTransaction: true },
+    },
+  )
 }
 
 export async function endOffsets(
@@ -48,13 +62,11 @@ export async function endOffsets(
     withoutOwn.set(partition, { offset: Math.min(offset, firstOwn), highWatermark })
     waitsForOwn ||= othersEnd(offset) > firstOwn
     if (hasWarned || othersEnd(wanted) <= offset) continue
+    const range = { topic, partition, offset, highWatermark }
+    if (onOpenTransaction === 'stop')
+      cluster.ports.log.warn(stopsEarly(topic, partition, offset), range)
+    else if (own?.isInside === true) throw behindOwnTransaction(range)
     hasWarned = true
-    cluster.ports.log.warn(stopsEarly(topic, partition, offset), {
-      topic,
-      partition,
-      offset,
-      highWatermark,
-    })
   }
   // A read that must wait for this client's transactions takes their records in every partition.
   return waitsForOwn ? ends : withoutOwn

@@ -1,7 +1,8 @@
 // Where a client's running transactions have written. A read to the end must not wait for one whose
 // function waits for that read. The transaction decides how a read treats it:
 //
-//   its function started the read     The read stops at it.
+//   its function started the read     The read stops at it, and fails if that leaves out records
+//                                     which others wrote before its start.
 //   it first wrote after the start    It holds back nothing that the read has promised. The read
 //                                     gives the function time to return, and then stops at it.
 //   any other                         The read waits if other records lie behind it.
@@ -24,6 +25,8 @@ export interface OwnWrites {
   readonly runs: ReadonlyMap<number, readonly Readonly<Run>[]>
   /** By partition, the first offset of the transactions at which the read must stop. */
   readonly stops: ReadonlyMap<number, number>
+  /** Whether one of those wrote before the read began, and so may hold back what it has promised. */
+  readonly isInside: boolean
   /** False if one of those may have stored a record at an unknown offset. */
   readonly isComplete: boolean
 }
@@ -110,7 +113,8 @@ export async function ownWrites(
   const runs = new Map<number, Run[]>()
   const stops = new Map<number, number>()
   const running = RUNNING.get(cluster)
-  if (running === undefined || running.size === 0) return { runs, stops, isComplete: true }
+  if (running === undefined || running.size === 0)
+    return { runs, stops, isInside: false, isComplete: true }
   const wait = async (limitMs: number, work: readonly Promise<void>[]): Promise<void> => {
     const nowMs = clock.monotonic()
     // Leave time for the lookups that follow.
@@ -119,7 +123,9 @@ export async function ownWrites(
   }
   const writers = [...running].filter((each) => each.firstSentMs.has(topic))
   const others = mayWait ? writers.filter((each) => !each.isCalling()) : []
-  const later = others.filter((each) => (each.firstSentMs.get(topic) ?? 0) > startedMs)
+  const isLater = (each: TransactionWrites): boolean =>
+    (each.firstSentMs.get(topic) ?? 0) > startedMs
+  const later = others.filter(isLater)
   if (later.length > 0)
     await wait(
       OWN_TRANSACTION_WAIT_MS,
@@ -131,10 +137,13 @@ export async function ownWrites(
     [...unsettled].map((each) => each.settle(topic).then(() => void unsettled.delete(each))),
   )
   let isComplete = true
+  let isInside = false
   for (const transaction of writers) {
     if (!running.has(transaction)) continue
-    const isStop = !others.includes(transaction) || later.includes(transaction)
-    if (isStop && (unsettled.has(transaction) || transaction.unknown.has(topic))) isComplete = false
+    const isKnown = !unsettled.has(transaction) && !transaction.unknown.has(topic)
+    const isStop = !others.includes(transaction) || (isKnown && later.includes(transaction))
+    if (isStop && !isKnown) isComplete = false
+    if (isStop && (!isKnown || !isLater(transaction))) isInside = true
     for (const [partition, written] of transaction.topics.get(topic) ?? [])
       for (const { start, end } of written) {
         getOrAdd(runs, partition, () => []).push({ start, end })
@@ -142,7 +151,7 @@ export async function ownWrites(
       }
   }
   for (const each of runs.values()) each.sort((a, b) => a.start - b.start)
-  return { runs, stops, isComplete }
+  return { runs, stops, isInside, isComplete }
 }
 
 /** Moves `end` back over the records of `runs` that precede it without a gap. */

@@ -15,6 +15,7 @@ import { History, linesOf } from './history.ts'
 import { consumeCommand, viaCli, viaRecords, viaTable } from './readers.ts'
 
 const ALL = { topic: 't', stopAtEnd: true } as const
+const BEHIND_OWN = { code: 'INVALID_ARGUMENT', hint: /onOpenTransaction: 'stop'/ }
 const LOCAL = { remoteStorage: 'disabled', localRetentionMs: -1 } as const
 
 function connect(c: Cluster, name: string, warnings: string[] = []): Client {
@@ -122,7 +123,7 @@ test('invalid options for transactions are refused', () =>
     assert.throws(() => client.consumer({ ...ALL, endOffsets: { 0: -1 } }), code)
   }))
 
-test("a read inside a transaction's function does not wait for that transaction", () =>
+test("a read inside a transaction's function does not wait for it, and fails if it would miss records", () =>
   withTopic({ partitions: 2, records: 3 }, async (c) => {
     const { client } = c
     const record = { topic: 't', partition: 0, key: 'k', value: 'own' }
@@ -132,9 +133,14 @@ test("a read inside a transaction's function does not wait for that transaction"
       assert.equal(await count(client), 6)
       await tx.sendBatch([record, { ...record, partition: 1 }])
       await writeEach(c, 't', 2, 1)
-      assert.equal(await count(client), 6)
-      assert.equal((await viaRecords(client.consumer({ ...ALL, group: 'g' }))).length, 6)
-      assert.deepEqual(await viaTable(client), [])
+      await assert.rejects(count(client), BEHIND_OWN)
+      await assert.rejects(viaRecords(client.consumer({ ...ALL, group: 'g' })), BEHIND_OWN)
+      await assert.rejects(viaTable(client), BEHIND_OWN)
+      const stop = { onOpenTransaction: 'stop' } as const
+      assert.equal(await count(client, stop), 6)
+      assert.equal(await count(client, { endOffsets: { 0: 3, 1: 3 } }), 6)
+      assert.equal((await viaRecords(client.consumer({ ...ALL, ...stop, group: 'g' }))).length, 6)
+      assert.deepEqual(await viaTable(client, stop), [])
     })
     // The commit is answered before its markers are written.
     assert.equal(await count(client), 11)
@@ -316,12 +322,14 @@ for (const group of [undefined, 'g']) {
       assert.equal(await read, 6)
     }))
 
-  test(`${who} inside a transaction's function is idle at that transaction`, () =>
+  test(`${who} inside a transaction's function is idle at it only if no records follow`, () =>
     withTopic({ records: 3 }, (c) =>
       c.client.producer({ transactionalId: 'own' }).transaction(async (tx) => {
         await tx.send({ topic: 't', value: 'own' })
-        await writeEach(c, 't', 1, 1)
         assert.equal(await untilIdle(c.client), 3)
+        await writeEach(c, 't', 1, 1)
+        await assert.rejects(untilIdle(c.client), BEHIND_OWN)
+        assert.equal(await untilIdle(c.client, { onOpenTransaction: 'stop' }), 3)
       }),
     ))
 }
