@@ -99,7 +99,7 @@ export const COMPACTION_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'do not reload a table that may have missed an expired tombstone',
     judge: { file: 'test/integration/broker/compaction/slow-readers.test.js', test: 'cut off' },
-    file: 'src/client/table/table.js',
+    file: 'src/client/table/follower.js',
     find: 'hasGap && ',
     replace: 'false && ',
   },

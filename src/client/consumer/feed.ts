@@ -109,7 +109,7 @@ export class Feed implements Abortable {
     this.settings = settings
     this.transactionWait = new TransactionWait(cluster, settings, this.partitions)
     this.idleCheck = new IdleCheck(cluster, settings, this.partitions, (range) =>
-      this.readUncommitted(range),
+      uncommittedBatches(cluster, range, settings.prefetchBytes, this.closeController.signal),
     )
     this.fetcher = new Fetcher<FeedPartition>(cluster, settings, {
       pushed: (state, data) => this.onData(state, data),
@@ -214,29 +214,6 @@ export class Feed implements Abortable {
     const waitMs = await this.idleCheck.waitMs(this.route, this.closeController.signal)
     // Records may have arrived during the check.
     return this.peek() === undefined ? waitMs : 1
-  }
-
-  private async *readUncommitted(range: HeldRange): AsyncIterable<Uint8Array> {
-    const { topic, partition, offset, highWatermark } = range
-    const settings = consumerSettings({
-      topic,
-      partitions: [partition],
-      from: { offset },
-      stopAtEnd: true,
-      endOffsets: { [partition]: highWatermark },
-      isolation: 'read-uncommitted',
-      prefetchBytes: this.settings.prefetchBytes,
-      signal: this.closeController.signal,
-    })
-    const feed = new Feed(this.cluster, settings)
-    try {
-      for (let taken = await feed.take(); taken !== undefined; taken = await feed.take()) {
-        if (taken.batch !== undefined) yield taken.batch
-        feed.skip(taken, taken.nextOffset)
-      }
-    } finally {
-      feed.close()
-    }
   }
 
   /** Moves the position past a batch that has no records for the application. */
@@ -409,5 +386,33 @@ export class Feed implements Abortable {
     this.enqueue(state.reset)
     this.wakeUp()
     this.fetcher.restart(state)
+  }
+}
+
+/** Yields the batches of a range, including markers and the batches of open transactions. */
+export async function* uncommittedBatches(
+  cluster: Cluster,
+  { topic, partition, offset, highWatermark }: HeldRange,
+  prefetchBytes: number,
+  signal: AbortSignal,
+): AsyncIterable<Uint8Array> {
+  const settings = consumerSettings({
+    topic,
+    partitions: [partition],
+    from: { offset },
+    stopAtEnd: true,
+    endOffsets: { [partition]: highWatermark },
+    isolation: 'read-uncommitted',
+    prefetchBytes,
+    signal,
+  })
+  const feed = new Feed(cluster, settings)
+  try {
+    for (let taken = await feed.take(); taken !== undefined; taken = await feed.take()) {
+      if (taken.batch !== undefined) yield taken.batch
+      feed.skip(taken, taken.nextOffset)
+    }
+  } finally {
+    feed.close()
   }
 }

@@ -17,7 +17,7 @@ export interface TableOptions<K = Bytes, V = Bytes>
 }
 
 /**
- * The newest value of each key of a topic, kept up to date in memory. Without deserializers, keys
+ * The newest value of each key of a topic, kept up to date in memory in whole transactions. Without deserializers, keys
  * and values are Buffers. Reading it throws before `ready`, and once it has failed or been closed.
  */
 export interface Table<K = Bytes, V = Bytes> extends Iterable<[key: K, value: V]>, AsyncDisposable {

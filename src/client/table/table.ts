@@ -7,8 +7,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { deadlineIn } from '../../base/timing.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { compactionPolicy } from '../../model/topic/policy.ts'
-import type { Consumer, ConsumerRecord } from '../api.ts'
-import { LogConsumer } from '../consumer/consumer.ts'
+import type { Consumer } from '../api.ts'
 import { ReadToEnd, wasTooSlow } from '../consumer/read-to-end.ts'
 import {
   type ConsumerSettings,
@@ -20,11 +19,11 @@ import { DESERIALIZER_OPTIONS, SERIALIZER_OPTIONS } from '../record-conversion.t
 import { callback, checkOptions } from '../validation/options.ts'
 import type { Table, TableOptions } from './api.ts'
 import { TableConversion } from './conversion.ts'
-import { WholeTransactions } from './whole-transactions.ts'
+import { changeOf, type FollowedTable, Follower } from './follower.ts'
+import { type Change, PendingChanges, type Unit } from './pending-changes.ts'
+import { transactionBatch } from './whole-transactions.ts'
 
 const LOAD_ATTEMPTS = 3
-/** Transactions that overlap without a pause leave no offsets between them, so the search is limited. */
-const WHOLE_TRANSACTIONS_MS = 5000
 
 /** Validated by `consumerSettings`. */
 const READING = ['signal', ...TRANSACTION_READ_OPTIONS] as const
@@ -45,7 +44,8 @@ export class TopicTable<K, V> implements Table<K, V> {
   private readonly onClosed: () => void
   /** Keyed by the key's bytes as Latin-1. */
   private readonly values = new Map<string, Buffer>()
-  /** By partition, the next offset to apply. */
+  private readonly pending = new PendingChanges()
+  /** By partition, the next offset to read. */
   private readonly offsets: Record<number, number> = {}
   private topicId: TopicId | undefined
   private consumer: Consumer | undefined
@@ -64,8 +64,14 @@ export class TopicTable<K, V> implements Table<K, V> {
     this.conversion = new TableConversion(topic, options)
     this.onChange = options.onChange
     this.onClosed = onClosed
-    this.ready = this.load()
-    this.ready.then(() => this.follow()).catch((error: unknown) => this.stop(error))
+    this.ready = new Promise((resolve, reject) => {
+      this.run(resolve).catch((error: unknown) => {
+        void this.stop(error)
+        reject(this.failure?.error)
+      })
+    })
+    // A caller need not await `ready`, because every read throws the same error.
+    this.ready.catch(() => {})
   }
 
   get size(): number {
@@ -117,25 +123,51 @@ export class TopicTable<K, V> implements Table<K, V> {
     return this.values
   }
 
-  private async load(): Promise<void> {
+  /** Only rejects. `onReady` is called whenever a load has been shown. */
+  private async run(onReady: () => void): Promise<never> {
+    const table: FollowedTable = {
+      pending: this.pending,
+      offsets: this.offsets,
+      show: (changes) => this.show(changes),
+      onLoaded: () => {
+        this.isReady = true
+        onReady()
+      },
+      mayHaveMissedTombstone: () => this.mayHaveMissedTombstone(),
+    }
+    for (;;) {
+      const load = await this.load()
+      const follower = new Follower(this.cluster, this.pinned(), table, load)
+      this.consumer = follower.consumer
+      await follower.run()
+    }
+  }
+
+  private async load(): Promise<Unit> {
     for (let attempt = 1; ; attempt++) {
       try {
-        await this.scan()
-        this.isReady = true
-        return
+        return await this.scan()
       } catch (error) {
         if (attempt === LOAD_ATTEMPTS || !wasTooSlow(error)) throw error
       }
     }
   }
 
-  /** Reads the whole topic, applies the new records and removes the keys that are gone. */
-  private async scan(): Promise<void> {
-    const { cluster, offsets } = this
-    const staleKeys = new Set(this.current().keys())
+  /**
+   * Reads the whole topic for its new records and the keys that are gone. Its end may divide
+   * transactions, so the changes of a table that is in use stay pending.
+   */
+  private async scan(): Promise<Unit> {
+    const { cluster, offsets, pending } = this
+    const staleKeys = new Set([...this.current().keys(), ...pending.keys()])
     this.loadedAtMs = cluster.ports.clock.monotonic()
-    const transactions = new WholeTransactions()
-    const onTransactional = (_: number, batch: Uint8Array): void => transactions.onApplied(batch)
+    const load = pending.beginLoad()
+    const add = (change: Change): void =>
+      this.isReady || pending.hasKey(change.key) ? pending.add(change, load) : this.show([change])
+    const onTransactional = (partition: number, batch: Uint8Array): void => {
+      if (this.settings.isolation === 'read-committed')
+        pending.addToLoad(load, transactionBatch(partition, batch))
+    }
     const settings = { ...this.pinned(), stopAtEnd: true, onTransactional }
     const consumer = new ReadToEnd(cluster, settings, () => {})
     this.consumer = consumer
@@ -144,83 +176,15 @@ export class TopicTable<K, V> implements Table<K, V> {
       for (const { key, value, offset } of records) {
         if (key === null) continue
         if (staleKeys.size > 0) staleKeys.delete(Buffer.from(key).toString('latin1'))
-        if (offset >= applied) this.apply(key, value)
+        if (offset >= applied) add(changeOf(key, value))
       }
       offsets[partition] = Math.max(applied, nextOffset)
     }
     this.current()
-    for (const key of staleKeys) this.apply(Buffer.from(key, 'latin1'), null)
+    for (const key of staleKeys) add({ key, value: null })
     for (const partition of consumer.partitions())
       offsets[partition] = consumer.position(partition) ?? 0
-    if (!transactions.isEmpty && settings.isolation === 'read-committed')
-      await this.completeTransactions(transactions)
-  }
-
-  /** Applies the rest of the transactions that the end of the scan has divided. */
-  private async completeTransactions(transactions: WholeTransactions): Promise<void> {
-    const { offsets, settings } = this
-    const { clock, log } = this.cluster.ports
-    const searched = { ...offsets }
-    const onTransactional = transactions.onLater.bind(transactions)
-    for (let untilMs: number | undefined; ; untilMs ??= clock.monotonic() + WHOLE_TRANSACTIONS_MS) {
-      await this.readOn(searched, { onTransactional }, () => {})
-      if (!transactions.extend()) break
-      if (untilMs === undefined || clock.monotonic() < untilMs) continue
-      const { topic } = settings
-      log.warn('transactions keep overlapping, so the table may be ready with a part of one', {
-        topic,
-      })
-      break
-    }
-    const { ends } = transactions
-    if (ends.size === 0) return
-    await this.readOn(
-      offsets,
-      { endOffsets: Object.fromEntries(ends), partitions: [...ends.keys()] },
-      (records) => {
-        for (const { key, value } of records) if (key !== null) this.apply(key, value)
-      },
-    )
-  }
-
-  /** Reads from `offsets` to the end, and advances them. */
-  private async readOn(
-    offsets: Record<number, number>,
-    changes: Partial<ConsumerSettings>,
-    onRecords: (records: readonly ConsumerRecord[]) => void,
-  ): Promise<void> {
-    this.current()
-    const settings = { ...this.pinned(), from: { offsets }, stopAtEnd: true, ...changes }
-    const consumer = new LogConsumer(
-      this.cluster,
-      { ...settings, startedMs: this.loadedAtMs },
-      () => {},
-    )
-    this.consumer = consumer
-    for await (const { records } of consumer.batches()) onRecords(records)
-    this.current()
-    for (const partition of consumer.partitions())
-      offsets[partition] = consumer.position(partition) ?? 0
-  }
-
-  private async follow(): Promise<void> {
-    const { cluster, offsets } = this
-    const onMoved: ConsumerSettings['onMoved'] = (partition, position, _isReset, hiddenFrom) => {
-      if (hiddenFrom <= (offsets[partition] ?? 0)) offsets[partition] = position
-    }
-    for (;;) {
-      this.current()
-      const settings = { ...this.pinned(), from: { offsets }, onMoved }
-      const consumer = new LogConsumer(cluster, settings, () => {})
-      this.consumer = consumer
-      for await (const { partition, records, nextOffset } of consumer.batches()) {
-        const hasGap = nextOffset - (offsets[partition] ?? 0) > records.length
-        if (hasGap && (await this.mayHaveMissedTombstone())) break
-        for (const { key, value } of records) if (key !== null) this.apply(key, value)
-        offsets[partition] = nextOffset
-      }
-      await this.load()
-    }
+    return load
   }
 
   /** Whether a tombstone that was written since the last load can have expired. */
@@ -240,14 +204,20 @@ export class TopicTable<K, V> implements Table<K, V> {
     return this.topicId === undefined ? settings : { ...settings, topicId: this.topicId }
   }
 
-  private apply(keyView: Uint8Array, valueView: Uint8Array | null): void {
-    const key = Buffer.from(keyView)
-    // A copy outside Node's pool, because a view would keep a response or a pool slab alive.
-    const value = valueView === null ? null : Buffer.from(new Uint8Array(valueView).buffer)
-    if (value === null) this.current().delete(key.toString('latin1'))
-    else this.current().set(key.toString('latin1'), value)
+  /** A callback that reads the table sees all of the changes. */
+  private show(changes: readonly Change[]): void {
+    const values = this.current()
+    for (const { key, value } of changes) {
+      if (value === null) values.delete(key)
+      else values.set(key, value)
+    }
+    for (const change of changes) this.notify(change)
+  }
+
+  private notify({ key: text, value }: Change): void {
     const { onChange, conversion } = this
-    if (onChange === undefined) return
+    if (onChange === undefined || this.failure !== undefined) return
+    const key = Buffer.from(text, 'latin1')
     this.callbacks++
     const result = onChange(
       conversion.key(key),

@@ -1,71 +1,177 @@
-// Finds the offsets up to which a table must read, so that it holds no transaction in part. The end
-// offsets of a read can divide one:
+// Finds out when a table has read all records of a transaction.
 //
-//   partition 0   T │ U T        The read got T's first record, so the table needs T's other one.
-//   partition 1     │ U V        U precedes that, so it needs all of U too. V can wait.
+// A transaction of which the table has read a batch is committed, so all its batches lie below the
+// high watermarks that are looked up afterwards. A round looks those up, and waits until the table has
+// reached them. A partition may stop at another producer's open transaction. The round then reads past
+// that one, only to see whether a transaction of the round has batches there.
 //
-// A transaction that has been read is committed, so a further read to the end meets all its batches.
+//   partition 0   T U      │ high watermark        U is complete.
+//   partition 1   (open) T │                       T needs partition 1 up to its batch.
+//
+// A transaction is known by its producer id and epoch. Under Kafka's older protocol, the next one has
+// the same epoch and may stay open for long, so such a producer's transactions do not wait for batches
+// behind an open one. Its markers show the protocol, because only the newer one raises the epoch.
 
-import { getOrAdd } from '../../base/collections/maps.ts'
+import { appendTo, getOrAdd } from '../../base/collections/maps.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
+import { deadlineIn, sleep, within } from '../../base/timing.ts'
 import { batchEndOffset } from '../../model/batch/decode.ts'
-import { producerEpoch, producerId } from '../../model/batch/header.ts'
+import { baseOffset, isTransactional, producerEpoch, producerId } from '../../model/batch/header.ts'
+import { isMarker } from '../../model/transaction/marker.ts'
+import { uncommittedBatches } from '../consumer/feed.ts'
+import type { ConsumerSettings } from '../consumer/settings.ts'
+import type { Cluster } from '../network/cluster.ts'
+import type { TopicRoute } from '../network/route.ts'
+import { highWatermarks, offsetsAt } from '../offsets/lookup.ts'
+import type { TransactionBatch, Unit } from './pending-changes.ts'
 
-interface TransactionalBatch {
-  readonly producerId: number
-  readonly epoch: number
-  readonly endOffset: number
+/** Most open transactions end within this time, so a round reads past one only afterwards. */
+const STALL_MS = 50
+
+/** The transactional batches that follow an open transaction in one partition. */
+interface Ahead {
+  end: number
+  readonly byProducer: Map<number, TransactionBatch[]>
+}
+
+export function transactionBatch(partition: number, batch: Uint8Array): TransactionBatch {
+  return {
+    producerId: producerId(batch),
+    epoch: producerEpoch(batch),
+    partition,
+    offset: baseOffset(batch),
+    endOffset: batchEndOffset(batch),
+  }
 }
 
 export class WholeTransactions {
-  /** By partition, where it is further than the table has read. */
-  readonly ends: Map<number, number> = new Map()
-  /** By producer id, the epoch of its last transaction in the table. */
-  private readonly epochs = new Map<number, number>()
-  /** By partition, the batches beyond `ends`. */
-  private readonly later = new Map<number, TransactionalBatch[]>()
+  /** By partition, the offsets that the current round waits for. */
+  ends: ReadonlyMap<number, number> = new Map()
+  private readonly cluster: Cluster
+  private readonly settings: ConsumerSettings
+  private readonly signal: AbortSignal
+  private readonly onEnds: () => void
+  private readonly positions: Record<number, number>
+  private readonly ahead = new Map<number, Ahead>()
+  /** The partitions that have not reached `ends`. */
+  private readonly behind = new Set<number>()
+  private onCaughtUp = (): void => {}
 
-  get isEmpty(): boolean {
-    return this.epochs.size === 0
+  constructor(
+    cluster: Cluster,
+    settings: ConsumerSettings,
+    positions: Readonly<Record<number, number>>,
+    signal: AbortSignal,
+    onEnds: () => void,
+  ) {
+    this.cluster = cluster
+    this.settings = settings
+    this.positions = { ...positions }
+    this.signal = signal
+    this.onEnds = onEnds
   }
 
-  /** The table applies this batch. */
-  onApplied(batch: Uint8Array): void {
-    this.include(producerId(batch), producerEpoch(batch))
+  positionOf(partition: number): number {
+    return this.positions[partition] ?? 0
   }
 
-  /** This batch follows those that the table has applied. */
-  onLater(partition: number, batch: Uint8Array): void {
-    const batches = getOrAdd(this.later, partition, () => [])
-    batches.push({
-      producerId: producerId(batch),
-      epoch: producerEpoch(batch),
-      endOffset: batchEndOffset(batch),
-    })
+  /** The table has shown the records before `position`, or has them pending. */
+  onRead(partition: number, position: number): void {
+    this.positions[partition] = position
+    if (position >= (this.ahead.get(partition)?.end ?? Infinity)) this.ahead.delete(partition)
+    if (position < (this.ends.get(partition) ?? Infinity)) return
+    if (this.behind.delete(partition) && this.behind.size === 0) this.onCaughtUp()
   }
 
-  /** Moves `ends` past the later batches that the table needs. Returns whether there were any. */
-  extend(): boolean {
-    let hasMoved = false
-    while (this.extendOnce()) hasMoved = true
-    return hasMoved
-  }
-
-  private extendOnce(): boolean {
-    let hasMoved = false
-    for (const [partition, batches] of this.later) {
-      const last = batches.findLastIndex(
-        (each) => each.epoch <= (this.epochs.get(each.producerId) ?? -1),
-      )
-      for (const batch of batches.splice(0, last + 1)) {
-        this.include(batch.producerId, batch.epoch)
-        this.ends.set(partition, batch.endOffset)
-        hasMoved = true
+  /** Sets the `needs` of the units. The table's consumer limits how long a failure may last. */
+  async runRound(units: readonly Unit[]): Promise<void> {
+    const { ports, settings } = this.cluster
+    while (units.some(({ transactions }) => transactions.length > 0)) {
+      try {
+        await this.reachEnds()
+        for (const unit of units) unit.needs ??= await this.needsOf(unit)
+        return
+      } catch (error) {
+        if (!(error instanceof EastGuardError) || !error.retriable) throw error
+        await sleep(ports.clock, settings.backoffMaxMs, this.signal)
       }
     }
-    return hasMoved
+    for (const unit of units) unit.needs = new Map()
   }
 
-  private include(id: number, epoch: number): void {
-    this.epochs.set(id, Math.max(epoch, this.epochs.get(id) ?? 0))
+  private async reachEnds(): Promise<void> {
+    const { cluster, behind, signal } = this
+    const { clock } = cluster.ports
+    const deadline = () => deadlineIn(clock, cluster.settings.requestTimeoutMs, signal)
+    const route: TopicRoute = await cluster.route(this.settings.topic, deadline())
+    const all = route.partitions.map((_, partition) => partition)
+    const found = await highWatermarks(cluster, route, all, deadline(), false)
+    this.ends = new Map(found.map(({ partition, offset }) => [partition, offset]))
+    behind.clear()
+    for (const [partition, end] of this.ends)
+      if (this.positionOf(partition) < end) behind.add(partition)
+    this.onEnds()
+    while (behind.size > 0) {
+      const caughtUp = new Promise<void>((resolve) => (this.onCaughtUp = resolve))
+      await within(clock, deadlineIn(clock, STALL_MS, signal), 'a round', caughtUp).catch(() => {})
+      signal.throwIfAborted()
+      if (behind.size === 0) return
+      const stable = await offsetsAt(cluster, route, [...behind], 'latest', deadline())
+      const stopped = stable.filter(
+        ({ partition, offset }) => behind.has(partition) && this.positionOf(partition) >= offset,
+      )
+      await Promise.all(stopped.map(({ partition }) => this.readAhead(partition)))
+      for (const { partition } of stopped) behind.delete(partition)
+    }
+  }
+
+  private async readAhead(partition: number): Promise<void> {
+    const ahead = getOrAdd(this.ahead, partition, () => ({
+      end: this.positionOf(partition),
+      byProducer: new Map(),
+    }))
+    const end = this.ends.get(partition) ?? 0
+    for await (const batch of this.read(partition, ahead.end, end))
+      if (isTransactional(batch) && !isMarker(batch))
+        appendTo(ahead.byProducer, producerId(batch), transactionBatch(partition, batch))
+    ahead.end = Math.max(ahead.end, end)
+    // The table may have passed the earlier end meanwhile.
+    if (this.positionOf(partition) < ahead.end) this.ahead.set(partition, ahead)
+  }
+
+  private async needsOf({ transactions }: Unit): Promise<Map<number, number>> {
+    const needs = new Map<number, number>()
+    for (const { batch } of transactions) {
+      const unread = [...this.ahead.values()]
+        .flatMap(({ byProducer }) => {
+          return (
+            byProducer.get(batch.producerId)?.findLast(({ epoch }) => epoch <= batch.epoch) ?? []
+          )
+        })
+        .filter(({ partition, endOffset }) => this.positionOf(partition) < endOffset)
+      if (unread.length === 0 || !(await this.hasOwnEpoch(batch))) continue
+      for (const { partition, endOffset } of unread)
+        needs.set(partition, Math.max(endOffset, needs.get(partition) ?? 0))
+    }
+    return needs
+  }
+
+  /** False too if the marker has been removed, since the transaction then ended long ago. */
+  private async hasOwnEpoch(of: TransactionBatch): Promise<boolean> {
+    try {
+      for await (const batch of this.read(of.partition, of.endOffset, Number.MAX_SAFE_INTEGER))
+        if (isMarker(batch) && producerId(batch) === of.producerId)
+          return producerEpoch(batch) > of.epoch
+    } catch (error) {
+      if (!hasCode(error, 'OFFSET_OUT_OF_RANGE')) throw error
+    }
+    return false
+  }
+
+  private async *read(partition: number, offset: number, end: number): AsyncIterable<Uint8Array> {
+    const { cluster, settings, signal } = this
+    const range = { topic: settings.topic, partition, offset, highWatermark: end }
+    if (offset < end) yield* uncommittedBatches(cluster, range, settings.prefetchBytes, signal)
   }
 }
