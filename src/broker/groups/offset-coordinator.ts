@@ -56,6 +56,7 @@ import type { BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import type { SystemTopics, TransactionalAppend } from '../system/system-topics.ts'
 import { IdleGroups } from './idle-groups.ts'
 import { topicsInUse } from './kafka/record.ts'
@@ -63,7 +64,7 @@ import { MissedRecords } from './missed-records.ts'
 import { forNative, fromKafka } from './negative-offsets.ts'
 import { areAtEnd, type PinDependencies, pinnedOutputs, withPins } from './pipeline-pins.ts'
 
-interface Dependencies extends PinDependencies {
+interface Dependencies extends PinDependencies, Partial<Uses<'calls' | 'runtimes'>> {
   readonly ports: Pick<BrokerPorts, 'clock' | 'log'>
   readonly systemTopics: SystemTopics
   readonly metadata: MetadataLog
