@@ -69,6 +69,11 @@ export class FrameReader {
     this.read(chunk, onFrame, undefined, false)
   }
 
+  /** What has arrived of the frame being reassembled. */
+  get partialFrame(): Uint8Array {
+    return this.gathered.subarray(0, this.have)
+  }
+
   /** The bytes that the frame being reassembled still lacks. */
   get missingBytes(): number {
     return this.neededBytes === 0 ? 0 : this.neededBytes - this.have

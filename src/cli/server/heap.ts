@@ -16,9 +16,9 @@
 
 import { PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { returnFreedBuffers } from '../../app/broker/malloc.ts'
 import { SMALL_BELOW_BYTES } from '../../app/config/memory.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import { returnFreedBuffers } from './malloc.ts'
 
 const FLAG = '--heap-growing-percent'
 const PERCENT_MAX = 300

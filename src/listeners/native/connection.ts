@@ -40,6 +40,7 @@ import {
   closeNoticeFrame,
   errorFrame,
   operationOf,
+  REQUEST_BODY_AT,
   readRequest,
   receiptFrame,
   requestIdOf,
@@ -67,6 +68,10 @@ const REQUESTS_PER_YIELD = 32
 interface ConnectionPorts {
   readonly clock: Clock
   readonly log: Log
+}
+
+function hasNoAcks(frame: Uint8Array): boolean {
+  return operationOf(frame) === OPERATION.PRODUCE && produceAcks(frame) === ACKS_NONE
 }
 
 export class NativeConnection extends ClientConnection {
@@ -229,8 +234,7 @@ export class NativeConnection extends ClientConnection {
   }
 
   private takeWhileStopping(frame: Uint8Array): void {
-    const isProduce = operationOf(frame) === OPERATION.PRODUCE && versionOf(frame) === this.version
-    if (isProduce && produceAcks(frame) === ACKS_NONE && !this.login.hasExpired)
+    if (hasNoAcks(frame) && versionOf(frame) === this.version && !this.login.hasExpired)
       this.requests.produce(frame)
   }
 
@@ -413,8 +417,19 @@ export class NativeConnection extends ClientConnection {
     const { doneBytes } = this.reader.transfer
     this.receivedWhenChecked = this.frames.midFrame ? doneBytes : undefined
     const isMoving = before !== undefined && doneBytes > before && this.frames.midFrame
-    if (isMoving && this.wantsReceipts && this.phase === 'open')
+    if (isMoving && this.wantsReceipts && this.phase === 'open' && !this.mayHaveLeft)
       this.writer.push(receiptFrame(this.lastProduceId))
+  }
+
+  /**
+   * A producer with acks=0 may have exited while its system still sends. Any data would then reset
+   * the connection, and discard the rest.
+   */
+  private get mayHaveLeft(): boolean {
+    const { inFlight, withoutResponse, streams } = this.requests
+    if (inFlight > withoutResponse || streams.count > 0) return false
+    const head = this.frames.partialFrame
+    return head.length <= REQUEST_BODY_AT || hasNoAcks(head)
   }
 
   private disconnect(reason: string): void {

@@ -49,6 +49,10 @@ export class StreamHandler {
   private readonly opened = new Map<number, OpenStream>()
   private streamed = 0
 
+  get count(): number {
+    return this.opened.size
+  }
+
   constructor(
     broker: BrokerApi,
     writer: ResponseWriter,

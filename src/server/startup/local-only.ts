@@ -1,19 +1,18 @@
 // Keeps other machines out of a broker whose operator has not chosen `auth`. Its ports stay bound as
 // configured, so that a client can be told the reason in its own protocol.
 
-import { concatBytes, EMPTY, getI16, getU32, utf8 } from '../../base/bytes.ts'
+import { concatBytes, EMPTY, utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import { isLoopback } from '../../base/loopback.ts'
+import type { Refusal } from '../../listeners/common/refusal.ts'
 import { errorResponse as httpError } from '../../listeners/http/responses.ts'
+import { KAFKA_REFUSAL } from '../../listeners/kafka/refusal.ts'
+import { NATIVE_REFUSAL } from '../../listeners/native/refusal.ts'
 import { errorResponse as walrusError } from '../../listeners/walrus/commands.ts'
 import { LENGTH_BYTES } from '../../model/frame-reader.ts'
 import { encodeFrames } from '../../model/walrus-frame.ts'
 import type { Address, Connection, Streams } from '../../ports/streams.ts'
-import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
-import { encodeResponse } from '../../wire/kafka/frame.ts'
-import { API_VERSIONS } from '../../wire/kafka/messages/api-versions.ts'
-import { errorFrame, operationOf, requestIdOf } from '../../wire/native/header.ts'
 import type { ServerPorts } from '../types.ts'
 
 const REASON = 'this broker serves only its own machine, because auth is not set'
@@ -23,32 +22,13 @@ const LOG_EVERY_MS = 60_000
 const REFUSING_MAX = 64
 const REFUSAL_TIMEOUT_MS = 5000
 
-interface Refusal {
-  /** How much of the first request the answer needs, after its length. */
-  readonly headBytes: number
-  readonly answer: (head: Uint8Array) => readonly Uint8Array[]
-}
-
 function refusedError(): EastGuardError {
   return new EastGuardError('NOT_AUTHORIZED', REASON, { hint: REMEDY })
 }
 
 const REFUSALS = {
-  native: {
-    headBytes: 6,
-    answer: (head) => [errorFrame(operationOf(head), requestIdOf(head), refusedError())],
-  },
-  // The protocol has no place for a message before a login.
-  kafka: {
-    headBytes: 8,
-    answer(head) {
-      if (getI16(head, 0) !== API_VERSIONS.key) return []
-      const asked = getI16(head, 2)
-      const version = asked >= 0 && asked <= API_VERSIONS.versions[1] ? asked : 0
-      const response = { errorCode: KAFKA_ERROR.CLUSTER_AUTHORIZATION_FAILED, apiKeys: [] }
-      return encodeResponse(API_VERSIONS, { version, correlationId: getU32(head, 4) | 0 }, response)
-    },
-  },
+  native: NATIVE_REFUSAL,
+  kafka: KAFKA_REFUSAL,
   walrus: { headBytes: 0, answer: () => [encodeFrames([walrusError(`${REASON}: ${REMEDY}`)])] },
   peer: { headBytes: 0, answer: () => [utf8(`${REASON}: ${REMEDY}\n`)] },
 } satisfies Record<string, Refusal>
@@ -122,7 +102,7 @@ export class LocalOnly {
         if (received === undefined) return
         received = concatBytes([received, Uint8Array.from(chunk.subarray(0, 64))])
         if (received.length < LENGTH_BYTES + headBytes) return
-        connection.write(answer(received.subarray(LENGTH_BYTES)))
+        connection.write(answer(received.subarray(LENGTH_BYTES), refusedError()))
         connection.end()
         received = undefined
       },

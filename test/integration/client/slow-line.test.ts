@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ClientPorts } from '../../../src/client/ports.ts'
 import { BatchBuilder } from '../../../src/model/batch/encode.ts'
+import type { Connection } from '../../../src/ports/streams.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../src/sim/settings.ts'
 import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
@@ -21,9 +22,10 @@ async function withSlowUplink(cluster: Cluster): Promise<void> {
   cluster.world.network.change('client', brokerHost(0), { bytesPerMs: BYTES_PER_MS })
 }
 
-/** Each connection receives at the line's rate, as with fair queueing. */
-function slowDownlink(cluster: Cluster): ClientPorts {
-  const ports = cluster.clientPorts()
+function observing(
+  ports: ClientPorts,
+  onChunk: (chunk: Uint8Array, connection: Connection) => void,
+): ClientPorts {
   const connect: ClientPorts['streams']['connect'] = async (address, options) => {
     const connection = await ports.streams.connect(address, options)
     const handle = connection.handle.bind(connection)
@@ -31,14 +33,21 @@ function slowDownlink(cluster: Cluster): ClientPorts {
       handle({
         ...handlers,
         onData: (chunk) => {
-          connection.pause()
-          ports.clock.after(chunk.length / BYTES_PER_MS, () => connection.resume())
+          onChunk(chunk, connection)
           handlers.onData(chunk)
         },
       })
     return connection
   }
   return { ...ports, streams: { listen: ports.streams.listen.bind(ports.streams), connect } }
+}
+
+/** Each connection receives at the line's rate, as with fair queueing. */
+function slowDownlink(cluster: Cluster): ClientPorts {
+  return observing(cluster.clientPorts(), (chunk, connection) => {
+    connection.pause()
+    cluster.world.clock.after(chunk.length / BYTES_PER_MS, () => connection.resume())
+  })
 }
 
 for (const records of [1, 8]) {
@@ -57,6 +66,21 @@ for (const records of [1, 8]) {
       assert.ok(nextMs < 500, `the line was busy for another ${nextMs} ms`)
     }))
 }
+
+test('a producer with acks 0, which may have exited, is sent nothing that would reset its connection', () =>
+  simulate(ONE_BROKER, async (cluster) => {
+    await withSlowUplink(cluster)
+    let receivedBytes = 0
+    const ports = observing(cluster.ports, (chunk) => {
+      receivedBytes += chunk.length
+    })
+    const producer = cluster.connect({}, ports).producer({ codec: 'none', acks: '0' })
+    await producer.send({ topic: 't', value: LARGE })
+    await cluster.sleep(100)
+    const before = receivedBytes
+    await cluster.sleep(9000)
+    assert.equal(receivedBytes, before)
+  }))
 
 test('a Kafka request may take longer than frame_timeout_ms while its bytes move', () =>
   simulate(ONE_BROKER, { settings: { frameTimeoutMs: 3000 } }, async (cluster) => {
