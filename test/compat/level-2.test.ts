@@ -146,7 +146,9 @@ for (const release of releases(LEVEL_2)) {
     const source = unpackSite(release, YEAR_MS)
     const site = { ...source, dir: join(source.dir, 'new') }
     await withStoreBroker('.', site, 'SIGKILL', async ({ client, kafka }) => {
-      await client.admin().restore({ from: storeUrl(source) })
+      const from = storeUrl(source)
+      const backupId = (await client.admin().listBackups({ from })).at(-1)?.id ?? ''
+      await client.admin().restore({ from, backupId })
       assert.deepEqual(await client.admin().listTopics(), ['ledger', 'offloaded', 't'])
       assert.deepEqual(await ledgerOf(client), [0])
       assert.deepEqual(await committedBy(client, 'early', 'g'), [1, 0])

@@ -1,6 +1,6 @@
 // The commands that take, restore, verify, list and delete backups.
 
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import type { BackupOptions, VerifyBackupOptions } from '../../client/admin/backups-api.ts'
 import {
@@ -20,7 +20,6 @@ interface RestoreFlags {
   readonly topic?: readonly string[]
   readonly uploads?: true
   readonly allowGaps?: true
-  readonly requireConsistent?: true
   readonly as?: string
   readonly replicationFactor?: number
 }
@@ -31,15 +30,16 @@ const FROM_HELP = "another cluster's object_store_url"
 const ID_HELP = 'an id from list-backups; the latest by default'
 const TOPIC_HELP =
   "only these topics: repeat it, separate names with commas, or use a pattern such as 'orders-*'"
-const CONSISTENT_HELP = 'exit with 1 if the backup is inconsistent'
+const TAKE_ANOTHER =
+  'it is kept, but is restored only by its id; take another when eg-cli health reports no alerts'
 const UPLOADS_HELP = 'use what the tiered topics have uploaded, instead of a backup'
 
 export function addBackupCommands(program: Command, context: () => CommandContext): void {
   program
     .command('backup')
     .description('back the cluster up to its object store')
-    .option('--require-consistent', CONSISTENT_HELP)
-    .action((flags: RestoreFlags) => backup(context(), flags))
+    .addOption(requireConsistentOption())
+    .action(() => backup(context()))
   program
     .command('restore')
     .description('restore a backup, or some of its topics')
@@ -58,7 +58,7 @@ export function addBackupCommands(program: Command, context: () => CommandContex
     .option('--from <url>', FROM_HELP)
     .option('--topic <topic>', TOPIC_HELP, topicNames)
     .option('--uploads', UPLOADS_HELP)
-    .option('--require-consistent', CONSISTENT_HELP)
+    .addOption(requireConsistentOption())
     .action((id: string | undefined, flags: RestoreFlags) => verify(context(), id ?? '', flags))
   program
     .command('list-backups')
@@ -73,16 +73,25 @@ export function addBackupCommands(program: Command, context: () => CommandContex
     .action((id: string, { yes }: { readonly yes?: true }) => remove(context(), id, yes === true))
 }
 
-async function backup(context: CommandContext, flags: RestoreFlags): Promise<void> {
-  const result = await follow(context, 'took', (options) => context.client.admin().backup(options))
-  if (flags.requireConsistent) requireConsistent(result)
+/** Scripts for release 0.5.0 pass it for what always happens. */
+function requireConsistentOption(): Option {
+  return new Option('--require-consistent').hideHelp()
 }
 
-function requireConsistent({ backupId, isConsistent }: BackupJobResult): void {
+async function backup(context: CommandContext): Promise<void> {
+  const result = await follow(context, 'took', (options) => context.client.admin().backup(options))
+  checkConsistent(result, TAKE_ANOTHER)
+}
+
+function checkConsistent({ backupId, isConsistent }: BackupJobResult, advice: string): void {
   if (isConsistent) return
-  throw withContext(new Error(`the backup ${backupId} is inconsistent`), {
+  const isUploads = backupId === UPLOADS
+  const message = isUploads
+    ? 'there is no backup, so only the uploads of tiered topics were used'
+    : `the backup ${backupId} is inconsistent`
+  throw withContext(new Error(message), {
     where: '',
-    advice: 'it is kept, and can be restored; take another when eg-cli health reports no alerts',
+    advice: isUploads ? 'add --uploads if that is what you want' : advice,
     detail: { backup_id: backupId },
   })
 }
@@ -92,19 +101,22 @@ async function restore(context: CommandContext, id: string, flags: RestoreFlags)
   if (newName !== '' && (topic.length !== 1 || topic.join().includes('*')))
     throw new UsageError('--as needs --topic with one name')
   const request = { ...selection(id, flags), newName, replicationFactor, allowGaps }
-  await follow(context, 'restored', (options) =>
+  const result = await follow(context, 'restored', (options) =>
     context.client.admin().restore({ ...options, ...request }),
   )
+  if (!flags.uploads)
+    checkConsistent(
+      result,
+      'it is restored; check the latest transactions and the outputs of pipelines',
+    )
 }
 
 async function verify(context: CommandContext, id: string, flags: RestoreFlags): Promise<void> {
-  if (flags.uploads && flags.requireConsistent)
-    throw new UsageError('uploads are never consistent; leave out --require-consistent')
   const request = selection(id, flags)
   const result = await follow(context, 'verified', (options) =>
     context.client.admin().verifyBackup({ ...options, ...request }),
   )
-  if (flags.requireConsistent) requireConsistent(result)
+  if (!flags.uploads) checkConsistent(result, TAKE_ANOTHER)
 }
 
 /** An empty name is refused, because leaving it out could select all topics. */

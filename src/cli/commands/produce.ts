@@ -58,6 +58,12 @@ export function addProduceCommand(program: Command, context: () => CommandContex
       ]),
     )
     .option('--repartition', "with --jsonl: ignore the records' partitions")
+    .addOption(
+      new Option(
+        '--keep-partitions',
+        "with --jsonl: keep an export's partitions even if its keys belong in others",
+      ).conflicts(['repartition', 'partition']),
+    )
     .addOption(headerOption())
     .option('--file <path>', 'read this file instead of standard input')
     .option(

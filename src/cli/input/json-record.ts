@@ -80,6 +80,7 @@ export function parseJsonRecord(text: string): InputRecord {
     headers: headersOf(fields['headers'] ?? [], text),
     timestamp: integerOf(fields, 'timestamp_ms'),
     partition: integerOf(fields, 'partition'),
+    isExported: 'offset' in fields,
   }
 }
 

@@ -22,6 +22,7 @@ export function recordReader(typed: InputOptions, out: Output): RecordReader {
     if (keyField === undefined || options.values) return jsonReader(options, out)
     throw new UsageError('--key-field needs --values with --jsonl: a record has its own "key"')
   }
+  if (options.keepPartitions) throw new UsageError('--keep-partitions needs --jsonl')
   if (options.values) throw new UsageError('--values needs --jsonl')
   if (!options.csv && options.idField !== undefined)
     throw new UsageError('--id-field needs --jsonl or --csv')

@@ -16,6 +16,7 @@ export interface InputOptions {
   readonly jsonl?: true
   readonly values?: true
   readonly csv?: true
+  readonly keepPartitions?: true
   /** Records before this position are skipped. */
   readonly startAt?: number
 }
@@ -32,6 +33,8 @@ export interface InputRecord {
   readonly deduplicationId?: string | undefined
   readonly timestamp?: number | undefined
   readonly partition?: number | undefined
+  /** It has an offset, so another topic chose its partition. */
+  readonly isExported?: boolean
 }
 
 /** The unit of an input position: a line number, or an index into a JSON array. Both start at 1. */
@@ -49,8 +52,8 @@ interface RecordChunk {
 }
 
 /**
- * Throws for invalid input, and for a record whose partition is not below `partitions`. It first
- * yields the records before that point.
+ * Throws for invalid input, and for a record whose partition does not fit a topic with `partitions`.
+ * It first yields the records before that point, unless the input is of a topic with other partitions.
  */
 export type RecordReader = (
   input: AsyncIterable<Uint8Array>,

@@ -37,7 +37,7 @@ export interface BackupAdmin {
    * error has its result as `detail.job`. A job whose broker is lost is started again.
    */
   backup(options?: BackupOptions): Promise<BackupJobResult>
-  /** Restores a backup, by default all of the latest one. */
+  /** Restores a backup, by default all of the latest one. An inconsistent one needs its `backupId`. */
   restore(options?: RestoreOptions): Promise<BackupJobResult>
   /** Reads a backup as a restore would. Rejects with DAMAGED if a part of it is missing. */
   verifyBackup(options?: VerifyBackupOptions): Promise<BackupJobResult>

@@ -206,7 +206,7 @@ test('records that a group reads and deletes during the upload are restored for 
     assert.deepEqual(await consume(c.client, 'g', 'queue', 2), ['a', 'b'])
   }))
 
-test('a backup whose every cut is overtaken is stored as inconsistent, and says so [long]', () =>
+test('a backup whose every cut is overtaken is stored as inconsistent, and restored only by its id [long]', () =>
   simulate(withStore(SLOW), async (c) => {
     await c.admin.createTopic('keyed', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
     await c.admin.createTopic('plain', { policy: { partitions: 1 } })
@@ -217,6 +217,7 @@ test('a backup whose every cut is overtaken is stored as inconsistent, and says 
     }
     const cuts = () =>
       c.logs.filter((line) => JSON.stringify(line).includes('could not use its cut')).length
+    const earlier = await c.admin.backup()
     await write()
     let step = ''
     const backup = c.admin.backup({ onProgress: (status) => void (step = status.step) })
@@ -228,15 +229,20 @@ test('a backup whose every cut is overtaken is stored as inconsistent, and says 
       await c.sleep(600)
       step = ''
     }
-    const { isConsistent, warnings } = await backup
+    const { backupId, isConsistent, warnings } = await backup
     assert.equal(isConsistent, false)
     assert.match(
       warnings.join(),
       /^the backup is inconsistent.*keyed was compacted during the upload$/,
     )
-    assert.equal((await c.admin.listBackups())[0]?.isConsistent, false)
+    assert.equal((await c.admin.listBackups())[1]?.isConsistent, false)
+    await assert.rejects(c.admin.restore({ topic: 'keyed', newName: 'copy' }), {
+      code: 'INVALID_ARGUMENT',
+      message: new RegExp(`${backupId}, is inconsistent.*consistent one is ${earlier.backupId}`),
+    })
+    assert.deepEqual(await c.admin.listTopics(), ['keyed', 'plain'])
     assert.match(
-      (await c.admin.restore({ topic: 'keyed', newName: 'copy' })).warnings.join(),
+      (await c.admin.restore({ backupId, topic: 'keyed', newName: 'copy' })).warnings.join(),
       /inconsistent/,
     )
   }))
@@ -257,10 +263,13 @@ test('below feature level 3, a backup is inconsistent, in the released format, a
     const member = c.client.consumer({ group: 'g', topics: ['other'] })
     const running = member.run({ eachRecord: async () => {} })
     await c.until('it has joined', () => member.assignment().length > 0)
-    await assert.rejects(c.admin.restore(), { code: 'GROUP_ACTIVE', message: /have members: g$/ })
+    await assert.rejects(c.admin.restore({ backupId }), {
+      code: 'GROUP_ACTIVE',
+      message: /have members: g$/,
+    })
     await member.close()
     await running
-    await Promise.all([c.admin.restore(), c.admin.restore()])
+    await Promise.all([c.admin.restore({ backupId }), c.admin.restore({ backupId })])
     assert.deepEqual((await consume(c.client, 'g', 't', 4)).sort(), written)
   }))
 

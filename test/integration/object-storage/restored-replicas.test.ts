@@ -287,7 +287,7 @@ test('a topic that was restored at feature level 2 gets its replicas after the u
     await c.startAll(3, withStore({}, atLevel(2)))
     await c.sleep(3000)
     const records = await saved(c)
-    await c.admin.restore()
+    await c.admin.restore({ backupId: (await c.admin.listBackups()).at(-1)?.id ?? '' })
     for (const index of [0, 1, 2]) {
       await c.until('healthy', async () => (await issuesOf(c)) === '')
       assert.deepEqual(await replicaCounts(c), [0, 0, 0])

@@ -4,22 +4,22 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Rig } from '../../support/cli/rig.ts'
 
-for (const command of ['backup', 'verify-backup']) {
-  test(`${command} fails for an inconsistent backup only with --require-consistent`, async (t) => {
+for (const command of ['backup', 'verify-backup', 'restore']) {
+  test(`${command} fails for an inconsistent backup`, async (t) => {
     const run = (isConsistent: boolean, ...flags: string[]) => {
       const rig = new Rig()
       const counts = { topicsDone: 1, groups: 0, users: 0, bytesDone: 0 }
       const job = async () => ({ backupId: 'b1', ...counts, warnings: [], isConsistent })
-      const admin = { ...rig.client.admin(), backup: job, verifyBackup: job }
+      const admin = { ...rig.client.admin(), backup: job, verifyBackup: job, restore: job }
       t.mock.method(rig.client, 'admin', () => admin)
       return rig.run([command, ...flags])
     }
-    assert.equal((await run(false)).code, 0)
-    assert.equal((await run(true, '--require-consistent')).code, 0)
-    const refused = await run(false, '--require-consistent')
+    assert.equal((await run(true)).code, 0)
+    if (command !== 'restore') assert.equal((await run(true, '--require-consistent')).code, 0)
+    const refused = await run(false)
     assert.equal(refused.code, 1)
     assert.match(refused.err, /the backup b1 is inconsistent/)
-    const json = await run(false, '--require-consistent', '--json')
+    const json = await run(false, '--json')
     assert.deepEqual([json.code, JSON.parse(json.out).consistent], [1, false])
   })
 }

@@ -12,7 +12,7 @@ import type { NamedTopic } from '../../../model/topic/summary.ts'
 import { OWNER_KEY } from '../../../storage/remote/keys.ts'
 import { isNotFound, type ObjectReader } from '../../../storage/remote/remote-segment.ts'
 import type { Groups } from '../backup/groups.ts'
-import { findBackup } from '../format/catalog.ts'
+import { findBackup, listBackups } from '../format/catalog.ts'
 import {
   groupsPage,
   type Manifest,
@@ -58,7 +58,7 @@ export interface SavedBackup {
  */
 export async function openBackup(
   source: ObjectReader,
-  { backupId, from }: RestoreJobRequest,
+  { backupId, from, verifyOnly }: RestoreJobRequest,
   job: Job,
   pin: () => Promise<void>,
 ): Promise<SavedBackup> {
@@ -69,7 +69,9 @@ export async function openBackup(
   )
   if (backupId !== UPLOADS) {
     try {
-      job.backupId = (await findBackup(source, backupId)).id
+      const { id, isConsistent } = await findBackup(source, backupId)
+      if (!isConsistent && backupId === '' && !verifyOnly) throw await choiceNeeded(source, id)
+      job.backupId = id
     } catch (error) {
       if (!hasCode(error, 'UNKNOWN_BACKUP') || backupId !== '' || from === '') throw error
       missing = error
@@ -103,6 +105,22 @@ export async function openBackup(
     progress: async () => new SavedProgress(),
     users: async () => [],
   }
+}
+
+/** The latest backup has more records, and an earlier one whole transactions. Only the operator can choose. */
+async function choiceNeeded(source: ObjectReader, latest: string): Promise<EastGuardError> {
+  const consistent = (await listBackups(source, () => {})).findLast((each) => each.isConsistent)
+  const other =
+    consistent === undefined
+      ? 'there is no consistent one'
+      : `the latest consistent one is ${consistent.id}, which lacks newer records`
+  return new EastGuardError(
+    'INVALID_ARGUMENT',
+    `the latest backup, ${latest}, is inconsistent, and ${other}; nothing was restored`,
+    {
+      hint: 'give the id of the backup to restore. An inconsistent one can have parts of transactions, and make pipelines repeat outputs',
+    },
+  )
 }
 
 /** Throws UNKNOWN_BACKUP for a directory or prefix that no cluster has used. */

@@ -163,7 +163,9 @@ export class UndoRun extends ScenarioRun<UndoPlan> {
   /** A backup from the window must not restore the mistake. */
   private async checkBackup(topic: KeptTopic, count: number): Promise<void> {
     const newName = `restored-${this.names++}`
-    await this.admin.restore({ topic: topic.name, newName })
+    // Faults may have made it inconsistent, which is of no concern without transactions.
+    const backupId = (await this.admin.listBackups()).at(-1)?.id ?? ''
+    await this.admin.restore({ backupId, topic: topic.name, newName })
     await this.sleep(MISTAKE_LASTS_MS)
     await topic.check(newName, count)
     this.count('restores')

@@ -1,0 +1,42 @@
+// An export that is loaded into a topic with other partitions.
+
+import assert from 'node:assert/strict'
+import { Readable } from 'node:stream'
+import { test } from 'node:test'
+import { utf8 } from '../../../src/base/bytes.ts'
+import { EastGuard } from '../../../src/index.ts'
+import { partitionOf } from '../../../src/model/topic/partitioner.ts'
+import { startBroker } from '../../../src/testing.ts'
+import { Rig } from '../../support/cli/rig.ts'
+
+test('an import keeps each key in the partition that producers choose, or stores nothing', async () => {
+  await using broker = await startBroker()
+  const rig = new Rig()
+  rig.connect = () => new EastGuard({ seeds: [broker.address] })
+  const run = (line: string, input = '') => rig.run(line.split(' '), Readable.from([utf8(input)]))
+  /** The numbers of records, and of those that are not in their key's partition. */
+  const counts = async (partitions: number): Promise<number[]> => {
+    const lines = (await run(`consume t${partitions} --json`)).out.match(/.+/g) ?? []
+    const records = lines.map((line) => JSON.parse(line) as { key: string; partition: number })
+    const stray = records.filter(
+      (each) => each.partition !== partitionOf(utf8(each.key), partitions),
+    )
+    return [records.length, stray.length]
+  }
+  for (const partitions of [3, 4, 8, 16]) await run(`create-topic t${partitions} -p ${partitions}`)
+  await run('produce t4 -K :', Array.from({ length: 200 }, (_, i) => `key-${i}:v`).join('\n'))
+  const exported = (await run('consume t4 --json')).out
+
+  for (const partitions of [3, 8]) {
+    const { code, err } = await run(`produce t${partitions} --jsonl`, exported)
+    assert.match(err, /add --repartition[^]*this run stored nothing/)
+    assert.deepEqual([code, await counts(partitions)], [2, [0, 0]])
+    await run(`produce t${partitions} --jsonl --repartition`, exported)
+    assert.deepEqual(await counts(partitions), [200, 0])
+  }
+  await run('produce t4 --jsonl', exported)
+  assert.deepEqual(await counts(4), [400, 0])
+  await run('produce t16 --jsonl --keep-partitions', exported)
+  const [stored, stray = 0] = await counts(16)
+  assert.ok(stored === 200 && stray > 100)
+})
