@@ -55,6 +55,7 @@ export class DataPlane {
       if (direction === 'in') return this.accepted(node, up)
       context.ticker.detector.onLinkChanged(node, up, context.clock.monotonic())
       this.dialled(node, up, boot)
+      if (up) this.repairClient.onConnected(node)
     })
     links.onDialRefused((node) =>
       context.ticker.detector.onDialRefused(node, context.clock.monotonic()),

@@ -191,6 +191,8 @@ export class RepairClient {
   /** Brokers asked before. Requests to them fail at once while the connection is down. */
   private readonly dialled = new Set<NodeId>()
   private lastId = 0
+  /** Called when a connection to a broker opens, on either lane. */
+  onConnected: (node: NodeId) => void = () => {}
 
   constructor(context: ClientDeps, links: Lane) {
     this.context = context
@@ -244,6 +246,7 @@ export class RepairClient {
         request.timer = this.startTimeout(id)
       }
     }
+    if (up) this.onConnected(node)
   }
 
   receive(from: NodeId, { id, place, entries, failed, last }: Fetched): void {

@@ -5,6 +5,9 @@
 //   topic change, seal or inspection ──> check ──> copy, a few segments at a time ──> complete
 //                                                    ^               │
 //                                                    └── back-off ───┘ no source available
+//
+// A request to a broker whose link is down fails at once, and only starts to reconnect. A new
+// connection to a source therefore ends the back-off.
 
 import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -18,6 +21,7 @@ import type { InspectAnswer } from '../../model/segment/ends.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { keyText, type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
+import type { Timer } from '../../ports/clock.ts'
 import type { LogFields } from '../../ports/log.ts'
 import type { SegmentLog, Throttle } from '../../storage/types.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
@@ -66,6 +70,8 @@ interface RepairJob extends FileCopy {
   copied: number
   readonly sources: Set<NodeId>
   retryMs: number
+  /** Set during the back-off. */
+  retry?: Timer | undefined
 }
 
 interface Fetched {
@@ -102,6 +108,7 @@ export class SegmentRepairer {
     this.context = context
     this.repairClient = repairClient
     this.scope = scope
+    repairClient.onConnected = (node) => this.retryFrom(node)
   }
 
   get pendingCount(): number {
@@ -214,7 +221,18 @@ export class SegmentRepairer {
     return [...others, ...(tail?.holders ?? [])]
   }
 
+  private retryFrom(source: NodeId): void {
+    for (const job of Array.from(this.jobs.values())) {
+      const segment = this.segmentOf(job.key)
+      if (segment === undefined || !this.sources(segment).includes(source)) continue
+      job.retryMs = REPAIR_RETRY_MS_MIN
+      if (job.retry !== undefined) this.enqueue(job)
+    }
+  }
+
   private enqueue(job: RepairJob): void {
+    job.retry?.cancel()
+    job.retry = undefined
     assert(!job.queue.ready.has(job), 'a repair is queued once')
     job.queue.ready.add(job)
     this.pump(job.queue)
@@ -246,7 +264,7 @@ export class SegmentRepairer {
     job.queue.freeSlots++
     if (done || this.scope.stopped) this.jobs.delete(keyText(key))
     else {
-      this.scope.after(job.retryMs, () => this.enqueue(job))
+      job.retry = this.scope.after(job.retryMs, () => this.enqueue(job))
       job.retryMs = Math.min(REPAIR_RETRY_MS_MAX, 2 * job.retryMs)
     }
     this.pump(job.queue)
