@@ -221,7 +221,7 @@ async function catchUpMetadata(startup: Startup, member: MetadataOptions): Promi
   const countTopics = (): void => startup.hooks.onTopicCount?.(log.localTopics().size)
   countTopics()
   log.onChange(countTopics)
-  await startup.fatal.unlessAborted(joinMetadata(member, log))
+  await startup.fatal.unlessAborted(joinMetadata(member, metadata))
   await discovery.metadataLoaded(log)
   if (!(isForRecovery(member) && log.deferred.has(CLUSTER_SHARD)))
     await startup.fatal.unlessAborted(ensureAdminUser(startup, log))

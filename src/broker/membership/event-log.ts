@@ -1,7 +1,7 @@
 // Log lines and fatal errors for membership events. Suspicions are frequent, so they are only
 // counted.
 
-import type { Address } from '../../base/address.ts'
+import { type Address, formatAddress } from '../../base/address.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Bootstrap } from '../../core/swim/bootstrap.ts'
 import type { SwimEvent } from '../../core/swim/types.ts'
@@ -62,6 +62,13 @@ export function logFounded(log: Log, { id, shards }: ClusterIdentity, seeded: bo
     cluster: id,
     shards,
     hint: 'to join another one instead, restart this broker with a new data_dir, and name brokers of that cluster in join_seed_nodes; its topics stay in the present directory',
+  })
+}
+
+export function logInvited(log: Log, inviters: readonly Address[]): void {
+  log.warn('joining the cluster that expects a broker at this address, instead of founding one', {
+    brokers: inviters.map(formatAddress),
+    hint: 'name them in join_seed_nodes. For a separate cluster, use a new data_dir, and another cluster_port or cluster key',
   })
 }
 
@@ -142,7 +149,7 @@ export function foundedByMistake(
     `this broker founded cluster ${own.id}, is alone in it, and has discovered cluster ${other.id}${where}, which is older or has more brokers`,
     {
       detail: { cluster: own.id, other: other.id },
-      hint: 'to join the other cluster, name its brokers in join_seed_nodes and give this broker a new data_dir. Keep the present directory if it has topics; to serve them, start it without seeds',
+      hint: 'to join the other cluster, name its brokers in join_seed_nodes and give this broker a new data_dir. Keep the present directory if it has topics; to serve them, start it without seeds, on other ports',
     },
   )
 }

@@ -16,9 +16,11 @@ import { assert } from '../../base/assert.ts'
 import { getU32, toHex } from '../../base/bytes.ts'
 import { Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { PeriodicTask } from '../../base/periodic-task.ts'
 import { Scope } from '../../base/scope.ts'
 import { Bootstrap } from '../../core/swim/bootstrap.ts'
 import { Swim } from '../../core/swim/swim.ts'
+import { ANNOUNCE_MS, ANNOUNCERS_MAX, LISTEN_MS } from '../../core/swim/timings.ts'
 import {
   type Effects,
   type PacketSizes,
@@ -26,7 +28,14 @@ import {
   type SwimEvent,
   type View,
 } from '../../core/swim/types.ts'
-import type { ClusterIdentity, Profile, ShardHint, SyncAnswer } from '../../model/cluster/swim.ts'
+import { Vacancies } from '../../core/swim/vacancies.ts'
+import type {
+  ClusterIdentity,
+  Packet,
+  Profile,
+  ShardHint,
+  SyncAnswer,
+} from '../../model/cluster/swim.ts'
 import { clusterId, type NodeId } from '../../model/ids.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Address, Streams } from '../../ports/streams.ts'
@@ -39,13 +48,21 @@ import { type PacketCipher, packetCipher } from '../transport/encryption/packets
 import { KeyRefusals } from '../transport/encryption/refusals.ts'
 import { type ClusterPort, openClusterPort } from './cluster-port.ts'
 import { MembersMetrics } from './counters.ts'
-import { logFlapping, logFounded, logMemberChange, refusedAsOld, SeedLogger } from './event-log.ts'
+import {
+  logFlapping,
+  logFounded,
+  logInvited,
+  logMemberChange,
+  refusedAsOld,
+  SeedLogger,
+} from './event-log.ts'
 import { Syncs } from './syncs.ts'
 import type { MembersOptions, ViewListener } from './types.ts'
 
 const SIZES: PacketSizes = { room: packetCapacity, update: updateBytes, hint: HINT_BYTES }
 const ID_BYTES = 16
 const NONCE_BYTES = 4
+const INVITERS_MAX = 8
 
 interface Joining {
   resolve(cluster: ClusterIdentity): void
@@ -69,6 +86,13 @@ export class Members {
   private seeds: readonly Address[] = []
   /** Defined for a broker that started without a cluster. */
   private bootstrap: Bootstrap | undefined
+  /** The members of an existing cluster that have contacted this broker before it had one. */
+  private readonly inviters: Address[] = []
+  /** Until then, another cluster may yet announce itself. See core/swim/vacancies.ts. */
+  private listenEndMs = 0
+  private isFounding = false
+  private vacancies: Vacancies | undefined
+  private readonly announcements: PeriodicTask
   private departed: (() => void) | undefined
   private leaving: Promise<void> | undefined
   private performing = false
@@ -107,6 +131,14 @@ export class Members {
       ports.clock.monotonic(),
     )
     this.profile = profile
+    this.announcements = new PeriodicTask(
+      this.scope,
+      {
+        intervalMs: () => ANNOUNCE_MS * Math.max(1, this.swim.table.liveCount / ANNOUNCERS_MAX),
+        repeatWhile: () => this.vacancies?.isEmpty === false,
+      },
+      () => this.announce(),
+    )
     this.seedLogger = new SeedLogger(ports.log, cluster !== undefined)
     this.metrics = new MembersMetrics(ports.metrics, this.swim)
     this.packets = packetCipher(options.clusterKeys)
@@ -145,6 +177,8 @@ export class Members {
     )
     this.port = port
     if (this.scope.stopped) await port.close()
+    // No other cluster can expect a member at a port that the system has chosen.
+    if (address.port !== 0) this.listenEndMs = ports.clock.monotonic() + LISTEN_MS
     const bound = port.address ?? address
     const { cluster } = this.profile
     if (cluster.port === 0) this.setProfile({ cluster: { ...cluster, port: bound.port } })
@@ -169,6 +203,7 @@ export class Members {
       'join is called once, after listen',
     )
     this.seeds = seeds
+    this.vacancies = new Vacancies(this.swim.table, [...seeds, ...this.options.peers])
     if (this.cluster === undefined) {
       this.bootstrap = new Bootstrap(this.options.nodeId, this.profile.cluster, seeds)
     }
@@ -177,6 +212,12 @@ export class Members {
       if (this.scope.stopped) reject(stopped())
       this.step((now) => this.swim.join(seeds, now))
     })
+  }
+
+  /** Resolves once a lone broker has had time to hear of a cluster that expects a member here. */
+  async listenForOthers(): Promise<void> {
+    const leftMs = this.listenEndMs - this.scope.clock.monotonic()
+    if (leftMs > 0 && this.swim.namedCluster?.lone !== false) await this.scope.sleep(leftMs)
   }
 
   /** Leaves gracefully until the next boot. Resolves when peers have been notified. */
@@ -206,6 +247,10 @@ export class Members {
   lead(shard: number, term: number): void {
     const { nodeId } = this.options
     this.step((now) => this.swim.lead({ shard, term, leader: nodeId }, now))
+  }
+
+  onConnectionFailed(node: NodeId): void {
+    this.step((now) => this.vacancies?.onConnectionFailed(node, now))
   }
 
   // Queries.
@@ -294,7 +339,17 @@ export class Members {
     const plain = this.packets.decrypt(bytes)
     if (plain === undefined) return this.metrics.undecryptable.add(1)
     const packet = this.tryDecode(() => readPacket(plain))
-    if (packet !== undefined) this.step((now) => this.swim.receive(packet, from, now))
+    if (packet === undefined) return
+    if (this.cluster === undefined) this.onInvited(packet, from)
+    this.step((now) => this.swim.receive(packet, from, now))
+  }
+
+  private onInvited(packet: Packet, from: Address): void {
+    const sender = packet.updates.find(({ member }) => member.node === packet.from)
+    const address = sender?.member.profile.cluster ?? from
+    const { inviters } = this
+    if (inviters.length < INVITERS_MAX && !inviters.some((known) => sameAddress(known, address)))
+      inviters.push(address)
   }
 
   private onSync(bytes: Uint8Array): Uint8Array | undefined {
@@ -314,10 +369,12 @@ export class Members {
       return this.step((now) => this.swim.syncFailed(to, now))
     }
     if (this.awaits(to)) this.seedLogger.onResponse(to, answer, this.bootstrap)
+    if (answer.kind === 'sync-answer') this.vacancies?.onAnswer(to, answer.from)
+    else if (answer.reason === 'itself') this.vacancies?.onAnswer(to, this.options.nodeId)
     this.step((now) => this.swim.syncAnswered(to, answer, now))
     if (this.cluster !== undefined || this.writing || this.scope.stopped) return
     this.bootstrap?.record(to, answer)
-    if (this.bootstrap?.elected === true) this.found()
+    if (this.bootstrap?.elected === true) this.foundUnlessInvited()
   }
 
   private tryDecode<T>(read: () => T): T | undefined {
@@ -354,6 +411,7 @@ export class Members {
     }
     this.metrics.update()
     this.arm()
+    if (this.cluster !== undefined && this.vacancies?.isEmpty === false) this.announcements.start()
     this.notifyView()
   }
 
@@ -392,6 +450,28 @@ export class Members {
     )
   }
 
+  private announce(): void {
+    this.step((now) => {
+      for (const to of this.vacancies?.nextRound(now) ?? []) this.swim.announce(to)
+    })
+  }
+
+  private foundUnlessInvited(): void {
+    if (this.isFounding) return
+    this.isFounding = true
+    const decide = (): void => {
+      if (this.cluster !== undefined || this.writing) return
+      if (this.inviters.length === 0 || this.listenEndMs === 0) return this.found()
+      logInvited(this.options.ports.log, this.inviters)
+      this.bootstrap = undefined
+      this.seeds = [...this.seeds, ...this.inviters]
+      this.step((now) => this.swim.join(this.seeds, now))
+    }
+    const leftMs = this.listenEndMs - this.scope.clock.monotonic()
+    if (leftMs > 0) this.scope.after(leftMs, decide)
+    else decide()
+  }
+
   private found(): void {
     const { ports, metadataShards: shards } = this.options
     const id = clusterId(toHex(ports.random.bytes(ID_BYTES)))
@@ -409,7 +489,7 @@ export class Members {
       case 'cluster':
         return
       case 'no-seeds':
-        return this.found()
+        return this.foundUnlessInvited()
       case 'joined':
         return this.onJoined()
       case 'member':

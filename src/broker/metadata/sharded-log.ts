@@ -30,6 +30,8 @@ import type { MetadataListener, MetadataLog } from './types.ts'
 export type ShardedLogOptions = Omit<ShardsOptions, 'isGrowing'> & {
   /** This broker's recovery file. It applies before shard 0 has it. */
   readonly recovery?: { readonly isCollectionSuspended: boolean }
+  /** See cluster-state-file.ts. */
+  readonly savedClusterState?: ClusterView | undefined
 }
 
 /** Commands refused on a full disk. The others free space or keep existing topics available. */
@@ -93,7 +95,10 @@ export class ShardedLog implements MetadataLog {
   private readonly journal: Journal
   private readonly log: Log
   private readonly recovery: ShardedLogOptions['recovery']
-  /** Shard 0 at the end of the local log, for a broker that has started without its quorum. */
+  /**
+   * The newest state of shard 0 on this disk, until that shard has caught up. Raft delivers nothing
+   * but its snapshot without a quorum, and that may be empty, or have users that are long deleted.
+   */
   private unconfirmed: ClusterView | undefined
   private readonly watches: Watches
   /** By shard, the hashes of the topics that were on disk at start-up, while they are pinned. */
@@ -124,8 +129,14 @@ export class ShardedLog implements MetadataLog {
       '1 from a metadata recovery until the operator resumes garbage collection',
       () => Number(this.isCollectionSuspended),
     )
-    const current = (): ClusterView =>
-      this.unconfirmed ?? shards.stateMachineOf(CLUSTER_SHARD).state
+    const saved = options.savedClusterState
+    const logged = stateAtEnd(CLUSTER_SHARD, shards.groups.logOf(CLUSTER_SHARD))
+    this.unconfirmed = saved && saved.appliedIndex > logged.appliedIndex ? saved : logged
+    const current = (): ClusterView => {
+      const { state } = shards.stateMachineOf(CLUSTER_SHARD)
+      const { unconfirmed } = this
+      return unconfirmed && unconfirmed.appliedIndex > state.appliedIndex ? unconfirmed : state
+    }
     this.state = {
       get nextProducerId() {
         return current().nextProducerId
@@ -306,15 +317,12 @@ export class ShardedLog implements MetadataLog {
     }
   }
 
-  /** Defers every shard without a quorum. The brokers and users may then come from the local log. */
+  /** Defers every shard without a quorum. */
   async startForRecovery(): Promise<void> {
     const all = Array.from({ length: this.shardCount }, (_, shard) => shard)
     const failures = await Promise.all(all.map((shard) => this.tryCatchUp(shard)))
     const waiting = all.filter((shard) => failures[shard] !== undefined)
     if (waiting.length > 0) this.defer(waiting)
-    if (!this.deferred.has(CLUSTER_SHARD)) return
-    const logged = stateAtEnd(CLUSTER_SHARD, this.shards.groups.logOf(CLUSTER_SHARD))
-    if (logged.appliedIndex > this.appliedOf(CLUSTER_SHARD)) this.unconfirmed = logged
   }
 
   /** Resolves when the shard has caught up with its leader, however long that takes. */

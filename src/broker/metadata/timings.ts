@@ -93,3 +93,9 @@ export const LATE_TICK_MS_MIN = 25
 export const CHECKPOINT_FULL_PAUSE_MS = 5000
 /** How often a member tries again to save its Raft state on a full disk. */
 export const JOURNAL_SPACE_POLL_MS = 1000
+
+/**
+ * How often a broker that is no member of shard 0 saves that shard's changes. If it restarts while
+ * the shard has no quorum, it can lack the changes of this much time before its stop.
+ */
+export const CLUSTER_STATE_SAVE_MS = 1000

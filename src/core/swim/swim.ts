@@ -476,6 +476,17 @@ export class Swim implements SwimHost {
     this.packets.push({ to, packet })
   }
 
+  /** Tells a broker that may know nothing of this cluster where to find it. */
+  announce(to: Address): void {
+    const { namedCluster: cluster, silent } = this
+    const { self } = this.table
+    if (cluster === undefined || silent || self.state === 'left') return
+    const { node: from, boot, nonce } = self
+    const updates = [{ member: self, suspectedBy: [] }]
+    const body = { kind: 'gossip' } as const
+    this.packets.push({ to, packet: { cluster, from, boot, nonce, body, updates, hints: [] } })
+  }
+
   /** The update that a packet must carry: this member's leave, or a state to be refuted. */
   private requiredUpdate(node: NodeId | undefined): Update | undefined {
     const { self } = this.table

@@ -19,6 +19,14 @@ export const JOIN_RETRY_MS_MAX = 10_000
  * form.
  */
 export const BOOTSTRAP_RETRY_MS = 250
+/** How often a member announces its cluster at a vacant address. See vacancies.ts. */
+export const ANNOUNCE_MS = 100
+/** Above this many live members, each announces less often, so that the traffic does not grow. */
+export const ANNOUNCERS_MAX = 4
+/** A member's address counts as vacant for this long after a connection to it has failed. Probes take over by then. */
+export const DISCONNECTED_MS: number = 10 * SWIM_SETTINGS.periodMs
+/** How long a broker listens for another cluster. One lost announcement does no harm. */
+export const LISTEN_MS: number = 2.5 * ANNOUNCE_MS
 
 assert(
   SWIM_SETTINGS.gossipMs < UNKNOWN_SENDER_DELAY_MS,

@@ -1,10 +1,11 @@
 // Peer discovery. A broker joins through seeds or founds a cluster, then learns about peers by
 // gossip (broker/membership).
 
+import { sameAddress } from '../../base/address.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import type { PeerInfo } from '../../broker/common/options.ts'
-import { refusedAsOld } from '../../broker/membership/event-log.ts'
+import { foundedByMistake, refusedAsOld } from '../../broker/membership/event-log.ts'
 import { Members } from '../../broker/membership/members.ts'
 import type { LiveBrokers } from '../../broker/metadata/shards/shard-rebalancer.ts'
 import type { MetadataLog } from '../../broker/metadata/types.ts'
@@ -23,7 +24,7 @@ import type {
   ServerSettings,
 } from '../types.ts'
 import { advertisedAddress, advertisedClientAddress, advertisedKafkaAddress } from './advertised.ts'
-import { awaitBrokers, LoneFounderGuard } from './founding.ts'
+import { awaitBrokers } from './founding.ts'
 import { PeerAddressStore } from './peer-address-store.ts'
 
 export interface Discovery {
@@ -48,6 +49,7 @@ export interface Discovery {
   /** The membership view used to rebalance shards. */
   membershipView(): LiveBrokers
   lead(shard: number, term: number): void
+  onConnectionFailed(node: NodeId): void
   /** Advertises the ports of the client listeners. */
   advertiseListeners(bound: ListenerAddresses): void
   /** Subscribes to gossiped shard leader hints. */
@@ -76,7 +78,6 @@ export async function openDiscovery(options: DiscoveryOptions): Promise<Discover
   const { ports, settings, dataDir } = options
   const { membership } = settings
   let listener: (hint: ShardHint) => void = () => {}
-  const guard = new LoneFounderGuard(ports.log, membership.seeds, (error) => options.onFatal(error))
   const keys = keysOf(ports, membership)
   const members: Members = new Members({
     ports,
@@ -95,7 +96,10 @@ export async function openDiscovery(options: DiscoveryOptions): Promise<Discover
       onRefused: (boot) => options.onFatal(refusedAsOld(dataDir.nodeId, dataDir.bootCount, boot)),
       onForeign: (other, yields, from) => {
         const own = dataDir.cluster
-        if (yields && own?.founder === true) guard.onOtherCluster(own, other, from)
+        if (!yields || own?.founder !== true) return
+        // Clients of the other cluster may write here, unless the system has chosen this port.
+        const isSeed = membership.seeds.some((seed) => from && sameAddress(seed, from))
+        if (isSeed || membership.port !== 0) options.onFatal(foundedByMistake(own, other, from))
       },
       onHint: (hint) => listener(hint),
     },
@@ -142,13 +146,14 @@ export async function openDiscovery(options: DiscoveryOptions): Promise<Discover
       known: () => members.known(),
       membershipView: () => membershipViewOf(members),
       lead: (shard, term) => members.lead(shard, term),
+      onConnectionFailed: (node) => members.onConnectionFailed(node),
       advertiseListeners: (bound) => members.setProfile(clientAddresses(settings, bound)),
       onHint: (handler) => {
         listener = handler
       },
-      metadataLoaded: (metadata) => {
-        guard.metadataLoaded(metadata)
-        return options.unlessEnded(awaitBrokers(clock, metadata.state, members.expectedBrokers))
+      metadataLoaded: async ({ state }) => {
+        await options.unlessEnded(members.listenForOthers())
+        await options.unlessEnded(awaitBrokers(clock, state, members.expectedBrokers))
       },
       leave: () => members.leave(),
       stop: () => scope.stop(),

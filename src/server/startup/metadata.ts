@@ -9,6 +9,7 @@ import { CAPABILITIES } from '../../broker/capabilities.ts'
 import { DegradedBrokers } from '../../broker/common/degraded-brokers.ts'
 import type { WallClocks } from '../../broker/common/wall-clocks.ts'
 import { answersToProbes } from '../../broker/degradation/link-prober.ts'
+import { keepClusterState, readClusterState } from '../../broker/metadata/cluster-state-file.ts'
 import { checkFeatureLevel, reportFeatureLevel } from '../../broker/metadata/feature-level.ts'
 import { openShardedLog, type ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import { ShardRebalancer } from '../../broker/metadata/shards/shard-rebalancer.ts'
@@ -19,6 +20,7 @@ import type { RecoveryFile } from '../../broker/recovery/recovery-file.ts'
 import type { ControlTransportOptions } from '../../broker/transport/control/control-transport.ts'
 import { ControlTransport } from '../../broker/transport/control/control-transport.ts'
 import { CONTROL_TRANSPORT_SETTINGS } from '../../broker/transport/control/settings.ts'
+import type { ClusterView } from '../../core/metadata/types.ts'
 import type { StartMemory } from '../../model/cluster/boot-history.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
@@ -84,6 +86,8 @@ export interface OpenedMetadata {
   onConnectionFailed(listener: ConnectionFailureListener): void
   /** Transfers leadership of this broker's shards to peers, where possible. */
   transferLeadership(): Promise<void>
+  /** Call it once shard 0 has caught up. */
+  keepClusterState(): void
   close(): Promise<void>
 }
 
@@ -92,6 +96,7 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
   const { dataDir, journal, discovery } = options
   let log: ShardedLog | undefined
   const rebalancing = new Scope(options.ports.clock)
+  const saving = new Scope(options.ports.clock)
   let control: Control | undefined
   const degraded = new DegradedBrokers()
   const isBanned = (node: NodeId): boolean =>
@@ -103,19 +108,23 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     control?.receive(from, messages)
   }
   let onConnectionFailed: ConnectionFailureListener = () => {}
-  const peers = linksOf(options, isBanned, receive, (node, ms) => onConnectionFailed(node, ms))
+  const peers = linksOf(options, isBanned, receive, (node, ms) => {
+    discovery.onConnectionFailed(node)
+    onConnectionFailed(node, ms)
+  })
   const transferLeadership = async (): Promise<void> => {
     void rebalancing.stop()
     await log?.shards.transferAllLeaderships(SHARD_HANDOVER_MS)
   }
   const close = async (): Promise<void> => {
     await transferLeadership()
+    await saving.stop()
     await (log ?? journal).close()
     await peers.stop()
   }
   try {
     await dataDir.confirm('journal')
-    const opened = shardsOf(options, peers)
+    const opened = shardsOf(options, peers, await readClusterState(options.ports.disk))
     log = opened
     discovery.onHint(({ shard, leader, term }) => opened.shards.onLeaderHint(shard, leader, term))
     const bound = await peers.listen(discovery.address)
@@ -145,6 +154,14 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
       onConnectionFailed: (listener) => {
         onConnectionFailed = listener
       },
+      keepClusterState: () =>
+        keepClusterState({
+          scope: saving,
+          disk: options.ports.disk,
+          nodeId: dataDir.nodeId,
+          shards: opened.shards,
+          onFailed: (error) => options.onFailed(error),
+        }),
       transferLeadership,
       close,
     }
@@ -208,7 +225,11 @@ export function memoryOf(
   }
 }
 
-function shardsOf(options: MetadataOptions, peers: ControlTransport): ShardedLog {
+function shardsOf(
+  options: MetadataOptions,
+  peers: ControlTransport,
+  savedClusterState: ClusterView | undefined,
+): ShardedLog {
   const { ports, settings, dataDir, journal, cluster, discovery } = options
   const { nodeId } = dataDir
   const { founder, shards } = cluster
@@ -223,6 +244,7 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport): ShardedLog
     founder,
     shards,
     recovery: options.recovery,
+    savedClusterState,
     ...settings.metadataTiming,
     snapshotBytesLeast: settings.journalFileBytes * SNAPSHOT_SHARE,
     entriesKept: settings.metadataEntriesKept ?? ENTRIES_KEPT,
@@ -271,14 +293,22 @@ function createRebalancer(
  * Resolves when the metadata has caught up and this broker has its node number. Shards without a
  * quorum are deferred; if the cluster's own shard is one, the broker registers in the background.
  */
-export async function joinMetadata(options: MetadataOptions, log: ShardedLog): Promise<void> {
+export async function joinMetadata(
+  options: MetadataOptions,
+  metadata: OpenedMetadata,
+): Promise<void> {
+  const { log } = metadata
   const { featureLevel } = options.settings.capabilities ?? CAPABILITIES
   checkFeatureLevel(log, featureLevel)
   reportFeatureLevel(options.ports.metrics, log, featureLevel)
-  // A new broker must register in shard 0 before it is ready, or no command could name it.
-  const mayDefer = (shard: number): boolean => shard !== CLUSTER_SHARD || options.dataDir.hasServed
+  // A new broker must register in shard 0 before it is ready, or no command could name it. No broker
+  // serves without knowing the cluster's brokers, users and feature level.
+  const { hasServed, nodeId } = options.dataDir
+  const mayDefer = (shard: number): boolean =>
+    shard !== CLUSTER_SHARD || (hasServed && log.state.nodes.has(nodeId))
   await (isForRecovery(options) ? log.startForRecovery() : log.catchUpAll(mayDefer))
   const join = async (): Promise<void> => {
+    metadata.keepClusterState()
     await storeBans(options, log)
     await register(options, log)
   }

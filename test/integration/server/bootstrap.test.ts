@@ -11,7 +11,7 @@ import { Machine } from '../../../src/sim/machine.ts'
 import { brokerHost, membershipOf } from '../../../src/sim/settings.ts'
 import { seedCount } from '../../support/seed-count.ts'
 import { unsecured } from '../../support/setups.ts'
-import { simulate } from '../../support/simulate.ts'
+import { simulate, timed } from '../../support/simulate.ts'
 
 const ALL = [0, 1, 2]
 /** Starts a broker at address number `at`, on an empty disk or on that of `from`. */
@@ -138,29 +138,59 @@ test('a majority of brokers with wiped disks does not form a second cluster', ()
     assert.equal(logged(cluster, FOUNDED), 1)
   }))
 
-test('a lone broker with topics ignores a cluster that probes its address', () =>
+for (const downMs of [0, 1000, 3000, 600_000]) {
+  test(`a founder without seeds that has lost its disk rejoins its cluster after ${downMs} ms`, () =>
+    simulate({ brokers: 0, deadlineMs: 900_000 }, async (cluster) => {
+      const [a, ...others] = [start(cluster, 0, []), start(cluster, 1, [0]), start(cluster, 2, [0])]
+      await untilReady(cluster, a, ...others)
+      await adminAt(cluster, 0).createTopic('orders')
+      await cluster.sleep(8000)
+      kill(a)
+      await cluster.sleep(downMs)
+      const wiped = start(cluster, 0, [])
+      await untilReady(cluster, wiped)
+      assert.equal(wiped.clusterId, a.clusterId)
+      assert.deepEqual(await adminAt(cluster, 0).listTopics(), ['orders'])
+      assert.equal(logged(cluster, FOUNDED), 1)
+    }))
+}
+
+test('brokers that are all the seeds and have lost their disks join the surviving broker', () =>
   simulate({ brokers: 0 }, async (cluster) => {
-    const lone = start(cluster, 3, [])
-    const [, , c] = await form(cluster)
-    await adminAt(cluster, 3).createTopic('mine')
-    kill(lone, c)
-    const moved = start(cluster, 2, [], lone)
-    // The first probes arrive before the metadata is loaded.
-    lone.slowDown(200, 10_000)
-    await cluster.sleep(30_000)
-    assert.equal(logged(cluster, 'the broker stops'), 0)
-    assert.equal(logged(cluster, 'another cluster is ignored'), 1)
-    assert.equal(moved.clusterId, lone.clusterId)
-    assert.deepEqual(await adminAt(cluster, 2).listTopics(), ['mine'])
-    assert.deepEqual(await adminAt(cluster, 0).listTopics(), ['orders'])
+    const seeds = await form(cluster)
+    const survivor = start(cluster, 3, ALL)
+    await untilReady(cluster, survivor)
+    kill(...seeds)
+    await cluster.sleep(60_000)
+    const wiped = ALL.map((at) => start(cluster, at, ALL))
+    await cluster.until(() => logged(cluster, 'joined the cluster') === 4 + wiped.length)
+    assert.equal(logged(cluster, FOUNDED), 1)
   }))
 
-test('a lone broker without topics stops when a cluster probes its address', () =>
-  expectingMismatch(async (cluster) => {
+test('founding a cluster takes less than half a second', () =>
+  simulate({ brokers: 0 }, async (cluster) => {
+    assert.ok((await timed(cluster, () => untilReady(cluster, start(cluster, 0, [])))) < 500)
+  }))
+
+test('a second cluster that was founded behind a partition stops, and is never ready again', () => {
+  const codes: string[] = []
+  const onFatal = (error: Error): void => void codes.push((error as EastGuardError).code)
+  return simulate({ brokers: 0, expectsFatal: true, onFatal }, async (cluster) => {
     const [a] = await form(cluster)
     kill(a)
-    start(cluster, 0, []).slowDown(200, 10_000)
-  }))
+    for (const other of [1, 2]) cluster.world.network.cut(brokerHost(other), brokerHost(0))
+    const lone = start(cluster, 0, [])
+    await untilReady(cluster, lone)
+    await adminAt(cluster, 0).createTopic('mine')
+    await cluster.sleep(60_000)
+    cluster.world.network.calm()
+    await cluster.sleep(200)
+    assert.ok(codes.length > 0)
+    // The simulated supervisor restarts it again and again.
+    await assert.rejects(cluster.until('it is ready', () => lone.ready, 10_000))
+    assert.deepEqual(new Set(codes), new Set(['CLUSTER_MISMATCH']))
+  })
+})
 
 test('a lone broker with topics stops when its seeds are in another cluster', () =>
   expectingMismatch(async (cluster) => {
