@@ -25,7 +25,7 @@ import { kafkaGroupsApi } from './groups/kafka/forwarding.ts'
 import { SessionHandover } from './groups/kafka/session-handover.ts'
 import { OffsetCoordinator } from './groups/offset-coordinator.ts'
 import { nativeMembers, offsetsApi } from './groups/offset-service.ts'
-import { progressDiscarder } from './groups/progress-discard.ts'
+import { serveProgressDiscards } from './groups/progress-discard.ts'
 import { TopicList } from './listing/topic-list.ts'
 import { clusterUsage } from './listing/usage.ts'
 import { IdBudget } from './maintenance/id-budget.ts'
@@ -344,6 +344,7 @@ export class Broker {
       recovery: this.recovery,
       dropping: this.lifecycle.dropping,
     }
+    serveProgressDiscards({ systemTopics, calls }, offsets)
     const offsetsService = offsetsApi(
       { metadata: this.parts.metadata, systemTopics, calls, clock },
       offsets,
@@ -375,10 +376,7 @@ export class Broker {
       groupConfigs: groupConfigsApi(metadata),
       kafkaGroups: kafkaGroupsApi({ systemTopics, calls, clock }, this.kafkaGroups),
       transactions: this.transactions.api,
-      cluster: clusterApi(
-        deps,
-        progressDiscarder({ systemTopics, calls, ports, metadata }, offsets),
-      ),
+      cluster: clusterApi(deps),
     }
   }
 

@@ -196,6 +196,17 @@ export function randomCommand(state: MetadataView, chance: Prng): Command {
     }
     default: {
       const end = randomEnd(range, chance)
+      if (chance.below(20) === 0) {
+        const gap = 1 + chance.below(1e9)
+        return {
+          kind: 'ForceEnd',
+          topicId,
+          ...end,
+          gap,
+          placement: randomPlacement(chance),
+          timeMs,
+        }
+      }
       return {
         kind: 'RollSegment',
         topicId,

@@ -179,6 +179,7 @@ export class ControlPlane implements CoordinatorClient {
       case 'fence':
       case 'count-intact':
       case 'stage-order':
+      case 'stage-after-gap':
       case 'inspect':
         return this.requestHandler.receive(from, message)
       case 'lease-request':

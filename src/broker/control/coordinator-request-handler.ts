@@ -1,6 +1,6 @@
 // Serves coordinator requests on the local replicas and sends their reports.
 //
-//   ask-end, end-refused, fence, count-intact, stage-order, inspect ──> Replicas
+//   ask-end, end-refused, fence, count-intact, stage-order, stage-after-gap, inspect ──> Replicas
 //     ├─> fence-answer, intact-count, inspect-answer    to the requester
 //     └─> give-end, stage-report                        to the topic's current coordinator
 
@@ -18,7 +18,14 @@ import type { ReplicaHooks, Replicas } from '../range/types.ts'
 export type CoordinatorRequest = Extract<
   SegmentMessage,
   {
-    readonly kind: 'ask-end' | 'end-refused' | 'fence' | 'count-intact' | 'stage-order' | 'inspect'
+    readonly kind:
+      | 'ask-end'
+      | 'end-refused'
+      | 'fence'
+      | 'count-intact'
+      | 'stage-order'
+      | 'stage-after-gap'
+      | 'inspect'
   }
 >
 
@@ -59,6 +66,8 @@ export class CoordinatorRequestHandler {
         return replicas.onRollRefused(key, message.code, message.text)
       case 'stage-order':
         return replicas.stage(message)
+      case 'stage-after-gap':
+        return replicas.stage({ tailFrom: message.end, ...message })
       case 'fence':
         return this.answer(from, message, async () => {
           const answer = await replicas.fence(key)

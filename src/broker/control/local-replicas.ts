@@ -5,7 +5,7 @@ import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import type { Scope } from '../../base/scope.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
-import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_3, FEATURE_LEVEL_6 } from '../../model/cluster/versions.ts'
 import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
 import type { EndReason, FenceAnswer, InspectAnswer } from '../../model/segment/ends.ts'
 import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
@@ -85,16 +85,20 @@ export class LocalReplicas implements Replicas {
       await fenceLive(replica)
     }
     if (this.replicaOf(key) !== replica) throw notReplicaError(key)
-    const log = replica.log ?? this.options.context.store.find(key)
-    const { boot } = this.options
+    const { boot, context } = this.options
+    const log = replica.log ?? context.store.find(key)
     const leaderHighWatermark =
       replica.role instanceof RangeFollower ? replica.role.segment.answer?.highWatermark : 0
-    return {
+    const unsure = log?.damage ?? replica.fault?.message
+    const answer = {
       boot,
       end: log?.durableEnd ?? 0,
       highWatermark: Math.max(log?.knownHighWatermark ?? 0, leaderHighWatermark ?? 0),
-      unsure: log?.damage ?? replica.fault?.message,
+      unsure,
     }
+    const reportsRestart =
+      replica.fenced && unsure === undefined && clusterLevel(context.metadata) >= FEATURE_LEVEL_6
+    return reportsRestart ? { hasRestarted: true, ...answer } : answer
   }
 
   async countIntact(key: SegmentKey): Promise<number> {

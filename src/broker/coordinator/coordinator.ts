@@ -10,6 +10,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import { openOf, rangeByNumber } from '../../core/metadata/lookup.ts'
+import { gapLength } from '../../core/metadata/recovery/gaps.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
 import type { Candidates } from '../../core/segment/reconciler-types.ts'
@@ -239,7 +240,7 @@ export class Coordinator {
         hint: 'try again; if a broker cannot read its disk, stop it to go on without its copy',
       })
     }
-    return forceEnd(this.ranges, key, end)
+    return forceEnd(this.ranges, key, end, this.options.wallClocks.latest())
   }
 
   private awaitsReplicas(led: LedShard, key: RangeKey): boolean {
@@ -558,11 +559,12 @@ function forceEnd(
   reconcilers: RangeReconcileQueue,
   key: SegmentKey,
   end: number | undefined,
+  wallMs: number,
 ): Forceable {
   const { segment } = key
   const task = reconcilers.of(key)
   const known = task?.open.segment === segment ? task.reconciler.forceable : undefined
-  if (known === undefined) {
+  if (task === undefined || known === undefined) {
     const what = `segment ${segment} of range ${key.range}`
     const reason = task?.reconciler.fault
     const message =
@@ -573,8 +575,9 @@ function forceEnd(
   }
   if (end === undefined) return known
   let refused: string | undefined
+  const gap = gapLength(wallMs - task.open.openedAtMs)
   reconcilers.notify(key, (reconciler) => {
-    refused = reconciler.force(end)
+    refused = reconciler.force({ end, gap })
   })
   if (refused === undefined) return known
   throw new EastGuardError(

@@ -14,6 +14,7 @@ import type { SealedEffect } from '../../core/segment/sealed-segment-reconciler.
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
+import { successorOf } from '../../model/segment/lost.ts'
 import type { Counter, Metrics } from '../../ports/metrics.ts'
 import type { SegmentMessage } from '../../wire/peer/segments.ts'
 import { RangeLog } from '../common/range-log.ts'
@@ -39,6 +40,7 @@ const SHARED_MAX = 64
 
 type SegmentCommand =
   | CommandOf<'RollSegment'>
+  | CommandOf<'ForceEnd'>
   | CommandOf<'CancelEnd'>
   | CommandOf<'SettleSegment'>
   | CommandOf<'ReassignSegment'>
@@ -91,10 +93,11 @@ export class EffectExecutor {
         for (const to of effect.to) this.send(to, { kind: 'count-intact', key })
         return
       case 'stage': {
-        const { token, end, tailFrom, replicas } = effect
+        const { to, token, end, tailFrom, replicas, gap } = effect
         this.counters.stageOrders.add(1)
-        this.send(effect.to, { kind: 'stage-order', key, token, end, tailFrom, replicas })
-        return
+        return gap === undefined
+          ? this.send(to, { kind: 'stage-order', key, token, end, tailFrom, replicas })
+          : this.send(to, { kind: 'stage-after-gap', key, token, end, gap, replicas })
       }
       case 'end-refused': {
         const { code, text } = effect
@@ -140,9 +143,13 @@ export class EffectExecutor {
     }
   }
 
-  private rollOf(key: SegmentKey, effect: RollEffect): CommandOf<'RollSegment'> {
-    const { attempt, end: endEntry, tailFrom, nextOffsets, placement, contents } = effect
+  private rollOf(key: SegmentKey, effect: RollEffect): SegmentCommand {
+    const { attempt, end: endEntry, tailFrom, nextOffsets, placement, contents, gap } = effect
     const timeMs = this.options.wallClocks.latest()
+    if (gap !== undefined) {
+      const kept = { attempt, endEntry, nextOffsets: nextOffsets.map((offset) => offset - gap) }
+      return { kind: 'ForceEnd', ...key, ...kept, gap, placement, timeMs }
+    }
     const given = { attempt, endEntry, tailFrom, nextOffsets }
     const roll = { kind: 'RollSegment', ...key, ...given, placement, timeMs } as const
     // The holder may have learned of the level before this broker.
@@ -177,13 +184,13 @@ export class EffectExecutor {
   private onRolled(
     { topicName: topic }: EffectSource,
     { range, segment }: SegmentKey,
-    { why, end, placement }: RollEffect,
+    { why, end, placement, gap }: RollEffect,
   ): void {
     const { replicas } = placement
     this.counters.rolls.add(1)
     if (!PLANNED.has(why)) this.counters.failovers.add(1)
     this.rangeLog.write('info', `rolled a segment: ${why}`, () => {
-      return { topic, range, segment, end, successor: segment + 1, replicas }
+      return { topic, range, segment, end, successor: successorOf(segment, gap), replicas }
     })
   }
 

@@ -85,10 +85,9 @@ export class SegmentMoves implements MoveStatus {
   }
 
   private candidatesOf(key: SegmentKey, size: number): Candidates {
-    const { disks, brokers, absences } = this
+    const { disks, absences } = this
     const placement = this.placer.candidates(`${key.topicId}/${key.range}`, 'sealed')
     const additions: Partial<Candidates> = {
-      removed: (node) => brokers.isRemoved(node),
       expectedBack: (node) => absences.expectedBack.has(node),
       withoutRoom: (bytes) => disks.withoutRoom(bytes),
       mayCopyNow: (node, bytes) => disks.mayCopyNow(node, bytes),

@@ -74,8 +74,11 @@ export function serveSurveys(deps: Dependencies): void {
     await Promise.all(shards.map(({ shard, index }) => placement.reach(shard, index)))
     if (control.isStopping(calls.nodeId))
       throw new EastGuardError('BROKER_STOPPED', 'the broker is shutting down')
-    const damaged = Array.from(context.replicaIndex.broken, ({ open }) => open)
-    const all = [...repairs.incomplete(), ...damaged].map(({ replicas }) => replicas)
+    const { broken, restarted } = context.replicaIndex
+    // After a restart, a replica cannot end its open segment alone.
+    const unproven = [...restarted].filter(({ topic }) => topic.policy.minInsyncReplicas > 1)
+    const open = [...broken, ...unproven].map((replica) => replica.open)
+    const all = [...repairs.incomplete(), ...open].map(({ replicas }) => replicas)
     return {
       lacking: [...new Map(all.map((replicas) => [replicas.join(), replicas])).values()],
       isStalled: repairs.pendingCount === 0 || repairs.stalledMs >= REPAIRS_STALLED_MS,

@@ -14,6 +14,8 @@ export class ReplicaIndex {
   readonly awaited: RoundRobin<RangeReplica> = new RoundRobin()
   /** The unfit replicas that are damaged. */
   readonly broken: Set<RangeReplica> = new Set()
+  /** The unfit replicas whose segment opened before this boot. */
+  readonly restarted: Set<RangeReplica> = new Set()
   readonly writes: WriteMeter = new WriteMeter(({ topicId }) => {
     this.writtenIn.set(this.shardOf(topicId), this.writes.period)
   })
@@ -45,6 +47,8 @@ export class ReplicaIndex {
     else if (led?.delete(replica) === true && led.size === 0) this.byShard.delete(shard)
     if (replica.status === 'broken') this.broken.add(replica)
     else this.broken.delete(replica)
+    if (replica.status === 'live' && replica.fenced) this.restarted.add(replica)
+    else this.restarted.delete(replica)
     const fenced = replica.status === 'live' && (replica.fenced || replica.fencedHere)
     if (replica.status === 'broken' || fenced) this.unfit.add(replica)
     else {

@@ -17,7 +17,6 @@ import type { PeerInfo } from '../common/options.ts'
 import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
 import { RESIZE_TIMEOUT_MS } from '../coordinator/timings.ts'
 import { Router } from '../forwarding/router.ts'
-import type { DiscardProgress } from '../groups/progress-discard.ts'
 import { recordedLevel, requireFeatureLevel } from '../metadata/feature-level.ts'
 import { refused } from '../metadata/refused.ts'
 import {
@@ -53,7 +52,7 @@ const RESIZE = {
 
 type Resize = (topic: string, request: ResizeRequest) => Promise<readonly number[]>
 
-export function clusterApi(deps: ServiceDeps, discardProgress: DiscardProgress): ClusterApi {
+export function clusterApi(deps: ServiceDeps): ClusterApi {
   const { options, metadata, control, scrubber } = deps
   const reach = (node: NodeId): readonly RedirectBroker[] => reachable(options, [node])
   const brokers: ClusterApi['brokers'] = ({ listener }) => {
@@ -127,7 +126,7 @@ export function clusterApi(deps: ServiceDeps, discardProgress: DiscardProgress):
     recoverMetadata: (_context, names, dryRun) => deps.recovery.recover(names, dryRun),
     readOrphans: (_context, from) => deps.recovery.readOrphans(from),
     resumeCollection: () => deps.recovery.resumeCollection(),
-    forceEnd: forceEndCall({ metadata, control, clock: deps.ports.clock, reach, discardProgress }),
+    forceEnd: forceEndCall({ metadata, control, clock: deps.ports.clock, reach }),
     resizeRanges: ({ routing }, name, request) =>
       routing === 'forward' ? forwardResize(name, request) : resize(name, request),
     async scrub(_context, scrubId, name) {

@@ -6,19 +6,20 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { deadlineIn, remainingMs, sleep } from '../../base/timing.ts'
 import { openOf, rangeByNumber } from '../../core/metadata/lookup.ts'
-import type { Range, Topic } from '../../core/metadata/types.ts'
+import type { Topic } from '../../core/metadata/types.ts'
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'
 import {
   FORCE_END_DRY_RUN,
   type ForceEndRequest,
   type ForceEndResponse,
 } from '../../model/cluster/admin.ts'
+import { FEATURE_LEVEL_6 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import type { RedirectBroker } from '../../model/topic/redirect.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ClusterApi } from '../api/cluster.ts'
-import type { DiscardProgress } from '../groups/progress-discard.ts'
+import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import { notCoordinator } from './not-coordinator.ts'
@@ -29,16 +30,15 @@ interface ForceEndDeps {
   readonly metadata: MetadataLog
   readonly control: Pick<CoordinatorClient, 'forceEnd' | 'isForcingEnd'>
   readonly clock: Clock
-  readonly discardProgress: DiscardProgress
   readonly reach: (node: NodeId) => readonly RedirectBroker[]
 }
 
 export function forceEndCall(deps: ForceEndDeps): ClusterApi['forceEnd'] {
-  const { metadata, control, clock, discardProgress, reach } = deps
+  const { metadata, control, clock, reach } = deps
   return async (_context, request) => {
     const deadline = deadlineIn(clock, FORCE_END_WAIT_MS)
     const topic = await findFresh(metadata, { name: request.topic })
-    const { range, key } = targetOf(topic, request)
+    const key = targetOf(topic, request)
     const forceEnd = (end: number | undefined): ForceEndResponse => {
       const known = control.forceEnd(key, end)
       if ('answers' in known) return { segment: key.segment, ...known }
@@ -46,8 +46,8 @@ export function forceEndCall(deps: ForceEndDeps): ClusterApi['forceEnd'] {
     }
     const report = forceEnd(undefined)
     if (request.end === FORCE_END_DRY_RUN) return report
-    // The groups' progress is discarded first, unless the request is going to be refused.
-    if (report.answers.some(({ end }) => end >= request.end)) await discardProgress(topic, range)
+    // Below this level, brokers could only give the lost offsets to new records.
+    requireFeatureLevel(metadata, { feature: 'force-end', level: FEATURE_LEVEL_6 })
     const response = forceEnd(request.end)
     while (control.isForcingEnd(key)) {
       if (remainingMs(clock, deadline) <= 0) return response
@@ -67,13 +67,13 @@ export function forceEndCall(deps: ForceEndDeps): ClusterApi['forceEnd'] {
 }
 
 /** The open segment that the request is about. Throws END_NOT_FORCED or INVALID_ARGUMENT. */
-function targetOf(topic: Topic, request: ForceEndRequest): { range: Range; key: SegmentKey } {
+function targetOf(topic: Topic, request: ForceEndRequest): SegmentKey {
   const { range: number, end } = request
   if (end < FORCE_END_DRY_RUN)
     throw new EastGuardError('INVALID_ARGUMENT', `the end cannot be negative, but it is ${end}`)
   const range = topic.active.find((other) => other.range === number)
   const segment = range && openOf(range)?.segment
-  if (range === undefined || segment === undefined) {
+  if (segment === undefined) {
     const message = `topic ${request.topic} has no active range ${number}`
     throw new EastGuardError('END_NOT_FORCED', message, { hint: 'describe-topic shows its ranges' })
   }
@@ -81,5 +81,5 @@ function targetOf(topic: Topic, request: ForceEndRequest): { range: Range; key: 
     const message = `segment ${request.segment} of range ${number} is not the open one: that is ${segment}`
     throw new EastGuardError('END_NOT_FORCED', message)
   }
-  return { range, key: { topicId: topic.topicId, range: number, segment } }
+  return { topicId: topic.topicId, range: number, segment }
 }

@@ -5,6 +5,7 @@
 //                                     all stored ──> report next offsets and state digest
 //
 // For a split or merge, the order names a child range, which gets its own state and no tail.
+// After a forced end, the state skips a gap in the offsets, and has no tail either.
 //
 // Staging has no effect until the roll commits, so it may fail, be cancelled or restart under a new
 // token. The coordinator uses the reported byte count to decide whether to keep waiting. Large
@@ -23,6 +24,7 @@ import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
 import type { FailedReplica, SegmentContents, StageOutcome } from '../../model/segment/ends.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { keyText, type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
+import { successorOf } from '../../model/segment/lost.ts'
 import type { ChildTarget } from '../../model/topic/resize.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { pieceBytes } from '../../storage/checked-file.ts'
@@ -180,7 +182,8 @@ export class Stager {
   ): Promise<StageOutcome> {
     const { order } = job
     const { token, tailFrom } = order
-    const { range = order.key.range, segment = order.key.segment + 1 } = order.child ?? {}
+    const { range = order.key.range, segment = successorOf(order.key.segment, order.gap) } =
+      order.child ?? {}
     const key = { ...order.key, range, segment }
     if (!this.isCurrent(job)) return { failed: [] }
     const isLazy = fold.bytes.ids.size > 0 && fold.bytes.length > PART_BYTES
@@ -224,6 +227,8 @@ export class Stager {
   private async successorState(job: Job): Promise<EncodedState> {
     const { replica, order } = job
     const atEnd = await this.stateAtEnd(replica, order)
+    if (order.gap !== undefined)
+      return await encoded(await stateAfterGap(replica, atEnd, order.gap), this.context.clock)
     if (order.child === undefined) return atEnd
     const child = await childState(replica, atEnd.bytes, order.child, (bytes) =>
       this.allowForBuilding(job, bytes),
@@ -342,21 +347,33 @@ export async function storeSnapshot(
   }
 }
 
-/**
- * Derives the range state of a split's or merge's child from the state at a parent's end. Works on
- * a copy, because the parent resumes its appends if the resize is aborted.
- */
+/** A state that can be changed. The replica keeps its own, because the roll may never commit. */
+function copyOfState({ context, topic }: RangeReplica, state: StateSnapshot): Promise<RangeState> {
+  const expiryMs = topic.policy.producerIdExpiryMs ?? context.producerIdExpiryMs
+  const steps = RangeState.deriving(state, [], expiryMs, sectionTypesOf(topic), hashId)
+  return runStepsYielding(steps, context.clock)
+}
+
+async function stateAfterGap(
+  replica: RangeReplica,
+  { bytes, nextOffsets }: EncodedState,
+  gap: number,
+): Promise<RangeState> {
+  const state = await copyOfState(replica, bytes)
+  state.skipTo(nextOffsets.map((offset) => offset + gap))
+  return state
+}
+
+/** Derives the range state of a split's or merge's child from the state at a parent's end. */
 async function childState(
   parent: RangeReplica,
   atEnd: StateSnapshot,
   child: ChildTarget,
   onOtherParentRead: (stateBytes: number) => void,
 ): Promise<RangeState> {
-  const { clock, staged, store, producerIdExpiryMs } = parent.context
-  const { topicId, policy } = parent.topic
-  const expiryMs = policy.producerIdExpiryMs ?? producerIdExpiryMs
-  const types = sectionTypesOf(parent.topic)
-  const own = await runStepsYielding(RangeState.deriving(atEnd, [], expiryMs, types, hashId), clock)
+  const { clock, staged, store } = parent.context
+  const { topicId } = parent.topic
+  const own = await copyOfState(parent, atEnd)
   const { range, segment, firstPartition, endPartition, joinToken } = child
   if (joinToken === '')
     return await runStepsYielding(own.slicing(firstPartition, endPartition), clock)
@@ -366,6 +383,6 @@ async function childState(
     throw new EastGuardError('METADATA_CONFLICT', 'the state of the other parent is missing')
   }
   onOtherParentRead(right.length)
-  const other = await decodeState(right, expiryMs, types, clock)
+  const other = await decodeState(right, own.expiryMs, own.sections.types, clock)
   return await runStepsYielding(RangeState.joining(own, other), clock)
 }

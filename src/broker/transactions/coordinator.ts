@@ -162,10 +162,9 @@ export class TransactionCoordinator {
     )
   }
 
-  /** A recovery from lost brokers can drop segments that an open transaction has written to. */
+  /** A recovery from lost brokers, or a forced end, can drop records of an open transaction. */
   private async mayHaveLostRecords({ header, partitions }: TransactionState): Promise<boolean> {
     const { metadata } = this.deps
-    if (metadata.state.cluster?.recovery === undefined) return false
     for (const { topicId, partition } of partitions.values()) {
       const topic = await metadata.load({ topicId })
       if (topic !== undefined && hasLossSince(topic, partition, header.startedAtMs)) return true

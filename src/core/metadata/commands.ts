@@ -11,6 +11,7 @@ import {
   FEATURE_LEVEL_3,
   FEATURE_LEVEL_4,
   FEATURE_LEVEL_5,
+  FEATURE_LEVEL_6,
 } from '../../model/cluster/versions.ts'
 import { GROUP_CONFIG_CHANGE } from '../../model/group/config.ts'
 import { CLUSTER_ID, NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
@@ -198,6 +199,12 @@ export const COMMANDS = {
       level: FEATURE_LEVEL_2,
       fields: { contents: s.struct({ digest: s.text, bytes: s.u53 }) },
     },
+  }),
+  /** A roll whose successor begins `gap` offsets after `nextOffsets`. It has no tail. */
+  ForceEnd: command({
+    number: 100,
+    level: FEATURE_LEVEL_6,
+    fields: { ...TOPIC, ...GIVEN_END, gap: s.u53, placement: s.struct(PLACEMENT), timeMs: s.u53 },
   }),
   CancelEnd: command({ number: 6, level: BASE, fields: { ...SEGMENT, attempt: s.u32 } }),
   /** `atPartition` is the first partition of the right child. */
@@ -474,6 +481,7 @@ interface Answers {
     readonly token: string
     readonly endEntry: number
   }
+  ForceEnd: Answers['RollSegment']
   CancelEnd: { readonly attempt: number }
   SplitRange: { readonly topic: Topic; readonly left: number; readonly right: number }
   MergeRange: { readonly topic: Topic; readonly child: number }

@@ -30,7 +30,7 @@ import { dropReservation, releaseTopic, reserveTopic } from './reservations.ts'
 import { lockRestarts, unlockRestarts } from './restart-lock.ts'
 import { replicateSegments } from './restored-segments.ts'
 import { dropSegments, setLogStart } from './retention.ts'
-import { cancelEnd, reassignSegment, rollSegment, settleSegment } from './segments.ts'
+import { cancelEnd, forceEnd, reassignSegment, rollSegment, settleSegment } from './segments.ts'
 import { refuse } from './topic.ts'
 import { addPartitions, alterTopic, createTopic, deleteTopic } from './topics.ts'
 import type { MetadataState, Topic } from './types.ts'
@@ -139,6 +139,8 @@ function stepOf(state: MetadataState, command: Command): Step {
     case 'AddPartitions':
     case 'AddPartitionsAt':
       return addPartitions(topic, command)
+    case 'ForceEnd':
+      return forceEnd(topic, command)
     case 'RollSegment':
       return rollSegment(topic, command)
     case 'CancelEnd':

@@ -14,11 +14,16 @@
 //   sealed, tail held by others ──SettleSegment(digest)──> sealed, no tail, every replica provable by the digest
 //
 // The roll of a tiny segment without a tail carries the digest, and settles the segment itself.
+//
+// ForceEnd is a roll that may discard acknowledged records. A lost segment follows the sealed one and
+// covers their offsets, so that none is used twice.
 
+import { isLost, LOST_SEALED, successorOf } from '../../model/segment/lost.ts'
 import type { CommandOf, GivenEnd, Refusal, ResultOf, Step } from './commands.ts'
 import { isOffloaded, openOf, rangeByNumber, segmentByNumber } from './lookup.ts'
 import {
   lastSegment,
+  lostSegment,
   openSegment,
   placementFault,
   refuse,
@@ -26,7 +31,9 @@ import {
   sealLast,
   withRange,
 } from './topic.ts'
-import type { Range, Segment, Tail, Topic } from './types.ts'
+import type { Placement, Range, Segment, Tail, Topic } from './types.ts'
+
+const UNSTAGED: Placement = { replicas: [], token: '', stateDigest: '' }
 
 export function rollSegment(
   topic: Topic,
@@ -44,6 +51,22 @@ export function rollSegment(
     tail: tailOf(command),
     ...settledByRoll(lastSegment(range), command),
   }).concat(successor)
+  const changed = withRange(topic, { ...range, segments })
+  return { result: rolled(changed, successor, endEntry), topic: changed }
+}
+
+export function forceEnd(topic: Topic, command: CommandOf<'ForceEnd'>): Step<ResultOf<'ForceEnd'>> {
+  const earlier = earlierRoll(topic, command)
+  if (earlier !== undefined) return { result: earlier }
+  const range = rangeToSeal(topic, command)
+  if ('ok' in range) return { result: range }
+  const fault = placementFault(command.placement, topic.policy)
+  if (fault !== undefined) return { result: fault }
+  const { segment, nextOffsets, gap, placement, timeMs, endEntry } = command
+  const missing = openSegment(segment + 1, nextOffsets, UNSTAGED, timeMs)
+  const offsets = nextOffsets.map((offset) => offset + gap)
+  const successor = openSegment(successorOf(segment, gap), offsets, placement, timeMs)
+  const segments = [...sealLast(range, endEntry), lostSegment(missing, LOST_SEALED), successor]
   const changed = withRange(topic, { ...range, segments })
   return { result: rolled(changed, successor, endEntry), topic: changed }
 }
@@ -81,14 +104,12 @@ function tailOf({ tailFrom, endEntry, placement }: CommandOf<'RollSegment'>): Ta
 }
 
 /** The result of the roll that has sealed this segment under this attempt, if one has. */
-function earlierRoll(
-  topic: Topic,
-  command: CommandOf<'RollSegment'>,
-): ResultOf<'RollSegment'> | undefined {
+function earlierRoll(topic: Topic, command: GivenEnd): ResultOf<'RollSegment'> | undefined {
   const range = rangeByNumber(topic, command.range)
   if (range === undefined) return undefined
   const segment = segmentByNumber(range, command.segment)
-  const successor = segmentByNumber(range, command.segment + 1)
+  const next = segmentByNumber(range, command.segment + 1)
+  const successor = (next && isLost(next) && segmentByNumber(range, next.segment + 1)) || next
   if (segment?.endEntry === undefined || successor === undefined) return undefined
   return segment.attempt === command.attempt
     ? rolled(topic, successor, segment.endEntry)

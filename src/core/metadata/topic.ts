@@ -127,3 +127,15 @@ export function placementFault(placement: Placement, policy: TopicPolicy): Refus
   }
   return undefined
 }
+
+export function lostSegment(segment: Segment, digest: string): Segment {
+  return {
+    ...segment,
+    state: 'sealed',
+    endEntry: 0,
+    bytes: 0,
+    replicas: [],
+    tail: undefined,
+    digest,
+  }
+}

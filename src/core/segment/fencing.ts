@@ -8,6 +8,9 @@
 // least. If any replica saw a high watermark above that end, readable entries are missing and no
 // end is chosen.
 //
+// A disk that has lost synced writes in a power cut looks intact after the restart. The response of
+// a restarted broker therefore proves an end only together with others: see `proves`.
+//
 // A damaged replica's response may include unreadable entries, because counting them would delay its
 // high watermark. They are counted later, and only if the segment is stuck.
 //
@@ -113,6 +116,28 @@ export class Fencing {
     return { end, holders }
   }
 
+  /**
+   * Whether the responses show that no acknowledged entry lies at or above `end`, even if as many
+   * disks have lost writes as the topic tolerates. It also holds once no further response can come.
+   */
+  proves(end: number, minInsyncReplicas: number, isRemoved: (node: NodeId) => boolean): boolean {
+    const sure = [...this.answers.values()].filter(({ answer }) => answer.unsure === undefined)
+    const witnesses = sure.filter(({ answer }) => answer.end <= end)
+    if (witnesses.some(({ answer }) => answer.hasRestarted !== true)) return true
+    // [I1] tolerates the loss of fewer than `min_insync_replicas` disks, and only of a minority.
+    const needed = Math.min(minInsyncReplicas, Math.max(2, Math.ceil(this.replicas.length / 2)))
+    return witnesses.length >= needed || this.awaited(end, isRemoved).length === 0
+  }
+
+  /** The replicas that may have entries at or above `end`, and may yet return. */
+  private awaited(end: number, isRemoved: (node: NodeId) => boolean): readonly NodeId[] {
+    return this.replicas.filter((node) => {
+      const answer = this.answers.get(node)?.answer
+      const mayHaveMore = answer === undefined || (answer.unsure === undefined && answer.end > end)
+      return mayHaveMore && !isRemoved(node)
+    })
+  }
+
   /** The reported ends, including unsure ones, without the entries that were found unreadable. */
   reportedEnds(counts: (node: NodeId) => boolean): Forceable['answers'] {
     return [...this.answers].flatMap(([node, { answer }]) => {
@@ -121,16 +146,22 @@ export class Fencing {
     })
   }
 
+  hasRestarted(node: NodeId): boolean {
+    return this.answers.get(node)?.answer.hasRestarted === true
+  }
+
   /** Describes each replica's response for the log. */
   describeAnswers(): Readonly<Record<string, string>> {
     const descriptions: Record<string, string> = {}
     for (const node of this.replicas) {
       const answer = this.answers.get(node)?.answer
-      descriptions[node] =
-        answer === undefined
-          ? 'no answer'
-          : `${answer.end} entries${answer.unsure === undefined ? '' : `, unsure: ${answer.unsure}`}`
+      descriptions[node] = answer === undefined ? 'no answer' : describe(answer)
     }
     return descriptions
   }
+}
+
+function describe({ end, unsure, hasRestarted }: FenceAnswer): string {
+  if (unsure !== undefined) return `${end} entries, unsure: ${unsure}`
+  return hasRestarted ? `${end} entries after a restart` : `${end} entries`
 }

@@ -10,6 +10,14 @@ import type { EndReason, FenceAnswer, Forceable, LeadersEnd, SegmentTiming } fro
 /** After this many failed stagings, another holder is preferred. */
 const HOLDER_FAILURES = 2
 
+const AFTER_RESTART = 'it has restarted, and its disk may have lost the last writes'
+
+/** An operator's decision to keep `end` entries, after which every partition skips `gap` offsets. */
+export interface ForcedEnd {
+  readonly end: number
+  readonly gap: number
+}
+
 interface ReportedEnd {
   readonly end: LeadersEnd
   receivedMs: number
@@ -22,6 +30,8 @@ export interface FoundEnd {
   readonly why: EndReason
   /** Whether the leader itself reported this end. */
   readonly fromLeader: boolean
+  /** Set if the end is forced. */
+  readonly gap?: number
 }
 
 /** Why a leader is fenced: the end reason and a description for the log. */
@@ -45,7 +55,9 @@ export class OpenSegment {
   reportedEnd: ReportedEnd | undefined
   fencing: Fencing | undefined
   /** The end forced by an operator. Used only while no safe end exists. */
-  forcedEnd: number | undefined
+  forcedEnd: ForcedEnd | undefined
+  /** Follows the topic's policy. */
+  minInsyncReplicas: number
   /** The greatest high watermark reported by any replica. */
   highWatermark = 0
   private fencedReason: EndReason = 'leader-failed'
@@ -64,7 +76,7 @@ export class OpenSegment {
   private fullDiskRetryAtMs = 0
 
   constructor(
-    { segment }: ReconcilerView,
+    { segment, policy }: ReconcilerView,
     boots: Map<NodeId, number>,
     confirmedMs: number,
     openedMs?: number,
@@ -72,6 +84,7 @@ export class OpenSegment {
     this.replicas = segment.replicas
     this.leader = segment.replicas[0] as NodeId
     this.attempt = segment.attempt
+    this.minInsyncReplicas = policy.minInsyncReplicas
     this.boots = boots
     this.confirmedMs = confirmedMs
     this.openedMs = openedMs
@@ -190,7 +203,24 @@ export class OpenSegment {
   }
 
   private reliableEnd(candidates: Candidates): FencedEnd | undefined {
-    return this.fencing?.end((node) => candidates.alive(node))
+    return this.provenEnd(candidates, (node) => candidates.alive(node))
+  }
+
+  /** The greatest sure end among the replicas that `counts` accepts, if the responses prove it. */
+  private provenEnd(
+    candidates: Candidates,
+    counts: (node: NodeId) => boolean,
+  ): FencedEnd | undefined {
+    const found = this.fencing?.end(counts)
+    const isRemoved = (node: NodeId): boolean => candidates.removed?.(node) === true
+    const isProven = found && this.fencing?.proves(found.end, this.minInsyncReplicas, isRemoved)
+    return isProven ? found : undefined
+  }
+
+  /** Whether an intact replica has responded, but only after its restart. */
+  awaitsConfirmation(candidates: Candidates): boolean {
+    const found = this.fencing?.end((node) => candidates.alive(node))
+    return found !== undefined && this.reliableEnd(candidates) === undefined
   }
 
   /** The replica state for a force-end; undefined if a safe end exists or may be found soon. */
@@ -200,7 +230,9 @@ export class OpenSegment {
     if (fencing === undefined || !waited || this.coversCommitted(this.reliableEnd(candidates))) {
       return undefined
     }
-    const answers = fencing.reportedEnds((node) => candidates.alive(node))
+    const answers = fencing
+      .reportedEnds((node) => candidates.alive(node))
+      .map((each) => (fencing.hasRestarted(each.node) ? { ...each, unsure: AFTER_RESTART } : each))
     const silent = this.replicas.filter((node) => answers.every((answer) => answer.node !== node))
     return { answers, silent, highWatermark }
   }
@@ -231,7 +263,10 @@ export class OpenSegment {
     const alive = (node: NodeId): boolean => candidates.alive(node)
     const able = (node: NodeId): boolean => alive(node) && candidates.excluded?.(node) !== true
     // Ignore a holder that may fail to stage if another replica has enough entries.
-    const useful = fencing.end((node) => able(node) && !this.isUnreliableHolder(node))
+    const useful = this.provenEnd(
+      candidates,
+      (node) => able(node) && !this.isUnreliableHolder(node),
+    )
     const found = this.coversCommitted(useful) ? useful : this.reliableEnd(candidates)
     const forced = this.coversCommitted(found) ? undefined : this.forced(fencing, alive)
     if (forced !== undefined) return forced
@@ -247,11 +282,16 @@ export class OpenSegment {
   }
 
   private forced(fencing: Fencing, alive: (node: NodeId) => boolean): FoundEnd | undefined {
-    const { forcedEnd: end } = this
-    if (end === undefined) return undefined
-    const holders = fencing.reportedEnds(alive).filter((answer) => answer.end >= end)
+    const { forcedEnd } = this
+    if (forcedEnd === undefined) return undefined
+    const holders = fencing.reportedEnds(alive).filter(({ end }) => end >= forcedEnd.end)
     if (holders.length === 0) return undefined
-    return { end, holders: holders.map(({ node }) => node), why: 'forced', fromLeader: false }
+    return {
+      holders: holders.map(({ node }) => node),
+      why: 'forced',
+      fromLeader: false,
+      ...forcedEnd,
+    }
   }
 
   /** Whether the leader can no longer accept writes, so that a successor may open. */

@@ -10,7 +10,7 @@
 // depends on four rules:
 //
 //   - The end is the leader's own or the greatest sure fence response, and is never below a
-//     reported high watermark.
+//     reported high watermark. The response of a restarted broker needs a second one.
 //   - RollSegment names the attempt under which the end was found. It is proposed only after
 //     every replica of the successor has stored the range state and the tail.
 //   - A failed leader's successor opens only when that leader can no longer accept writes.
@@ -23,7 +23,7 @@ import type { NodeId } from '../../model/ids.ts'
 import { BrokerBackoff, backoffDelayMs } from './broker-backoff.ts'
 import { LeaderFaultDetector } from './leader-fault-detector.ts'
 import { needsAnotherLeader } from './leader-reach.ts'
-import { type FenceReason, leaderFailed, OpenSegment } from './open-segment.ts'
+import { type FenceReason, type ForcedEnd, leaderFailed, OpenSegment } from './open-segment.ts'
 import { isDamaged, ReconcilerLog, reportForcedEnd } from './reconciler-log.ts'
 import type {
   CancelEffect,
@@ -148,6 +148,7 @@ export class RangeReconciler {
     this.quiet = false
     const before = this.view
     this.view = view
+    this.open.minInsyncReplicas = view.policy.minInsyncReplicas
     if (view.segment.segment !== before.segment.segment) this.onSegmentOpened(nowMs)
     else if (view.segment.attempt !== before.segment.attempt) this.onEndCancelled(nowMs)
   }
@@ -253,16 +254,17 @@ export class RangeReconciler {
   }
 
   /** Forces the end, discarding entries from `end` on. Returns the reason if refused. */
-  force(end: number): string | undefined {
+  force(forced: ForcedEnd): string | undefined {
+    const { end } = forced
     const known = this.forceable
     if (known === undefined) return 'the segment can be sealed without forcing'
     const isAvailable = known.answers.some((answer) => answer.end >= end)
     if (!isAvailable) return `no reachable replica has ${end} entries`
-    const { forcedEnd } = this.open
+    const forcedEnd = this.open.forcedEnd?.end
     if (forcedEnd === end) return undefined
     if (forcedEnd !== undefined && (this.staging ?? this.proposal) !== undefined)
       return `the segment is already being ended after ${forcedEnd} entries`
-    this.open.forcedEnd = end
+    this.open.forcedEnd = forced
     reportForcedEnd(this.report, this.open, end)
     return undefined
   }
@@ -427,8 +429,9 @@ export class RangeReconciler {
       return
     }
     if (!staging.due(nowMs, this.timing.retryMs)) return
-    const { holder, end, tailFrom, replicas } = plan
-    out.push({ kind: 'stage', to: holder, token, end, tailFrom, replicas })
+    const { holder, end, tailFrom, replicas, gap } = plan
+    const order = { kind: 'stage', to: holder, token, end, tailFrom, replicas } as const
+    out.push(gap === undefined ? order : { gap, ...order })
   }
 
   /** Returns why the staging must be abandoned, or undefined. */

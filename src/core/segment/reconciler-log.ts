@@ -57,14 +57,21 @@ export class ReconcilerLog {
   }
 }
 
-/** It is only a warning while no replica has answered and all are alive, since they may just be busy. */
+/** It is only a warning while no replica has reported a fault and all are alive, since they may just be busy. */
 export function reportUnavailable(
   report: ReconcilerLog,
-  { fencing, replicas }: OpenSegment,
+  open: OpenSegment,
   candidates: Candidates,
 ): void {
-  const mayBeBusy = replicas.every((node) => candidates.alive(node) && fencing?.has(node) !== true)
-  const text = 'unavailable: no reachable replica of the open segment is known to be complete'
+  const { fencing, replicas } = open
+  const awaited = replicas.filter((node) => fencing?.has(node) !== true)
+  const isUnconfirmed = open.awaitsConfirmation(candidates)
+  const mayBeBusy =
+    (isUnconfirmed || awaited.length === replicas.length) &&
+    replicas.every((node) => candidates.alive(node))
+  const text = isUnconfirmed
+    ? 'unavailable: a restarted replica may lack the last records of the open segment; start another of its replicas, or remove those that are gone for good'
+    : 'unavailable: no reachable replica of the open segment is known to be complete'
   const detail = { answers: fencing?.describeAnswers() }
   const waiting = 'waiting for the replicas of the open segment, which are up, to report its end'
   if (mayBeBusy) report.reportFault(text, detail, 'warn', waiting)

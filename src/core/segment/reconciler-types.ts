@@ -94,7 +94,7 @@ interface StagedPlacement {
   readonly stateDigest: string
 }
 
-/** Propose RollSegment. */
+/** Propose RollSegment or, with a `gap`, ForceEnd. */
 export interface RollEffect {
   readonly kind: 'roll'
   readonly attempt: number
@@ -104,6 +104,8 @@ export interface RollEffect {
   readonly placement: StagedPlacement
   /** Set if the roll may also settle the segment. */
   readonly contents?: SegmentContents
+  /** The offsets that every partition skips after a forced end. `nextOffsets` includes them. */
+  readonly gap?: number
   /** For logs. */
   readonly why: EndReason
 }
@@ -142,6 +144,7 @@ export type ReconcilerEffect =
       readonly end: number
       readonly tailFrom: number
       readonly replicas: readonly NodeId[]
+      readonly gap?: number
     }
   | {
       readonly kind: 'end-refused'

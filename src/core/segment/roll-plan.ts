@@ -34,16 +34,19 @@ export function planEnd(known: PlanningInput, nowMs: number): SuccessorPlan | un
     return undefined
   }
   if (found.why === 'leader-failed' || found.why === 'follower-failed') avoidSilent(known, nowMs)
-  return planSuccessor({
+  const { end, gap } = found
+  const plan = planSuccessor({
     view,
     candidates,
     ...found,
-    tailFrom: Math.min(open.highWatermark, found.end),
+    // A tail is kept under the successor's number minus one, which after a gap is not this segment.
+    tailFrom: gap === undefined ? Math.min(open.highWatermark, end) : end,
     without: unreliable(known, found.fromLeader, nowMs),
     distrusted: found.fromLeader && leaderFaults.isLeaderAtFault(open, candidates),
     canUseFullDisks: open.canUseFullDisks(nowMs),
     failedHolder: (node) => open.isUnreliableHolder(node),
   })
+  return gap === undefined || 'tooFew' in plan ? plan : { gap, ...plan }
 }
 
 /**

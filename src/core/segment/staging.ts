@@ -88,12 +88,13 @@ export class Staging {
   /** The roll to propose once the snapshot is staged. */
   rollEffect(hasDoubtfulReplica: boolean): RollEffect {
     assert(this.staged !== undefined, 'a roll is proposed only after its staging')
-    const { attempt, end, tailFrom, why, replicas } = this.plan
+    const { attempt, end, tailFrom, why, replicas, gap } = this.plan
     const { nextOffsets, stateDigest, contents } = this.staged
     const placement = { replicas, token: this.token, stateDigest }
     const roll = { kind: 'roll', attempt, end, tailFrom, nextOffsets, placement, why } as const
+    if (gap !== undefined) return { gap, ...roll }
     // Without a tail, every replica has acknowledged every entry. After damage, they must prove it.
-    const needsProof = hasDoubtfulReplica || why === 'forced' || why === 'damaged'
+    const needsProof = hasDoubtfulReplica || why === 'damaged'
     const isComplete = tailFrom === end && !needsProof
     return isComplete && contents !== undefined ? { contents, ...roll } : roll
   }

@@ -46,6 +46,8 @@ export interface Successor {
   readonly replicas: readonly NodeId[]
   /** Some of the replicas have full disks. */
   readonly hasFullDisks?: boolean
+  /** The offsets that every partition skips after a forced end. */
+  readonly gap?: number
 }
 
 export type SuccessorPlan = Successor | { readonly tooFew: number }

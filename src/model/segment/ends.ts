@@ -45,6 +45,11 @@ export interface FenceAnswer {
   readonly highWatermark: number
   /** Describes local damage that may have removed entries; undefined if the end is sure. */
   readonly unsure: string | undefined
+  /**
+   * The broker has restarted since the segment opened, so its disk may have lost synced entries
+   * without a trace. Given only with a sure end, from feature level 6.
+   */
+  readonly hasRestarted?: true
 }
 
 /** The replica state of an open segment that only a force-end can seal. */

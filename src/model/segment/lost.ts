@@ -11,3 +11,8 @@ export const OFFSET_GAP = 1_000_000_000
 export function isLost({ digest }: { readonly digest?: string | undefined }): boolean {
   return digest === LOST_SEALED || digest === LOST_OPEN
 }
+
+/** The number of the segment that a roll opens. A forced end puts its gap, a lost segment, in between. */
+export function successorOf(segment: number, gap: number | undefined): number {
+  return segment + (gap === undefined ? 1 : 2)
+}

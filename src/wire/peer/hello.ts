@@ -31,7 +31,7 @@ import { FRAME, frameOf } from './frame.ts'
 /** 'EGPL', the cluster port's magic number. Detects connections to the wrong port. */
 export const PEER_MAGIC = 0x4547504c
 /** Raise for a new or changed message. See Compatibility in CONTRIBUTING.md. */
-export const PEER_VERSION = 7
+export const PEER_VERSION = 8
 export const PEER_VERSIONS: VersionRange = { min: 3, max: PEER_VERSION }
 /** From this peer version, a dialer on either port omits needless pings and closes unused links. */
 export const QUIET_LINKS_VERSION = 4

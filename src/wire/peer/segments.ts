@@ -53,12 +53,24 @@ const LEADERS_END: s.Schema<LeadersEnd> = s.struct({
   why: END_REASON,
 })
 
-const FENCE_ANSWER: s.Schema<FenceAnswer> = s.struct({
-  boot: VARINT,
-  end: VARINT,
-  highWatermark: VARINT,
-  unsure: s.optional(s.text),
-})
+/** `unsure` and `hasRestarted` exclude each other, and share a byte. */
+const DOUBT = s.oneOf<Pick<FenceAnswer, 'unsure' | 'hasRestarted'>>(
+  [
+    s.struct({ unsure: s.constant(undefined) }),
+    s.struct({ unsure: s.text }),
+    // From version 8, at feature level 6.
+    s.struct({ unsure: s.constant(undefined), hasRestarted: s.constant(true) }),
+  ],
+  ({ unsure, hasRestarted }) => (unsure !== undefined ? 1 : hasRestarted ? 2 : 0),
+)
+
+const FENCE_ANSWER: s.Schema<FenceAnswer> = s.convert(
+  s.struct({ boot: VARINT, end: VARINT, highWatermark: VARINT, doubt: DOUBT }),
+  {
+    decode: ({ doubt, ...counts }): FenceAnswer => Object.assign(counts, doubt),
+    encode: (answer) => ({ doubt: answer, ...answer }),
+  },
+)
 
 const CHILD: s.Schema<ChildTarget> = s.struct({
   range: VARINT,
@@ -315,12 +327,25 @@ export const SEGMENT_MESSAGES = {
   'count-intact': s.variant(42, { key: KEY }),
   /** The number of entries before the copy's first fault. */
   'intact-count': s.variant(43, { key: KEY, boot: VARINT, entries: VARINT }),
+
+  // From version 8, at feature level 6.
+
+  /** Like `stage-order`, for a forced end. Every partition of the staged state skips `gap` offsets. */
+  'stage-after-gap': s.variant(44, {
+    key: KEY,
+    token: STAGING_TOKEN,
+    end: VARINT,
+    gap: VARINT,
+    replicas: NODE_IDS,
+  }),
 }
 
 export type SegmentMessage = s.Union<'kind', typeof SEGMENT_MESSAGES>
 export type LeaseRequest = Extract<SegmentMessage, { kind: 'lease-request' }>
 export type LeaseAnswer = Extract<SegmentMessage, { kind: 'lease-answer' }>
-export type StageOrder = Extract<SegmentMessage, { kind: 'stage-order' }>
+export type StageOrder = Extract<SegmentMessage, { kind: 'stage-order' }> & {
+  readonly gap?: number
+}
 export type LoadReport = Extract<SegmentMessage, { kind: 'load-report' }>
 export type BrokerLoad = Extract<SegmentMessage, { kind: 'broker-load' }>
 export type BalanceTurn = Extract<SegmentMessage, { kind: 'balance-turn' }>

@@ -26,6 +26,7 @@ import type {
 import type { GroupConsumerOptions } from '../../../src/client/group/api.ts'
 import { unknownGroup } from '../../../src/core/offsets/rules.ts'
 import { type NodeId, topicId } from '../../../src/model/ids.ts'
+import { LOST_SEALED, OFFSET_GAP } from '../../../src/model/segment/lost.ts'
 import type { TopicView } from '../../../src/model/topic/metadata.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../../src/model/topic/policy.ts'
 import { deferred } from '../time.ts'
@@ -308,8 +309,10 @@ function succeeded(topic: TopicView, end: number): TopicView {
     const { segment, firstOffsets } = open
     const next = firstOffsets.map((offset) => offset + end)
     const sealed = { ...open, state: 'sealed' as const, endEntry: end }
-    const successor = { ...open, segment: segment + 1, firstOffsets: next }
-    return { ...range, segments: [...range.segments.slice(0, -1), sealed, successor] }
+    const lost = { ...sealed, segment: segment + 1, firstOffsets: next, digest: LOST_SEALED }
+    const afterGap = next.map((offset) => offset + OFFSET_GAP)
+    const successor = { ...open, segment: segment + 2, firstOffsets: afterGap }
+    return { ...range, segments: [...range.segments.slice(0, -1), sealed, lost, successor] }
   })
   return { ...topic, ranges }
 }

@@ -274,6 +274,14 @@ const SEGMENT: {
       unsure: fc.option(text, { nil: undefined }),
     }),
   }),
+  'stage-after-gap': fc.record({
+    kind: fc.constant('stage-after-gap'),
+    key,
+    token,
+    end: whole,
+    gap: whole,
+    replicas: nodes,
+  }),
   'stage-order': fc.record(
     {
       kind: fc.constant('stage-order'),

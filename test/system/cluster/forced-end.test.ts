@@ -1,5 +1,5 @@
 // When every replica has lost the same record, only an operator can end the segment. All replicas
-// then hold the earlier records, and writes resume at the lost record's offset.
+// then hold the earlier records, and writes resume after a gap in the offsets.
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -7,8 +7,8 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import type { Admin, ForceableEnd } from '../../../src/client/api.ts'
 import { EastGuard } from '../../../src/index.ts'
+import { OFFSET_GAP } from '../../../src/model/segment/lost.ts'
 import { readValues } from '../../support/client/read.ts'
-import { claimAll, waitingAt } from '../../support/groups/progress.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../../support/local-cluster.ts'
 import { within } from '../../support/time.ts'
 
@@ -80,21 +80,16 @@ test('an operator can discard records lost by every replica while keeping all ea
     )
     assert.ok(known.highWatermark > LOST, 'what is lost was readable')
     assert.ok(known.answers.every(({ unsure }) => unsure !== undefined && unsure.length < 500))
-    const owner = await claimAll(client)
-    await owner.commit(3, waitingAt([3], { position: RECORDS }))
-    await forceable(admin)
-    assert.equal((await owner.fetch())?.[0]?.progress?.position, RECORDS)
     await admin.forceEnd('t', 0, { segment, end: LOST })
-    assert.equal((await owner.fetch())?.[0]?.progress, undefined, 'new records are not finished')
     await within(WITHIN_MS, 'the successor is open', async () => {
       const topic = await admin.describeTopic('t')
-      return topic.ranges[0]?.segments.at(-1)?.segment === segment + 1
+      return topic.ranges[0]?.segments.at(-1)?.segment === segment + 2
     })
     // Use a new producer: the first lost acknowledged records, so its next write may be in doubt.
     const place = await client.producer().send({ topic: 't', value: 'after' })
-    assert.equal(place.offset, LOST)
+    assert.equal(place.offset, LOST + OFFSET_GAP)
 
-    const read = await readValues(client, 't')
+    const read = await readValues(client, 't', { onUnreadable: 'skip' })
     const kept = Array.from({ length: LOST }, (_, i) => valueOf(i))
     assert.deepEqual(read, [...kept, 'after'])
     await within(WITHIN_MS, 'all replicas agree', async () => {

@@ -142,8 +142,8 @@ test('force-end --json reports the end entry, the losses, silent brokers and nex
   assert.match(told.lost[0], /^12 entries, 0 to 11: committed, visible to consumers/)
   assert.deepEqual(told.silent, [THREE])
   assert.deepEqual(told.next_offsets, [
-    { partition: 6, offset: 30 },
-    { partition: 7, offset: 50 },
+    { partition: 6, offset: 30, continues_at: 1_000_000_030 },
+    { partition: 7, offset: 50, continues_at: 1_000_000_050 },
   ])
 })
 

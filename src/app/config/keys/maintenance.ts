@@ -16,6 +16,7 @@ export const MAINTENANCE_KEYS = {
   undo_window_ms: {
     kind: 'duration',
     default: '0',
+    usual: '1d',
     least: 0,
     most: 2_592_000_000,
     section: 'Maintenance',

@@ -128,6 +128,7 @@ export class Placer {
     return {
       alive: (node) => brokers.isAlive(node),
       leaving: (node) => brokers.isLeaving(node) || (state === 'open' && brokers.isStopping(node)),
+      removed: (node) => brokers.isRemoved(node),
       stopping: (node) => brokers.isStopping(node),
       degraded: (node) => state === 'open' && brokers.isDegraded(node),
       excluded: (node) => degraded.faults.excluded.has(node),

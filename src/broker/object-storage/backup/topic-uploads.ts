@@ -12,7 +12,7 @@ import {
   rangeByNumber,
   segmentByNumber,
 } from '../../../core/metadata/lookup.ts'
-import { lostSegment } from '../../../core/metadata/recovery/commands.ts'
+import { lostSegment } from '../../../core/metadata/topic.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
 import type { BackupGap } from '../../../model/cluster/backup.ts'
 import type { TopicId } from '../../../model/ids.ts'

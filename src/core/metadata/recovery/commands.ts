@@ -6,7 +6,7 @@ import { raiseFeatureLevel } from '../features.ts'
 import { topicFault } from '../invariants.ts'
 import { rangeByNumber, segmentByNumber } from '../lookup.ts'
 import { conflict, withSegment } from '../segments.ts'
-import { openSegment, refuse, withRange } from '../topic.ts'
+import { lostSegment, openSegment, refuse, withRange } from '../topic.ts'
 import type { MetadataState, Range, Segment, Topic } from '../types.ts'
 
 export function declareLost(
@@ -84,17 +84,5 @@ function reopened(
   return {
     ...range,
     segments: [...range.segments.slice(0, -1), lostSegment(segment, LOST_OPEN), next],
-  }
-}
-
-export function lostSegment(segment: Segment, digest: string): Segment {
-  return {
-    ...segment,
-    state: 'sealed',
-    endEntry: 0,
-    bytes: 0,
-    replicas: [],
-    tail: undefined,
-    digest,
   }
 }

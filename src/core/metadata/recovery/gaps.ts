@@ -8,9 +8,8 @@ import type { NodeId } from '../../../model/ids.ts'
 import { LOST_SEALED, OFFSET_GAP } from '../../../model/segment/lost.ts'
 import type { OpenRecovery } from '../commands.ts'
 import { rangeByNumber } from '../lookup.ts'
-import { lastSegment, openSegment, sealLast, withRange } from '../topic.ts'
+import { lastSegment, lostSegment, openSegment, sealLast, withRange } from '../topic.ts'
 import type { Range, Topic } from '../types.ts'
-import { lostSegment } from './commands.ts'
 
 /** No partition takes `OFFSET_GAP` records in this time, which would be 1.7 million a second. */
 const MS_PER_GAP = 600_000

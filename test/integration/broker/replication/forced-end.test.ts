@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { hasCode } from '../../../../src/base/has-code.ts'
 import { requestContext } from '../../../../src/broker/api.ts'
 import { FORCE_END_DRY_RUN, type ForceEndResponse } from '../../../../src/model/cluster/admin.ts'
+import { OFFSET_GAP } from '../../../../src/model/segment/lost.ts'
 import { DiskError } from '../../../../src/ports/disk.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { holdWal, replaceMethod } from '../../../support/broker/faults.ts'
@@ -21,10 +22,10 @@ import {
   pauseRolls,
   placeOn,
   produce,
+  read,
   segmentsIn,
   storeAt,
   untilReadable,
-  untilSegments,
   withReplicas,
 } from './support.ts'
 
@@ -84,12 +85,17 @@ async function previewedEnds(cluster: Cluster, brokers: readonly number[]) {
 
 async function forceAndRead(cluster: Cluster, brokers: readonly number[], end: number) {
   const count = segmentsIn(cluster).length
+  const { segment } = keyOf(cluster)
   await forceEnd(cluster, end)
-  await untilSegments(cluster, count + 1)
-  assert.equal(segmentsIn(cluster).at(-2)?.endEntry, end)
-  await cluster.until('the copies agree', () => segmentsIn(cluster).at(-2)?.digest !== '')
+  await cluster.until('the segment has ended', () => segmentsIn(cluster).length > count)
+  const sealed = () => segmentsIn(cluster).find((other) => other.segment === segment)
+  assert.equal(sealed()?.endEntry, end)
+  assert.deepEqual(segmentsIn(cluster).at(-1)?.firstOffsets, [end + OFFSET_GAP, OFFSET_GAP])
+  await cluster.until('the copies agree', () => sealed()?.digest !== '')
   for (const at of brokers) {
-    await untilReadable(cluster, at, end)
+    if (end > 0) await untilReadable(cluster, at, end)
+    else await cluster.sleep(1000)
+    assert.equal(await read(cluster, at, end), 'RECORDS_LOST')
     const quarantined = cluster
       .machine(at)
       .disk.paths()
@@ -113,17 +119,16 @@ for (const [corrupt, end] of [
     }))
 }
 
-test('at feature level 4, the preview includes unreadable entries, and a lower end can be forced', () =>
+test('below feature level 6, where offsets would be used twice, force-end is refused', () =>
   withReplicas(
     {},
     async (cluster) => {
       await writeAndCorrupt(cluster, [3, 3, 3])
       await restartAll(cluster)
-      await cluster.sleep(5000)
-      assert.deepEqual(await previewedEnds(cluster, [A, B, C]), [ENTRIES, ENTRIES, ENTRIES])
-      await forceAndRead(cluster, [A, B, C], 3)
+      assert.deepEqual(await previewedEnds(cluster, [A, B, C]), [3, 3, 3])
+      await assert.rejects(forceEnd(cluster, 3), { code: 'UNSUPPORTED_VERSION' })
     },
-    atLevel(4),
+    atLevel(5),
   ))
 
 for (const hasIndex of [true, false]) {
@@ -235,4 +240,22 @@ test('a copy that cannot be opened for its count is shown with all its entries',
     replaceMethod(verifier, 'countValid', () => Promise.reject(new DiskError('io', 'open', 'EIO')))
     assert.deepEqual(await previewedEnds(cluster, [A, B, C]), [3, 3, ENTRIES])
     await forceAndRead(cluster, [A, B, C], 3)
+  }))
+
+test('the margin counts a restarted replica only once its segment has rolled', () =>
+  withReplicas({}, async (cluster) => {
+    await produce(cluster, A, 'first')
+    const risksWithout = async (brokers: readonly number[]) => {
+      const { risks } = await cluster.admin.describeMargin(idsOf(cluster, brokers))
+      return risks.map(({ kind }) => kind)
+    }
+    assert.ok(!(await risksWithout([A, B])).includes('records'))
+    const resumeRolls = pauseRolls(cluster)
+    cluster.kill(C)
+    await cluster.start(C)
+    await cluster.sleep(3000)
+    assert.ok((await risksWithout([A, B])).includes('records'))
+    resumeRolls()
+    await cluster.sleep(10_000)
+    assert.ok(!(await risksWithout([A, B])).includes('records'))
   }))

@@ -6,10 +6,10 @@ import { EastGuardError } from '../../../../src/base/errors.ts'
 import { hasCode } from '../../../../src/base/has-code.ts'
 import { sleep } from '../../../../src/base/timing.ts'
 import type { RequestContext } from '../../../../src/broker/api/request-context.ts'
-import { PROGRESS_DISCARD_MS } from '../../../../src/broker/groups/timings.ts'
 import { forceEndCall } from '../../../../src/broker/service/force-end.ts'
 import { BROKER_ATTEMPT_MS } from '../../../../src/client/network/timings.ts'
-import type { TopicId } from '../../../../src/model/ids.ts'
+import { FEATURE_LEVEL_6 } from '../../../../src/model/cluster/versions.ts'
+import { clusterId, type TopicId } from '../../../../src/model/ids.ts'
 import { redirectIn } from '../../../../src/model/topic/redirect.ts'
 import { node } from '../../../support/metadata.ts'
 import { driven } from '../../../support/virtual-time.ts'
@@ -17,9 +17,21 @@ import { World, withTopic } from './world.ts'
 
 const DOUBT = 'part of its log is lost'
 
+function atLevel6(world: World): void {
+  world.command({
+    kind: 'FoundCluster',
+    clusterId: clusterId('c'.repeat(32)),
+    shards: 1,
+    timeMs: 0,
+  })
+  for (const { node: nodeId } of world.machines)
+    world.command({ kind: 'SetSupportedLevel', nodeId, level: FEATURE_LEVEL_6 })
+}
+
 /** The leader has started again and is not sure; the other replica is away. */
 async function stuck(): Promise<{ world: World; topicId: TopicId }> {
   const { world, topicId } = await withTopic(3, [2, 3])
+  atLevel6(world)
   const text = `${topicId}/0/1`
   world.lose(3)
   world.machine(2).entries.set(text, 7)
@@ -36,7 +48,6 @@ function request(world: World, number: number, segment: number, end: number, cha
     metadata: world.metadataOf(world.machine(number)),
     control: world.machine(number).control ?? assert.fail(),
     clock: world.clock,
-    discardProgress: () => Promise.resolve(),
     reach: (nodeId) => [{ nodeId, address: { host: 'there', port: 7 } }],
     ...changes,
   })
@@ -90,7 +101,7 @@ describe('a forced end', () => {
     assert.equal(world.sealed(topicId)?.endEntry, 5)
     assert.deepEqual(world.replicasOf(topicId)[0], 2)
     const again = await refusal(force(world, 1, 1, 5))
-    assert.match(again.message, /segment 1 of range 0 is not the open one: that is 2/)
+    assert.match(again.message, /segment 1 of range 0 is not the open one: that is 3/)
   })
 
   it('is rejected past the end of every replica, or for another segment or range', async () => {
@@ -131,6 +142,7 @@ describe('a forced end', () => {
 
   it('is accepted by a new coordinator that has yet to notice the dead leader', async () => {
     const { world, topicId } = await withTopic(3, [3, 2])
+    atLevel6(world)
     world.machine(2).entries.set(`${topicId}/0/1`, 7)
     world.machine(2).doubts.set(`${topicId}/0/1`, DOUBT)
     world.cut.add(node(3))
@@ -188,18 +200,10 @@ describe('a forced end', () => {
     assert.equal(world.sealed(topicId)?.endEntry, 4)
   })
 
-  it('is rejected if it is negative, before any progress is discarded', async () => {
+  it('is rejected if it is negative', async () => {
     const { world } = await stuck()
-    const discardProgress = () => assert.fail('progress was discarded')
-    const refused = await refusal(request(world, 1, 1, -2, { discardProgress }))
+    const refused = await refusal(request(world, 1, 1, -2))
     assert.equal(refused.code, 'INVALID_ARGUMENT')
-  })
-
-  it('waits for the roll although the offsets topic does not answer', async () => {
-    const { world, topicId } = await stuck()
-    const discardProgress = () => sleep(world.clock, PROGRESS_DISCARD_MS)
-    await driven(world.clock, () => request(world, 1, 1, 5, { discardProgress }))
-    assert.equal(world.sealed(topicId)?.endEntry, 5)
   })
 
   it('is confirmed although the shard loses its leader just after the roll', async () => {

@@ -94,7 +94,7 @@ export class Machine {
       onNewCoordinator: () => {},
       requestRoll: (key, attempt, why) => this.giveEnd(key, attempt, why),
       onRollRefused: () => {},
-      stage: ({ key, token }) => {
+      stage: ({ key, token, gap = 0 }) => {
         if (this.ordered.has(token)) return
         this.ordered.add(token)
         const nowMs = world.clock.monotonic()
@@ -103,7 +103,7 @@ export class Machine {
           if (this.boot !== boot) return
           const segment = world.open(key)
           const end = this.entries.get(keyText(key)) ?? 0
-          const nextOffsets = (segment?.firstOffsets ?? []).map((offset) => offset + end)
+          const nextOffsets = (segment?.firstOffsets ?? []).map((offset) => offset + end + gap)
           this.control?.hooks.onStaged(key, token, { nextOffsets, stateDigest: 'digest' })
         })
       },
@@ -395,7 +395,7 @@ export class World {
           reject(new EastGuardError('METADATA_UNAVAILABLE', 'another leads'))
           return
         }
-        if (command.kind === 'RollSegment') {
+        if (command.kind === 'RollSegment' || command.kind === 'ForceEnd') {
           const { topicId, range, segment } = command
           this.rolls.push({ key: { topicId, range, segment }, atMs: this.clock.monotonic(), by })
         }

@@ -369,9 +369,12 @@ test('an operator can force-seal a segment with an uncertain end, and the loss i
     silent: [idOf('B'), idOf('C')],
     highWatermark: 7,
   })
-  assert.match(script.reconciler.force(10) ?? '', /no reachable replica has 10 entries/)
+  assert.match(
+    script.reconciler.force({ end: 10, gap: 1000 }) ?? '',
+    /no reachable replica has 10 entries/,
+  )
   assert.equal(script.all('stage').length, 0)
-  assert.equal(script.reconciler.force(6), undefined)
+  assert.equal(script.reconciler.force({ end: 6, gap: 1000 }), undefined)
   script.passes(50)
   const { end, tailFrom, to } = script.last('stage')
   assert.deepEqual([end, tailFrom, to], [6, 6, idOf('A')])
@@ -410,7 +413,10 @@ test('the live damaged replicas of a stuck segment are asked until each has coun
   script.counts('B', 5)
   script.answers('B', 9, damaged)
   assert.deepEqual([ends(), script.reconciler.uncountedReplicas], [[2, 5], []])
-  assert.match(script.reconciler.force(6) ?? '', /no reachable replica has 6 entries/)
+  assert.match(
+    script.reconciler.force({ end: 6, gap: 1000 }) ?? '',
+    /no reachable replica has 6 entries/,
+  )
 
   script.lives('B', true)
   script.answers('B', 9, damaged)
@@ -426,7 +432,7 @@ test('a forced end is abandoned if an undamaged replica responds during staging'
   script.dies('B')
   script.dies('C')
   script.passes(1000)
-  assert.equal(script.reconciler.force(6), undefined)
+  assert.equal(script.reconciler.force({ end: 6, gap: 1000 }), undefined)
   script.passes(50)
   script.lives('B')
   script.answers('B', 8)
@@ -434,7 +440,10 @@ test('a forced end is abandoned if an undamaged replica responds during staging'
   script.passes(50)
   assert.equal(script.all('roll').length, 0)
   assert.equal(script.reconciler.forceable, undefined)
-  assert.match(script.reconciler.force(6) ?? '', /can be sealed without forcing/)
+  assert.match(
+    script.reconciler.force({ end: 6, gap: 1000 }) ?? '',
+    /can be sealed without forcing/,
+  )
   script.answers('C', 8)
   assert.equal(script.last('stage').end, 8)
 })
@@ -446,7 +455,7 @@ test('an operator can force-seal a segment that has lost committed entries', () 
   script.answers('C', 5)
   assert.match(script.reconciler.fault ?? '', /^damaged/)
   assert.equal(script.reconciler.forceable?.answers.length, 3)
-  assert.equal(script.reconciler.force(5), undefined)
+  assert.equal(script.reconciler.force({ end: 5, gap: 1000 }), undefined)
   script.passes(50)
   const { end, to } = script.last('stage')
   assert.deepEqual([end, to], [5, idOf('B')])
