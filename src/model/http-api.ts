@@ -5,7 +5,7 @@ import type { Grant, Quota, TokenInfo } from './access/types.ts'
 import type { Alert, BrokerResources, BrokerSample } from './cluster/monitoring.ts'
 import type { MoveProgress } from './cluster/moves.ts'
 import type { ListedBroker } from './cluster/servers.ts'
-import type { GroupProgress, WaitingRecord } from './group/summary.ts'
+import type { DroppedRecords, GroupProgress, WaitingRecord } from './group/summary.ts'
 import type { RemoteStorageStatus } from './topic/remote-storage.ts'
 import type { TopicUsage } from './topic/usage.ts'
 import type { TransactionPhase, TransactionSummary } from './transaction/types.ts'
@@ -258,7 +258,7 @@ export interface ApiGroupProgress extends Omit<GroupProgress, 'waitingRecords'> 
 
 export interface ApiReset {
   readonly topicId: string
-  readonly partitions: readonly (ApiCommit & { offset: number })[]
+  readonly partitions: readonly (ApiCommit & { offset: number; dropped?: DroppedRecords })[]
 }
 
 export interface ApiTransaction extends Omit<TransactionSummary, 'phase'> {

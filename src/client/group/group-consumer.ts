@@ -19,6 +19,7 @@ import {
   topicArgument,
   wholeArgument,
 } from '../validation/arguments.ts'
+import { checkNoOptions } from '../validation/call-options.ts'
 import type {
   ConsumerStatus,
   DeferredRecords,
@@ -190,7 +191,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
     }
   }
 
-  async commit(offsets?: readonly TopicPartitionOffset[]): Promise<void> {
+  async commit(offsets?: readonly TopicPartitionOffset[], ...further: unknown[]): Promise<void> {
+    checkNoOptions('commit', further)
     const commits = optionalList(offsets, (input) => this.commitOf(input)) ?? this.finishedOffsets()
     // The loop's record may belong to an earlier ownership, or to a topic that was since recreated.
     const { delivered } = this

@@ -1,6 +1,7 @@
 // The dialogs that reset a group's offsets and delete it.
 
 import type { VNode } from 'preact'
+import { droppedLines } from '../../model/group/dropped-records.ts'
 import { isProducerGroup } from '../../model/group/name.ts'
 import type { ApiGroup, ApiReset } from '../../model/http-api.ts'
 import { pathOf, post, queryOf, remove } from '../api.ts'
@@ -11,11 +12,11 @@ import { Action, type Plan } from '../ui/action.tsx'
 import { exactPosition, PositionFields, partitionOf, positionOf } from '../ui/position.tsx'
 import { Table } from '../ui/table.tsx'
 
-function effectOf({ committed, offset }: ApiReset['partitions'][number]): string {
+function effectOf({ committed, offset, dropped }: ApiReset['partitions'][number]): string {
   if (committed === null) return 'first commit'
   return offset < committed
     ? `repeats ${count(committed - offset)}`
-    : `skips ${count(offset - committed)}`
+    : `skips ${count(dropped?.records ?? offset - committed)}`
 }
 
 async function planReset(group: ApiGroup, field: Fields): Promise<Plan> {
@@ -40,6 +41,7 @@ async function planReset(group: ApiGroup, field: Fields): Promise<Plan> {
     ({ partition, committed, offset }) =>
       committed !== null || offset > 0 || !unused.has(partition),
   )
+  const unfinished = moved.flatMap(droppedLines)
   const [same, empty] = [partitions.length - moved.length, moved.length - rows.length]
   return {
     summary: (
@@ -59,6 +61,16 @@ async function planReset(group: ApiGroup, field: Fields): Promise<Plan> {
               Effect: effectOf,
             }}
           />
+        )}
+        {unfinished.length > 0 && (
+          <div class="notice warn">
+            These unfinished records will never run:
+            <ul>
+              {unfinished.map((line) => (
+                <li key={line}>{line}</li>
+              ))}
+            </ul>
+          </div>
         )}
         {same + empty > 0 && (
           <p class="muted">

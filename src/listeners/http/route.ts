@@ -1,6 +1,7 @@
 // A route's definition. Its schemas validate requests and generate the OpenAPI document.
 
 import * as z from 'zod'
+import { EastGuardError } from '../../base/errors.ts'
 import type {
   BrokerApi,
   BrokerPorts,
@@ -84,6 +85,7 @@ export function jsonRoute<Query, Body, Result>(
       await definition.authorize?.(call)
       const { cost, example } = definition
       const { memory, request } = call
+      if (definition.body === undefined) checkNoBody(request)
       const charges: Charge[] = []
       try {
         const body =
@@ -106,6 +108,12 @@ export function jsonRoute<Query, Body, Result>(
       }
     },
   }
+}
+
+/** A change must not ignore a body such as `{"dryRun": true}`. The empty object passes. */
+function checkNoBody({ method, headers }: Call['request']): void {
+  if (method === 'GET' || Number(headers['content-length'] ?? 0) <= '{}'.length) return
+  throw new EastGuardError('INVALID_ARGUMENT', 'this request takes no body; nothing was changed')
 }
 
 async function buildBody(

@@ -357,6 +357,20 @@ const oldestUnfinishedAgeMs = int
   .nullable()
   .describe('0 if every record is finished, and null if unknown.')
 
+const waitingRecord = z.object({
+  topic: text,
+  partition: int,
+  offset: int,
+  lastOffset: int,
+  timestamp: int.nullable(),
+  state: z.enum(RECORD_STATES),
+  attempts: int,
+  nextTryAtMs: int.nullable(),
+  crashes: int,
+  error: text.nullable().describe('Null without consume on the group and the topic.'),
+  pendingRequest: z.enum(RECORD_ACTIONS).nullable(),
+})
+
 export const GROUP_PROGRESS: z.ZodType<Api.ApiGroupProgress> = z.object({
   oldestUnfinishedAgeMs,
   partitions: z.array(
@@ -372,21 +386,7 @@ export const GROUP_PROGRESS: z.ZodType<Api.ApiGroupProgress> = z.object({
         .describe('The unfinished records before `position`; null if unknown.'),
     }),
   ),
-  waitingRecords: listOf(
-    z.object({
-      topic: text,
-      partition: int,
-      offset: int,
-      lastOffset: int,
-      timestamp: int.nullable(),
-      state: z.enum(RECORD_STATES),
-      attempts: int,
-      nextTryAtMs: int.nullable(),
-      crashes: int,
-      error: text.nullable().describe('Null without consume on the group and the topic.'),
-      pendingRequest: z.enum(RECORD_ACTIONS).nullable(),
-    }),
-  ),
+  waitingRecords: listOf(waitingRecord),
 })
 
 export const REQUESTED: z.ZodType<{ requested: string }> = z.object({
@@ -395,9 +395,17 @@ export const REQUESTED: z.ZodType<{ requested: string }> = z.object({
 
 export const RETRIED: z.ZodType<{ records: number }> = z.object({ records: int })
 
+const dropped = z
+  .object({
+    records: int,
+    waitingRecords: z.array(waitingRecord),
+    spans: z.array(z.object({ kind: z.enum(['key', 'rest']), offset: int, lastOffset: int })),
+  })
+  .describe('The unfinished records of a group that uses `run`, which the reset passes over.')
+
 export const RESET: z.ZodType<Api.ApiReset> = z.object({
   topicId: text,
-  partitions: z.array(commit.extend({ offset: int })),
+  partitions: z.array(commit.extend({ offset: int, dropped: dropped.exactOptional() })),
 })
 
 export const DELETED: z.ZodType<{ deleted: string }> = z.object({ deleted: text })

@@ -114,6 +114,7 @@ test('every call that changes something refuses an unknown option', () =>
     for (const [target, calls] of [
       [c.admin, admin],
       [c.client.access(), access],
+      [c.client.consumer({ group: 'h', topic: 't' }), { commit: [undefined] }],
       [c.client.producer(), { send: [sent], sendBatch: [[sent]] }],
     ] as const)
       for (const [method, args] of Object.entries(calls))
@@ -123,6 +124,14 @@ test('every call that changes something refuses an unknown option', () =>
           method,
         )
     assert.equal((await values(c, 't')).length, 5)
+  }))
+
+test('an HTTP change that takes no body refuses one', () =>
+  simulate(unsecured(1, WITH_HTTP), async (c) => {
+    await c.admin.createTopic('t')
+    const http = new HttpClient(c, { headers: { 'content-length': '15' } })
+    assert.equal((await http.send('DELETE /v1/topics/t', DRY_RUN)).outcome, 'INVALID_ARGUMENT')
+    assert.deepEqual(await c.admin.listTopics(), ['t'])
   }))
 
 test('partitions are added to a compacted topic only with moveKeys', () =>

@@ -207,7 +207,7 @@ for (const [cleanup, policy] of [
           })
           .run()
       await run()
-      await c.admin.addPartitions('out', 5)
+      await c.admin.addPartitions('out', 5, { moveKeys: true })
       if (cleanup === 'compaction') await c.admin.compactTopic('out')
       await c.sleep(20_000)
       assert.equal((await values(c, 'out')).length, cleanup === 'compaction' ? 10 : 0)
