@@ -231,6 +231,8 @@ export class Broker {
   ): OffsetCoordinator {
     return new OffsetCoordinator({
       ...this.parts,
+      calls: this.data.calls,
+      runtimes: this.runtimes,
       systemTopics,
       nativeMembers: nativeMembers({ systemTopics, calls: this.data.calls }, (group) =>
         this.groups.liveMembers(group),
