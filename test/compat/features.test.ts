@@ -43,7 +43,9 @@ for (const release of releases(FEATURES)) {
       })
 
       await t.test('a pipeline that starts again writes no record twice', async () => {
-        await client.admin().deleteGroup('pipeline')
+        await assert.rejects(client.admin().resetOffsets('pipeline', 'earliest'), {
+          message: /has the outputs of partition 0/,
+        })
         await runPipeline(client, 8)
         assert.equal(await contentsOf(client, 'copied'), '0:a=2 1:c=1 2:b=undefined 3:d=2 4:e=1')
       })

@@ -211,23 +211,32 @@ for (const { version, commit, level } of ROLLING_RELEASES.filter((each) => each.
     assert.ok(!(await leadersOf(client, OFFSETS_TOPIC)).includes(c.name))
 
     for (const [name, sdk] of Object.entries({ released: oldClient, current: client })) {
-      await t.test(`resets keep and erase the count of a pipeline of the ${name} SDK`, async () => {
-        const { input, group, run, assertOutput } = await grownPipeline(client, sdk)
-        await sdk.admin().resetOffsets(group, 'earliest')
-        await run(sdk)
-        await assertOutput(60, 2)
-        await sdk.admin().resetOffsets(group, 'latest')
-        await writeEach(client, input, 20)
-        await run(sdk)
-        await assertOutput(120, 5)
-      })
+      await t.test(
+        `resets are checked, and erase the count of a pipeline of the ${name} SDK`,
+        async () => {
+          const { input, group, run, assertOutput } = await grownPipeline(client, sdk)
+          await assert.rejects(
+            sdk.admin().resetOffsets(group, 'earliest'),
+            /would drop this replay/,
+          )
+          await run(sdk)
+          await assertOutput(60, 2)
+          await sdk.admin().resetOffsets(group, 'latest')
+          await writeEach(client, input, 20)
+          await run(sdk)
+          await assertOutput(120, 5)
+        },
+      )
     }
 
     await t.test("a pipeline's group outlasts another, and a rollback", async () => {
       const kept = await grownPipeline(client, oldClient)
       const erased = await grownPipeline(client, client)
       await client.admin().resetOffsets(erased.group, 'latest')
-      await countUntilIdle(client, { topic: kept.input, group: 'plain' })
+      const topic = await spreadTopic(client)
+      await client.admin().resetOffsets('plain', 'earliest', { topic })
+      await writeEach(client, topic, 1)
+      await client.admin().deleteRecords(topic, 'latest')
       const isStored = async () =>
         (await client.admin().listGroups()).some(({ group }) => group === 'plain')
       assert.ok(await isStored())

@@ -20,6 +20,7 @@ import type {
   ProgressCommitResult,
   ProgressQuery,
 } from '../../model/group/progress-messages.ts'
+import type { OutputsQuery, StoredOutput } from '../../model/group/source-span.ts'
 import type { GroupSummary } from '../../model/group/summary.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { RedirectBroker } from '../../model/topic/redirect.ts'
@@ -55,6 +56,8 @@ export interface OffsetsApi extends ProgressApi {
     group: string,
     partitions: readonly TopicPartition[],
   ): Promise<void>
+  /** How far a pipeline's output topic has stored the outputs of its input. Rejects with NOT_READY. */
+  findOutputs(context: RequestContext, query: OutputsQuery): Promise<readonly StoredOutput[]>
   /** All groups of the cluster, sorted by name. */
   list(context: RequestContext): Promise<readonly GroupSummary[]>
   /** The groups with an offset or a member in the topic, by name. Needs feature level 2. */

@@ -154,6 +154,10 @@ export const OFFSET_RULES: Rules<OffsetsApi> = {
     filtered(({ topic }) => onTopic('describe', topic)),
   ),
   fetchRecordRequests: requires(([group]) => [onGroup('consume', group)]),
+  findOutputs: requires(([{ group, inputs, output }]) => [
+    ...consuming(group, inputs),
+    onTopic('produce', { topicId: output }),
+  ]),
   addRecordRequest: inOrder(
     requiresCurrent(([request]) => consuming(request.group, [request])),
     logged(([request]) => consuming(request.group, [request]), {

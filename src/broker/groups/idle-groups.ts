@@ -16,10 +16,11 @@ export class IdleGroups {
   private readonly coordinator: Coordinator
   private readonly ports: Pick<BrokerPorts, 'clock' | 'log'>
   /**
-   * Each write replaces a group's state object, and so removes the group from here. The value says
-   * whether this broker saw the period run out, rather than an outage or a wrong clock ending it.
+   * Each write replaces a group's state object, and so removes the group from here. The value is
+   * the monotonic time from which the group has been empty for a whole period that no outage or wrong
+   * clock has shortened.
    */
-  private readonly kept = new WeakMap<GroupState, boolean>()
+  private readonly kept = new WeakMap<GroupState, number>()
   /** The latest eviction. They run one at a time, so that concurrent writes do not each evict. */
   private eviction: Promise<boolean> | undefined
   private evictions = 0
@@ -35,12 +36,13 @@ export class IdleGroups {
     return this.ports.clock.monotonic() - this.evictedAtMs < EVICTION_ALERT_MS ? this.evictions : 0
   }
 
-  keep(state: GroupState, wasWatched: boolean): void {
-    if (!this.kept.has(state)) this.kept.set(state, wasWatched)
+  /** `unwatchedMs` is the part of the period that this broker has not seen pass. */
+  keep(state: GroupState, unwatchedMs: number): void {
+    if (!this.kept.has(state)) this.kept.set(state, this.ports.clock.monotonic() + unwatchedMs)
   }
 
   wasWatched(state: GroupState): boolean {
-    return this.kept.get(state) === true
+    return this.ports.clock.monotonic() >= (this.kept.get(state) ?? Infinity)
   }
 
   /**

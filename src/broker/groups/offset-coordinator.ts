@@ -62,9 +62,16 @@ import { IdleGroups } from './idle-groups.ts'
 import { topicsInUse } from './kafka/record.ts'
 import { MissedRecords } from './missed-records.ts'
 import { forNative, fromKafka } from './negative-offsets.ts'
-import { areAtEnd, type PinDependencies, pinnedOutputs, withPins } from './pipeline-pins.ts'
+import { OutputPositions } from './output-positions.ts'
+import {
+  areAtEnd,
+  checkRewind,
+  type PinDependencies,
+  pinnedOutputs,
+  withPins,
+} from './pipeline-pins.ts'
 
-interface Dependencies extends PinDependencies, Partial<Uses<'calls' | 'runtimes'>> {
+interface Dependencies extends PinDependencies, Uses<'calls' | 'runtimes'> {
   readonly ports: Pick<BrokerPorts, 'clock' | 'log'>
   readonly systemTopics: SystemTopics
   readonly metadata: MetadataLog
@@ -88,6 +95,7 @@ export type ByUser<Request> = Request & {
 export class OffsetCoordinator {
   readonly missed: MissedRecords
   readonly idle: IdleGroups
+  readonly outputs: OutputPositions
   private readonly deps: Dependencies
   /** The latest native reset of each group, while it runs. */
   private readonly resets = new Map<string, Promise<void>>()
@@ -98,6 +106,7 @@ export class OffsetCoordinator {
     this.deps = deps
     this.missed = new MissedRecords(deps)
     this.idle = new IdleGroups(this, deps.ports)
+    this.outputs = new OutputPositions(deps)
   }
 
   async claim(
@@ -141,6 +150,7 @@ export class OffsetCoordinator {
       const state = await this.read(group, (each) => each)
       // It may be the first commit of a returning consumer that assigns its own partitions.
       if (sender === 'kafka' && hasBacklog(group)) this.missed.check(group, offsets)
+      await checkRewind(state, offsets, this.outputs)
       const pinned = await withPins(state, offsets, this.deps)
       await this.append({ ...request, offsets: [...pinned, ...others], type: 'reset', version })
     }

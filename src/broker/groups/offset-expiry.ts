@@ -86,7 +86,7 @@ async function checkIdle(
   if (wasWatched && idleMs < limitMs) return 'recent'
   if (await hasCommitInTopic(coordinator, state)) {
     if (idleMs < limitMs) return 'recent'
-    coordinator.idle.keep(state, wasWatched)
+    coordinator.idle.keep(state, wasWatched ? 0 : limitMs)
     return 'kept'
   }
   if (!wasWatched) return touch()

@@ -109,6 +109,7 @@ export function offsetsApi(
       systemTopics.hasLevel2 ? await lastWriter(context, { group }) : undefined,
     delete: (context, group) => remove(context, { group }),
     deleteOffsets: (context, group, partitions) => removeOffsets(context, { group, partitions }),
+    findOutputs: (_context, query) => local.outputs.find(query),
     ...groupListers(deps, local),
     ...progressApi(deps, progress, commit),
   }

@@ -1,15 +1,19 @@
 // Preserves a pipeline's output partition count through offset resets and group expiry. The count is
-// stored in the commit metadata; see model/group/output-pin.ts.
+// stored in the commit metadata; see model/group/output-pin.ts. Also refuses a reset whose replay the
+// output topic would drop.
 
+import { groupBy } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { deadlineIn, within } from '../../base/timing.ts'
 import { type GroupState, positionOf } from '../../core/offsets/rules.ts'
 import type { OffsetCommit } from '../../model/group/offsets.ts'
 import { encodePin, type OutputPin, pinOf } from '../../model/group/output-pin.ts'
+import { lastOffsetOf } from '../../model/group/source-span.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { OffsetQuery } from '../api/records.ts'
 import type { FoundOffset } from '../read/time-search.ts'
+import type { OutputPositions } from './output-positions.ts'
 import { PIPELINE_LOOKUP_MS } from './timings.ts'
 
 /** A pipeline has one output at a time. Any client can commit pins, and each topic costs a lookup. */
@@ -26,6 +30,36 @@ export function pinnedOutputs({ positions }: GroupState): TopicId[] {
     [...positions.values()].flatMap((each) => pinOf(each.metadata)?.topicId ?? []),
   )
   return [...ids].slice(0, OUTPUTS_MAX)
+}
+
+/** A reset may move back only over records that have no stored outputs, as after one that skipped them. */
+export async function checkRewind(
+  state: GroupState | undefined,
+  resets: readonly OffsetCommit[],
+  outputs: OutputPositions,
+): Promise<void> {
+  if (state === undefined) return
+  const { group } = state.header
+  const rewinds = resets.filter((reset) => reset.offset < positionOf(state, reset).offset)
+  const byOutput = groupBy(rewinds, (reset) => pinOf(positionOf(state, reset).metadata)?.topicId)
+  for (const output of pinnedOutputs(state)) {
+    const inputs = byOutput
+      .get(output)
+      ?.map((each) => ({ ...each, offset: Math.max(0, each.offset) }))
+    if (inputs === undefined) continue
+    const stored = await outputs.find({ group, output, inputs })
+    const [first] = stored
+    if (first === undefined) continue
+    const { partition } = inputs[first.input] as OffsetCommit
+    const last = lastOffsetOf(stored.filter(({ input }) => input === first.input))
+    throw new EastGuardError(
+      'INVALID_ARGUMENT',
+      `group '${group}' belongs to a pipeline whose output topic would drop this replay: it has the outputs of partition ${partition} up to offset ${last}`,
+      {
+        hint: 'to write the outputs again, give the pipeline a new group name, and reset that group (docs/develop/transactions.md#replaying)',
+      },
+    )
+  }
 }
 
 /**

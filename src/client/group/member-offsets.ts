@@ -57,7 +57,7 @@ export class MemberOffsets {
     signal: AbortSignal,
   ): Promise<void> {
     const { cluster } = this
-    const { group, from, commitMetadata, reading } = this.settings
+    const { group, from, commitMetadata, checkStart, reading } = this.settings
     for (const partitions of inRequests(all)) {
       const [first] = partitions
       if (first === undefined) continue
@@ -88,6 +88,11 @@ export class MemberOffsets {
       )
       if (resumed !== undefined && reading.onOffsetOutOfRange === 'latest')
         await this.resetOutOfRange([resumed, ...more], signal)
+      if (checkStart !== undefined)
+        await checkStart(
+          partitions.filter(({ phase }) => phase !== 'ended'),
+          deadline,
+        )
       // Otherwise the next owner would look the start up again, and skip the records in between.
       // With progress, the commit also lets the next owner notice if this one crashes at once.
       // A partition that was given up meanwhile would get no last commit, and so look like a crash.

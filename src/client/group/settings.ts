@@ -2,6 +2,7 @@
 
 import * as z from 'zod'
 import { EastGuardError } from '../../base/errors.ts'
+import type { Deadline } from '../../base/timing.ts'
 import { MEMBER_NAME_MAX, MEMBER_TOPICS_MAX } from '../../model/group/membership.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import { SESSION_TIMEOUT_MS_MAX, SESSION_TIMEOUT_MS_MIN } from '../../model/group/timings.ts'
@@ -32,6 +33,8 @@ export interface GroupSettings {
   readonly onRevoked?: GroupConsumerOptions['onRevoked']
   /** Set by a pipeline. The result is committed before the first delivery, and kept from then on. */
   readonly commitMetadata?: (owned: OwnedPartition, stored: string) => string
+  /** Set by a pipeline. Awaited between finding the start positions and that commit. */
+  readonly checkStart?: (partitions: readonly OwnedPartition[], deadline: Deadline) => Promise<void>
   /** The options that stand-alone consumers have too. */
   readonly reading: Omit<ConsumerSettings, 'topic' | 'from'>
 }

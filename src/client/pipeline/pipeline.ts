@@ -3,8 +3,11 @@
 
 import * as z from 'zod'
 import { assert } from '../../base/assert.ts'
+import { groupBy } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import type { Deadline } from '../../base/timing.ts'
 import { encodePin, pinOf } from '../../model/group/output-pin.ts'
+import { lastOffsetOf, type StoredOutput, sourceName } from '../../model/group/source-span.ts'
 import type {
   CallOptions,
   CloseOptions,
@@ -43,6 +46,7 @@ import { invalidArgument, isOmitted, objectArgument } from '../validation/argume
 import { callback, checkOptions, text, whole } from '../validation/options.ts'
 import type { Pipeline, PipelineOptions } from './api.ts'
 import { type Output, OutputWriter } from './output-writer.ts'
+import { alreadyStored, checkReplay, storedOutputs } from './replay-check.ts'
 
 type Transform = PipelineOptions<unknown, unknown, unknown, unknown>['transform']
 
@@ -65,6 +69,10 @@ interface Source {
   readonly name: string
   /** The output's partition count when the pipeline first read this partition. */
   readonly outputPartitions: number
+  /** Whether its start offset goes back to a commit of a pipeline. */
+  readonly isResumed: boolean
+  /** By input offset: outputs that an earlier owner has stored after its last commit. */
+  stored: ReadonlyMap<number, readonly StoredOutput[]>
 }
 
 /** The state shared by the records of one input batch. */
@@ -114,7 +122,11 @@ export class ExactlyOncePipeline implements Pipeline {
     this.failures = new FailedRecords(cluster, this.input.group, onFailure)
     this.consumer = new RunningConsumer(
       cluster,
-      { ...this.input, commitMetadata: (owned, stored) => this.addSource(owned, stored) },
+      {
+        ...this.input,
+        commitMetadata: (owned, stored) => this.addSource(owned, stored),
+        checkStart: (partitions, deadline) => this.checkStart(partitions, deadline),
+      },
       onClosed,
     )
   }
@@ -170,17 +182,36 @@ export class ExactlyOncePipeline implements Pipeline {
   }
 
   /** Returns the commit metadata, which pins the output's partition count. */
-  private addSource({ topic, topicId, partition }: OwnedPartition, stored: string): string {
+  private addSource(owned: OwnedPartition, stored: string): string {
     assert(this.route !== undefined, 'the output topic is looked up before joining')
     const { view } = this.route
     const pin = pinOf(stored)
     const outputPartitions =
       pin?.topicId === view.topicId && pin.partitions > 0 ? pin.partitions : view.policy.partitions
-    this.sources.set(`${topic}:${partition}`, {
-      name: `${topicId}/${partition}/${this.input.group}`,
+    this.sources.set(`${owned.topic}:${owned.partition}`, {
+      name: sourceName(this.input.group, owned),
       outputPartitions,
+      isResumed: pin !== undefined,
+      stored: new Map(),
     })
     return encodePin({ topicId: view.topicId, partitions: outputPartitions })
+  }
+
+  private async checkStart(
+    partitions: readonly OwnedPartition[],
+    deadline: Deadline,
+  ): Promise<void> {
+    assert(this.route !== undefined, 'the output topic is looked up before joining')
+    const { group } = this.input
+    const query = { group, output: this.route.view.topicId }
+    const all = await storedOutputs(this.cluster, query, partitions, deadline)
+    for (const [index, stored] of groupBy(all, ({ input }) => input)) {
+      const owned = partitions[index]
+      const source = owned && this.sources.get(`${owned.topic}:${owned.partition}`)
+      if (owned === undefined || source === undefined || owned.phase === 'ended') continue
+      if (!source.isResumed) throw alreadyStored(group, owned, lastOffsetOf(stored))
+      source.stored = groupBy(stored, ({ offset }) => offset)
+    }
   }
 
   /** The records before a failure are stored and finished before the failure is handled. */
@@ -188,13 +219,18 @@ export class ExactlyOncePipeline implements Pipeline {
     const { deferred } = work
     let pending: Transformed[] = []
     for (const record of records) {
+      let outputs: Output[]
       try {
-        pending.push({ record, outputs: await this.outputsOf(record, work) })
+        outputs = await this.outputsOf(record, work)
       } catch (error) {
         await this.store(pending, work)
         pending = []
         await this.onFailure(record, error, deferred)
+        continue
       }
+      const stored = work.source.stored.get(record.offset)
+      if (stored !== undefined) checkReplay(record, outputs, stored)
+      pending.push({ record, outputs })
     }
     await this.store(pending, work)
   }

@@ -79,6 +79,7 @@ export const NATIVE_COSTS: Readonly<Record<Decoded, NativeCost>> = {
   COMMIT_PROGRESS: OFFSETS,
   FETCH_PROGRESS: { ...OFFSETS, build: 'encode' },
   FETCH_RECORD_REQUESTS: { ...NO_LIST, build: 'encode' },
+  FIND_OUTPUTS: { ...OFFSETS, build: 'encode' },
   ADD_RECORD_REQUEST: NO_LIST,
   DESCRIBE_PROGRESS: QUERY,
   DESCRIBE_PROGRESS_DETAILS: QUERY,

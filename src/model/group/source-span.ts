@@ -3,8 +3,11 @@
 // of its first record is `eastguard.source`: "<first offset>.<index>-<last offset>.<index> <source>".
 
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
+import * as s from '../../base/schema.ts'
 import { RecordReader } from '../batch/decode.ts'
 import { batchCodec, NO_PRODUCER, producerEpoch, producerId } from '../batch/header.ts'
+import { TOPIC_ID } from '../id-bytes.ts'
+import { groupPartitionList, TOPIC_PARTITION, type TopicPartition } from './offsets.ts'
 
 export const PIPELINE_EPOCH = -2
 export const SOURCE_HEADER = 'eastguard.source'
@@ -22,6 +25,27 @@ export interface SourceSpan {
   readonly source: string
   readonly first: SourcePosition
   readonly last: SourcePosition
+}
+
+/** Asks for the stored positions that lie at or after an offset of each input partition. */
+export const OUTPUTS_QUERY = {
+  group: s.text,
+  output: TOPIC_ID,
+  inputs: groupPartitionList({ ...TOPIC_PARTITION, offset: s.u53 }),
+}
+export type OutputsQuery = s.Struct<typeof OUTPUTS_QUERY>
+
+/** The last output that an output `partition` has from the query's `input`-th input partition. */
+const STORED_OUTPUT = s.struct({ input: s.u32, partition: s.u32, offset: s.u53, index: s.u32 })
+export type StoredOutput = s.ValueOf<typeof STORED_OUTPUT>
+export const STORED_OUTPUTS = s.list(STORED_OUTPUT)
+
+export function sourceName(group: string, { topicId, partition }: TopicPartition): string {
+  return `${topicId}/${partition}/${group}`
+}
+
+export function lastOffsetOf(outputs: readonly StoredOutput[]): number {
+  return outputs.reduce((last, { offset }) => Math.max(last, offset), -1)
 }
 
 export function isAfter(a: SourcePosition, b: SourcePosition): boolean {

@@ -25,6 +25,7 @@ import {
   PROGRESS_COMMIT_RESULT,
   PROGRESS_QUERY,
 } from '../../model/group/progress-messages.ts'
+import { OUTPUTS_QUERY, STORED_OUTPUTS } from '../../model/group/source-span.ts'
 import { OPERATION } from './operations.ts'
 
 /** Appends a message to a group's log. */
@@ -93,6 +94,12 @@ export const fetchRecordRequests = {
   operation: OPERATION.FETCH_RECORD_REQUESTS,
   request: s.struct({ group: s.text }),
   response: s.struct({ requests: GROUP_REQUESTS }),
+}
+
+export const findOutputs = {
+  operation: OPERATION.FIND_OUTPUTS,
+  request: s.struct(OUTPUTS_QUERY),
+  response: s.struct({ outputs: STORED_OUTPUTS }),
 }
 
 export const addRecordRequest = {

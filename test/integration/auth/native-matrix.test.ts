@@ -48,6 +48,7 @@ import {
   fetchOffsets,
   fetchProgress,
   fetchRecordRequests,
+  findOutputs,
   groupPublish,
   groupWatch,
   listGroups,
@@ -346,6 +347,11 @@ const CASES: Partial<Record<OperationName, Case>> = {
   CLAIM_PROGRESS: needing(MEMBER, claimProgress, (t) => ({ group, partitions: first(t) })),
   FETCH_PROGRESS: needing(MEMBER, fetchProgress, (t) => ({ group, partitions: first(t) })),
   FETCH_RECORD_REQUESTS: needing(['consume group'], fetchRecordRequests, () => ({ group })),
+  FIND_OUTPUTS: needing([...MEMBER, 'produce topic'], findOutputs, (t) => ({
+    group,
+    output: t.topicId,
+    inputs: first(t),
+  })),
   ADD_RECORD_REQUEST: {
     ...needing(MEMBER, addRecordRequest, ({ topicId }) => ({
       group,

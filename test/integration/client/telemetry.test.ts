@@ -9,6 +9,8 @@ import { EastGuardClient } from '../../../src/client/client.ts'
 import { headerValue } from '../../../src/client/headers.ts'
 import { jsonSerde, stringSerde } from '../../../src/client/serialization.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { resetOffsets } from '../../../src/wire/native/groups.ts'
+import { connectionOf } from '../../support/access.ts'
 import { readText } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
 import { CollectedTelemetry } from '../../support/telemetry.ts'
@@ -288,7 +290,16 @@ test('a pipeline that repeats its input after a crash stores each output once, i
       'bad > send t > process t (RangeError) > send dead',
     )
     await crashBroker(c)
-    await client.admin().resetOffsets('g', 'earliest')
+    // Leaves the group as a crash before its first periodic commit does.
+    const { topicId } = await c.admin.describeTopic('t')
+    const metadata = (await c.admin.describeGroup('g')).partitions[0]?.metadata ?? ''
+    await c.admin.deleteGroup('g')
+    const offsets = [{ topicId, partition: 0, offset: 0, metadata }]
+    await connectionOf(c, undefined, 0).request(
+      resetOffsets,
+      { group: 'g', kind: 'native', offsets },
+      5000,
+    )
     await run()
     assert.equal(collected.named('process t').length, 6)
     assert.deepEqual(await contextsIn(client, 'out'), transforms.map(headerOf))

@@ -3,21 +3,29 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RetryAfter } from '../../../src/client/run/retry-after.ts'
-import { groupPartition } from '../../../src/model/topic/system-topics.ts'
+import { groupPartition, OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { encodeAssignment, encodeSubscription } from '../../../src/wire/kafka/consumer-protocol.ts'
 import { JOIN_GROUP } from '../../../src/wire/kafka/messages/join-group.ts'
 import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts'
 import { SYNC_GROUP } from '../../../src/wire/kafka/messages/sync-group.ts'
+import { resetOffsets } from '../../../src/wire/native/groups.ts'
+import { addUser, connectionOf, groupGrant, login, topicGrant } from '../../support/access.ts'
+import { numbers } from '../../support/groups/records.ts'
 import type { RawClient } from '../../support/kafka/raw-client.ts'
 import { coordinatorFor } from '../../support/kafka/raw-consumer.ts'
-import { atLevel, KAFKA_CLUSTER } from '../../support/setups.ts'
+import { atLevel, KAFKA_CLUSTER, secured } from '../../support/setups.ts'
 import { alertOf, simulate } from '../../support/simulate.ts'
 import { crashBroker, createFilled, ONE_BROKER, startApp, writeEach } from './support.ts'
 
 const RETENTION_MS = 20_000
 const SHORT = { settings: { offsetsRetentionMs: RETENTION_MS }, deadlineMs: 2_000_000 }
 const ONE_KAFKA = { ...KAFKA_CLUSTER, brokers: 1 }
+
+function groupsOfOnePartition(count: number): string[] {
+  const groups = numbers(400).map((i) => `g${i}`)
+  return groups.filter((group) => groupPartition(group) === 0).slice(0, count)
+}
 
 async function names(c: Cluster): Promise<string[]> {
   return (await c.admin.listGroups()).map(({ group }) => group)
@@ -84,9 +92,7 @@ test('an idle group expires once retention has passed its commits in all its top
 test('a write that lacks room evicts the longest idle groups, and raises an alert [long]', () =>
   simulate(ONE_KAFKA, SHORT, async (c) => {
     const kafka = await coordinatorFor(c, { t: 200 })
-    const groups = Array.from({ length: 400 }, (_, i) => `g${i}`)
-      .filter((group) => groupPartition(group) === 0)
-      .slice(0, 9)
+    const groups = groupsOfOnePartition(9)
     const large = { partitions: 200, committedMetadata: 'x'.repeat(4090) }
     const oldestFirst = groups.slice(0, 6).reverse()
     for (const group of oldestFirst) {
@@ -190,4 +196,43 @@ test('a member beside one of the other kind is told to stop the others first', (
     await kafka.call(JOIN_GROUP, { ...join, groupId: 'sdk' }, 3)
     const line = c.logs.find(({ message }) => message === 'could not save a Kafka group')
     assert.match(String(line?.fields['err']), /stop .* first/)
+  }))
+
+test("a user that lacks room loses its own idle groups, and not another user's older ones [long]", () =>
+  simulate(secured(1), SHORT, async (c) => {
+    await c.admin.createTopic('t', { policy: { partitions: 200 } })
+    const { topicId } = await c.admin.describeTopic('t')
+    const [other = '', ...own] = groupsOfOnePartition(5)
+    const commit = async (user: string, group: string): Promise<void> => {
+      const metadata = 'x'.repeat(4090)
+      const offsets = numbers(200).map((partition) => ({ topicId, partition, offset: 0, metadata }))
+      const request = { group, kind: 'native', offsets } as const
+      await connectionOf(c, login(user), 0).request(resetOffsets, request, 5000)
+    }
+    await addUser(c, 'other', topicGrant('consume', 't'), groupGrant('consume', other))
+    await addUser(
+      c,
+      'busy',
+      topicGrant('consume', 't'),
+      ...own.map((g) => groupGrant('consume', g)),
+    )
+    await commit('other', other)
+    for (const group of own.slice(0, 2)) await commit('busy', group)
+    await c.sleep(2 * RETENTION_MS)
+    for (const group of own.slice(2)) await commit('busy', group)
+    assert.deepEqual(await names(c), [other, ...own.slice(1)].sort())
+  }))
+
+test('the mark of a dropped topic survives a snapshot of the offsets', () =>
+  simulate(ONE_BROKER, SHORT, async (c) => {
+    for (const topic of ['t', 'dropped']) await createFilled(c, topic, 1, 2)
+    await startApp(c, { topics: ['t', 'dropped'], stopAtEnd: true }).ended
+    startApp(c)
+    await c.sleep(RETENTION_MS * 0.5)
+    await c.admin.splitRange(OFFSETS_TOPIC, 0)
+    await c.sleep(1000)
+    await crashBroker(c)
+    assert.deepEqual(await committedTopics(c), ['dropped', 't'])
+    await c.sleep(RETENTION_MS * 0.65)
+    assert.deepEqual(await committedTopics(c), ['t'])
   }))

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts'
 import { resetOffsets } from '../../../src/wire/native/groups.ts'
 import {
@@ -22,6 +23,7 @@ import { assertOnce, pipeline } from './pipelines.ts'
 import { createFilled, ONE_BROKER, values, writeEach } from './support.ts'
 
 const RETENTION_MS = 16_000
+const REFUSED = { code: 'INVALID_ARGUMENT', message: /would drop this replay/ }
 const SHORT_RETENTION = { settings: { offsetsRetentionMs: RETENTION_MS } }
 
 /** Runs the pipeline to its end, and then adds output partitions. */
@@ -32,18 +34,14 @@ async function runAndGrow(c: Cluster): Promise<void> {
   await c.admin.addPartitions('out', 5)
 }
 
-test('a pipeline whose group is reset repeats nothing after output partitions were added', () =>
+test('resets over records without outputs keep the count', () =>
   simulate(ONE_BROKER, async (c) => {
     await runAndGrow(c)
-    for (const resets of [
-      ['earliest'],
-      ['earliest', 'earliest'],
-      ['earliest', 'latest', 'earliest'],
-    ] as const) {
-      for (const to of resets) await c.admin.resetOffsets('g', to)
-      await pipeline(c.client, true).run()
-      await assertOnce(c, 2, 30)
-    }
+    await writeEach(c, 't', 2, 30)
+    for (const offset of [45, 30]) await c.admin.resetOffsets('g', { offset })
+    await pipeline(c.client, true).run()
+    await assertOnce(c, 2, 60)
+    assert.equal(await usedPartitions(c), 2)
   }))
 
 test("a pipeline's group expires only after its output topic is deleted", () =>
@@ -98,16 +96,23 @@ async function usedPartitions(c: Cluster): Promise<number> {
   return new Set((await readText(c.client, 'out')).map(({ partition }) => partition)).size
 }
 
-test("a Kafka client's reset keeps the count", () =>
+test("a Kafka client's reset keeps the count, and cannot replay stored outputs", () =>
   simulate(withListeners(1), async (c) => {
     await runAndGrow(c)
-    const partitions = [0, 1].map((partitionIndex) => ({ partitionIndex, committedOffset: 0 }))
+    await writeEach(c, 't', 2, 30)
     const kafka = await connectKafka(c)
-    await kafka.call(OFFSET_COMMIT, { groupId: 'g', topics: [{ name: 't', partitions }] })
-    let transformed = 0
-    await pipeline(c.client, true, () => transformed++).run()
-    assert.equal(transformed, 60)
-    await assertOnce(c, 2, 30)
+    const reset = async (committedOffset: number): Promise<number | undefined> => {
+      const partitions = [0, 1].map((partitionIndex) => ({ partitionIndex, committedOffset }))
+      const request = { groupId: 'g', topics: [{ name: 't', partitions }] }
+      return (await kafka.call(OFFSET_COMMIT, request)).topics[0]?.partitions[0]?.errorCode
+    }
+    assert.deepEqual(
+      [await reset(0), await reset(45), await reset(30)],
+      [KAFKA_ERROR.INVALID_REQUEST, 0, 0],
+    )
+    await pipeline(c.client, true).run()
+    await assertOnce(c, 2, 60)
+    assert.equal(await usedPartitions(c), 2)
   }))
 
 test('resets keep and erase the count through splits and the crash of any of five brokers [long]', async () => {
@@ -121,9 +126,9 @@ test('resets keep and erase the count through splits and the crash of any of fiv
       const operator = c.connect({ credentials: login('operator') }).admin()
       await runAndGrow(c)
       for (const topic of ['t', 'out']) await c.admin.splitRange(topic, 0)
-      await operator.resetOffsets('g', 'earliest')
       c.kill(broker)
       await c.sleep(15_000)
+      await assert.rejects(operator.resetOffsets('g', 'earliest'), REFUSED)
       await pipeline(worker, true).run()
       await assertOnce(c, 2, 30)
       assert.equal(await usedPartitions(c), 2)
@@ -161,12 +166,10 @@ test('a reset that may erase the count fails while an input partition is unavail
       )
     }
     await c.start(leader)
-    await c.admin.resetOffsets('g', 'earliest')
-    await pipeline(c.client, true).run()
-    await assertOnce(c, 1, 30)
+    assert.match((await c.admin.describeGroup('g')).partitions[0]?.metadata ?? '', / 2$/)
   }))
 
-test('resets to an open transaction keep the count of a pipeline that has read past it', () =>
+test('a reset to an open transaction is refused for a pipeline that has read past it', () =>
   simulate(ONE_BROKER, async (c) => {
     await createFilled(c, 't', 1, 3)
     await createFilled(c, 'out', 2)
@@ -182,10 +185,7 @@ test('resets to an open transaction keep the count of a pipeline that has read p
         .run()
     await run()
     await c.admin.addPartitions('out', 5)
-    for (const previous of [30, 3]) {
-      const [reset] = await c.admin.resetOffsets('g', 'latest')
-      assert.deepEqual([reset?.previous, reset?.offset], [previous, 3])
-    }
+    await assert.rejects(c.admin.resetOffsets('g', 'latest'), REFUSED)
     await run()
     assert.equal((await values(c, 'out')).length, 30)
   }))
@@ -194,7 +194,7 @@ for (const [cleanup, policy] of [
   ['retention', { retentionMs: 1000 }],
   ['compaction', { cleanupPolicy: 'compact' }],
 ] as const) {
-  test(`a reset repeats none of the outputs that ${cleanup} has removed`, () =>
+  test(`a reset cannot repeat the outputs that ${cleanup} has removed`, () =>
     simulate(withListeners(1), async (c) => {
       await createFilled(c, 't', 1, 40)
       await c.admin.createTopic('out', { policy: { partitions: 2, segmentMs: 1000, ...policy } })
@@ -211,7 +211,7 @@ for (const [cleanup, policy] of [
       if (cleanup === 'compaction') await c.admin.compactTopic('out')
       await c.sleep(20_000)
       assert.equal((await values(c, 'out')).length, cleanup === 'compaction' ? 10 : 0)
-      await c.admin.resetOffsets('g', 'earliest')
+      await assert.rejects(c.admin.resetOffsets('g', 'earliest'), REFUSED)
       await run()
       const ends = await c.admin.listOffsets('out', 'latest')
       assert.equal(

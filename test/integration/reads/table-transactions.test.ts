@@ -142,3 +142,34 @@ test('a producer of the older protocol does not hold back its commit with its ne
     await c.sleep(1000)
     assert.deepEqual(contents(table), ['k=0'])
   }))
+
+test('a table stops reading while too much is pending, and catches up afterwards [long]', () =>
+  withTopic({ partitions: 2 }, async (c) => {
+    const table = await follow(c)
+    const open = await openTransaction(c.connect(), [record(1, 'open', 1)])
+    const bank = c.connect().producer({ transactionalId: 'bank' })
+    await bank.transaction((tx) => tx.sendBatch([record(0, 'a', 0), record(1, 'b', 0)]))
+    const producer = c.client.producer()
+    const padding = ' '.repeat(900_000)
+    for (const n of numbers(90)) await producer.send({ ...record(0, 'a', n), value: padding + n })
+    await producer.send(record(0, 'last', 1))
+    await c.sleep(1000)
+    assert.deepEqual(contents(table), [])
+    await open.abort()
+    await c.sleep(2000)
+    assert.deepEqual(contents(table), ['a=89', 'b=0', 'last=1'])
+  }))
+
+test('a load that waits for the rest of a transaction times out, or with stop goes without it', () =>
+  withTopic({ partitions: 2 }, async (c) => {
+    const first = await openTransaction(c.connect(), [record(0, 'a', 1)], 'first')
+    const table = c.connect().table('t', { openTransactionTimeoutMs: 5000 })
+    await c.sleep(500)
+    await openTransaction(c.connect(), [record(1, 'open', 1)], 'second')
+    await first.send(record(1, 'b', 1))
+    await first.commit()
+    await assert.rejects(table.ready, { code: 'TIMEOUT', message: /open transaction at offset 0/ })
+    const stopping = c.connect().table('t', { onOpenTransaction: 'stop' })
+    await stopping.ready
+    assert.equal(stopping.size, 1)
+  }))

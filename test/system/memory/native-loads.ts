@@ -266,6 +266,11 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
       partitions: commits(WIDE_PARTITIONS, ''),
     })),
     FETCH_RECORD_REQUESTS: one(groups.fetchRecordRequests, () => ({ group })),
+    FIND_OUTPUTS: one(groups.findOutputs, () => ({
+      group,
+      output: wide,
+      inputs: commits(WIDE_PARTITIONS, ''),
+    })),
     ADD_RECORD_REQUEST: one(groups.addRecordRequest, () => ({
       group: TEXT,
       topicId: wide,

@@ -16,6 +16,7 @@ import {
   fetchOffsets,
   fetchProgress,
   fetchRecordRequests,
+  findOutputs,
   groupPublish,
   groupWatch,
   listGroups,
@@ -62,6 +63,10 @@ export const GROUP_HANDLERS: readonly HandlerEntry[] = [
   handler(fetchRecordRequests, async (api, context, { group }) => ({
     requests: await api.offsets.fetchRecordRequests(context, group),
   })),
+  handler(findOutputs, async (api, context, query) => {
+    checkDistinct('the request', query.inputs)
+    return { outputs: await api.offsets.findOutputs(context, query) }
+  }),
   handler(describeProgress, async (api, context, { group }) => ({
     partitions: (await api.offsets.describeProgress(context, group)).map(inFormat1),
   })),

@@ -99,6 +99,20 @@ export const OFFSET_MESSAGES: readonly MessageCase[] = [
     response: fc.record({ requests: list(fc.record({ ...partition, id: u53, ...action })) }),
   },
   {
+    name: 'FIND_OUTPUTS',
+    message: wire.findOutputs,
+    request: fc.record({
+      group: text,
+      output: partition.topicId,
+      inputs: list(fc.record({ ...partition, offset: u53 })),
+    }),
+    response: fc.record({
+      outputs: list(
+        fc.record({ input: fc.nat(), partition: fc.nat(), offset: u53, index: fc.nat() }),
+      ),
+    }),
+  },
+  {
     name: 'ADD_RECORD_REQUEST',
     message: wire.addRecordRequest,
     request: fc.record({ group: text, ...partition, ...action }),
