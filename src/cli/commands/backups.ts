@@ -1,6 +1,6 @@
 // The commands that take, restore, verify, list and delete backups.
 
-import { type Command, Option } from 'commander'
+import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import type { BackupOptions, VerifyBackupOptions } from '../../client/admin/backups-api.ts'
 import {
@@ -30,6 +30,7 @@ const FROM_HELP = "another cluster's object_store_url"
 const ID_HELP = 'an id from list-backups; the latest by default'
 const TOPIC_HELP =
   "only these topics: repeat it, separate names with commas, or use a pattern such as 'orders-*'"
+const CONSISTENT_HELP = 'exit with 1 if the backup is inconsistent, which is the default'
 const TAKE_ANOTHER =
   'it is kept, but is restored only by its id; take another when eg-cli health reports no alerts'
 const UPLOADS_HELP = 'use what the tiered topics have uploaded, instead of a backup'
@@ -38,7 +39,7 @@ export function addBackupCommands(program: Command, context: () => CommandContex
   program
     .command('backup')
     .description('back the cluster up to its object store')
-    .addOption(requireConsistentOption())
+    .option('--require-consistent', CONSISTENT_HELP)
     .action(() => backup(context()))
   program
     .command('restore')
@@ -58,7 +59,7 @@ export function addBackupCommands(program: Command, context: () => CommandContex
     .option('--from <url>', FROM_HELP)
     .option('--topic <topic>', TOPIC_HELP, topicNames)
     .option('--uploads', UPLOADS_HELP)
-    .addOption(requireConsistentOption())
+    .option('--require-consistent', CONSISTENT_HELP)
     .action((id: string | undefined, flags: RestoreFlags) => verify(context(), id ?? '', flags))
   program
     .command('list-backups')
@@ -71,11 +72,6 @@ export function addBackupCommands(program: Command, context: () => CommandContex
     .argument('<backup-id>')
     .option('--yes', 'skip the confirmation prompt')
     .action((id: string, { yes }: { readonly yes?: true }) => remove(context(), id, yes === true))
-}
-
-/** Scripts for release 0.5.0 pass it for what always happens. */
-function requireConsistentOption(): Option {
-  return new Option('--require-consistent').hideHelp()
 }
 
 async function backup(context: CommandContext): Promise<void> {

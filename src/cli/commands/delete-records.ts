@@ -11,6 +11,9 @@ import { impactJson, impactLines } from './impact.ts'
 import { previewOf } from './lookup.ts'
 import { parseTimestamp } from './timestamp.ts'
 
+/** The present time may come from a machine whose clock is this far ahead. */
+const CLOCK_SKEW_MS = 60_000
+
 interface Options {
   readonly partition?: number
   readonly yes?: true
@@ -39,10 +42,6 @@ async function deleteRecords(
   const { partition, yes } = flags
   const { before, records } = parseBefore(text)
   checkCanAsk(context, flags, `delete-records ${topic}`)
-  if (typeof before === 'object' && before.timestampMs > Date.now())
-    out.warn(
-      `${new Date(before.timestampMs).toISOString()} is in the future, so even the newest records are before it`,
-    )
   const only = partition === undefined ? {} : { partitions: [partition] }
   const { impact } = await previewOf(context, (admin, dryRun) =>
     admin.deleteRecords(topic, before, { ...dryRun, ...only }),
@@ -98,6 +97,10 @@ function parseBefore(text: string): { before: number | OffsetAt; records: string
   const { timestampMs, warning } = parseTimestamp(text.slice(1), Date.now())
   // Deletion cannot be undone, so an ambiguous time is an error.
   if (warning !== undefined) throw new UsageError(warning)
+  if (timestampMs > Date.now() + CLOCK_SKEW_MS)
+    throw new UsageError(
+      `${new Date(timestampMs).toISOString()} is in the future; to delete all records, write latest`,
+    )
   return {
     before: { timestampMs },
     records: `the records before ${new Date(timestampMs).toISOString()}`,

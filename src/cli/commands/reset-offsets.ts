@@ -59,7 +59,7 @@ async function resetOffsets(
   const { topic, partition: partitions, dryRun = false, yes = false } = options
   if (partitions !== undefined && topic === undefined)
     throw new UsageError('--partition needs --topic')
-  const to = parsePosition(out, position)
+  const to = parsePosition(position)
   const admin = client.admin()
   const selection = { topic, partitions, ...call }
   const mayAsk = !yes && !dryRun
@@ -215,7 +215,7 @@ function topicsIn(resets: readonly OffsetReset[]): string[] {
   return [...new Set(resets.map(({ topic }) => topic))]
 }
 
-function parsePosition(out: Output, text: string): ResetTarget {
+function parsePosition(text: string): ResetTarget {
   const word = text.toLowerCase()
   if (word === 'earliest' || word === 'latest' || word === 'current') return word
   if (/^\d+$/.test(text)) return { offset: Number(text) }
@@ -223,7 +223,8 @@ function parsePosition(out: Output, text: string): ResetTarget {
   if (offsets !== undefined) return { offsets }
   if (!text.startsWith('@')) throw new UsageError(`'${text}' is not a position: use ${POSITIONS}`)
   const { timestampMs, warning } = parseTimestamp(text.slice(1), Date.now())
-  if (warning !== undefined) out.warn(warning)
+  // A misread time repeats or skips records, and with --yes nobody would notice.
+  if (warning !== undefined) throw new UsageError(warning)
   return { timestampMs }
 }
 

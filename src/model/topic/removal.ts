@@ -40,16 +40,6 @@ export interface PendingRemovals {
 /** Tells a removal from earlier and later ones of a topic name. */
 export type RemovalRef = Pick<PendingRemoval, 'topicId' | 'kind' | 'deadlineMs'>
 
-const SHORT_WINDOW_MS = 3_600_000
-
-/** A short window was probably meant in hours or seconds. */
-export function undoWindowWarnings(windowMs: number): string[] {
-  if (windowMs === 0 || windowMs >= SHORT_WINDOW_MS) return []
-  return [
-    `undo_window_ms is ${windowMs} milliseconds, which leaves little time to notice a mistake; for a day, write 1d`,
-  ]
-}
-
 /** A higher value keeps more, and -1 is the highest. */
 export const LIMIT_KEYS = [
   'retentionMs',

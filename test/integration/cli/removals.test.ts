@@ -69,14 +69,20 @@ the cluster has no undo window, so removed records cannot be brought back
     })
   }))
 
-test('delete-records counts, says that it is final, and points out a time in the future', () =>
+test('delete-records counts, says that it is final, and refuses a time in the future', () =>
   simulate(unsecured(1, WINDOW), async (c) => {
     await filledTopic(c, 't', 5, { partitions: 2 })
     await c.admin.resetOffsets('g', { offset: 2 }, { topic: 't' })
     assertEnded(
-      await runCli(c, `delete-records t @${new Date().getFullYear() + 2}-01-01T00:00:00Z`, NO),
+      await runCli(c, `delete-records t @${new Date().getFullYear() + 2}-01-01T00:00:00Z --yes`),
+      2,
+      /is in the future/,
+    )
+    assertEnded(await runCli(c, 'reset-offsets g @1798761600 --yes'), 2, /read as milliseconds/)
+    assertEnded(
+      await runCli(c, 'delete-records t latest', NO),
       1,
-      /is in the future.*\nthis would delete 10 records of t\n.*not read 6 of them\n.*cannot be undone/,
+      /^this would delete 10 records of t\n.*not read 6 of them\n.*cannot be undone/,
     )
     assertEnded(
       await runCli(c, 'delete-records t @2001-01-01T00:00:00Z', NO),
