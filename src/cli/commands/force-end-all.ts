@@ -57,9 +57,7 @@ export async function forceAllEnds(
   else if (failures.length === 0) await out.line('no range needs force-end')
   for (const failure of failures) out.warn(failure)
   if (failures.length > 0)
-    throw new Error(
-      `${plural(failures.length, 'range')} may still be unavailable`,
-    )
+    throw new Error(`${plural(failures.length, 'range')} may still be unavailable`)
 }
 
 /** Adds the ranges without a reachable replica to `failures`. */

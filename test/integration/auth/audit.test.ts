@@ -90,7 +90,7 @@ test('each change is logged once, with the topic or group that it changed', () =
       kafka.call(LEAVE_GROUP, { groupId: 'k', members }),
     )
     await logs('offsets.delete g ok', () => kafka.call(DELETE_GROUPS, { groupsNames: ['g'] }))
-    await logs('topics.addPartitions t ok', () => c.admin.addPartitions('t', 2))
+    await logs('topics.addPartitions t ok', () => c.admin.addPartitions('t', 2, { moveKeys: true }))
     await logs('topics.delete t ok', () => c.admin.deleteTopic('t'))
   }))
 

@@ -39,4 +39,13 @@ test('an import keeps each key in the partition that producers choose, or stores
   await run('produce t16 --jsonl --keep-partitions', exported)
   const [stored, stray = 0] = await counts(16)
   assert.ok(stored === 200 && stray > 100)
+
+  // As from a topic of four partitions whose producers have another partitioner.
+  const custom = Array.from({ length: 40 }, (_, offset) =>
+    JSON.stringify({ key: `key-${offset}`, value: 'v', partition: offset % 4, offset }),
+  ).join('\n')
+  const codes: number[] = []
+  for (const partitions of [3, 4, 8])
+    codes.push((await run(`produce t${partitions} --jsonl`, `${custom}\n`)).code)
+  assert.deepEqual(codes, [2, 0, 2])
 })

@@ -212,7 +212,7 @@ test('a change with the id of a topic that was recreated is refused and changes 
       [`POST ${TOPIC}/compact`, {}],
       [`POST ${TOPIC}/split`, { range: 0 }],
       [`POST ${TOPIC}/merge`, { left: 1, right: 2 }],
-      [`POST ${TOPIC}/partitions`, { total: 3 }],
+      [`POST ${TOPIC}/partitions`, { total: 3, moveKeys: true }],
       ['POST /v1/groups/g/reset', { topic: 't', to: 'latest' }],
       [`DELETE ${TOPIC}`, undefined],
     ] as const
