@@ -45,7 +45,8 @@ export async function endOffsets(
   // Asked second: what this client writes from now on lies above the high watermarks.
   const read = { mayWait: onOpenTransaction === 'wait', startedMs }
   const own = isUncommitted ? undefined : await ownWrites(cluster, topic, read, deadline)
-  const stops = !isUncommitted && (onOpenTransaction === 'stop' || own?.isComplete === false)
+  const isChosen = onOpenTransaction === 'stop'
+  const stops = !isUncommitted && (isChosen || own?.isComplete === false)
   const stable = stops ? await offsetsAt(cluster, route, partitions, 'latest', deadline) : []
   const ends = new Map<number, End>()
   const withoutOwn = new Map<number, End>()
@@ -63,8 +64,7 @@ export async function endOffsets(
     waitsForOwn ||= othersEnd(offset) > firstOwn
     if (hasWarned || othersEnd(wanted) <= offset) continue
     const range = { topic, partition, offset, highWatermark }
-    if (onOpenTransaction === 'stop')
-      cluster.ports.log.warn(stopsEarly(topic, partition, offset), range)
+    if (isChosen) cluster.ports.log.warn(stopsEarly(topic, partition, offset), range)
     else if (own?.isInside === true) throw behindOwnTransaction(range)
     hasWarned = true
   }
