@@ -22,7 +22,7 @@ export interface KeySpec {
   /** In bytes for sizes, milliseconds for durations. */
   readonly least?: number
   readonly most?: number
-  /** For a duration that is off by default: a typical value, by which a bare number is judged. */
+  /** For a duration: a typical value for someone who sets it, by which a bare number is judged. Default: `default`. */
   readonly usual?: string
   /** -1, "no limit", is allowed too. */
   readonly unlimited?: true

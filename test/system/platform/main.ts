@@ -152,8 +152,8 @@ async function main(): Promise<void> {
     program: join(buildCommit(PREVIOUS_RELEASE.commit), 'build/bin/eastguard.js'),
     flags: [
       '--upgrade-finalization=manual',
-      `--backup-interval-ms=${retentionMs / BACKUPS_PER_RETENTION}`,
-      `--object-store-delete-delay-ms=${retentionMs / BACKUPS_PER_RETENTION}`,
+      `--backup-interval-ms=${retentionMs / BACKUPS_PER_RETENTION}ms`,
+      `--object-store-delete-delay-ms=${retentionMs / BACKUPS_PER_RETENTION}ms`,
       '--wal-file-bytes=16MiB',
       ...['offsets-retention', 'producer-id-expiry', 'transactional-id-expiry'].map(
         (key) => `--${key}-ms=${retentionMs}`,

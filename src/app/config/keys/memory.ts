@@ -50,6 +50,7 @@ export const MEMORY_KEYS = {
   flush_age_ms: {
     kind: 'duration',
     default: '60s',
+    usual: '500ms',
     least: 10,
     most: 3_600_000,
     section: 'Memory and flushing',
