@@ -4,6 +4,7 @@
 import { availableParallelism } from 'node:os'
 import { Command, Option } from 'commander'
 import { wholeNumber } from '../src/cli/commands/arguments.ts'
+import { longestFirst, recordDurations } from './support/durations.ts'
 import { NODE_FLAGS, printResult, type RunResult, runNode, skippedIn } from './support/run-node.ts'
 import { SOAK } from './support/seed-count.ts'
 import {
@@ -30,6 +31,7 @@ interface Options {
   readonly long?: true
   readonly isolate: boolean
   readonly verbose: boolean
+  readonly record: boolean
   readonly jobs: number
   readonly timeout: number
 }
@@ -41,11 +43,14 @@ const command = new Command('npm test --')
   .addOption(new Option('--long', 'run only what --short leaves out').conflicts('short'))
   .option('--isolate', 'give each file its own process', false)
   .option('--verbose', 'print the output of passing files too', false)
+  .option('--record', 'save the durations of all files, with --short or --long', false)
   .option('--jobs <n>', 'processes to run at a time', wholeNumber(1), JOBS)
   .option('--timeout <seconds>', 'fail a file that runs longer', wholeNumber(1), SOAK ? 1800 : 900)
   .parse()
 const options = command.opts<Options>()
 const part = options.short ? 'short' : options.long ? 'long' : 'all'
+if (options.record && (part === 'all' || options.quick || command.args.length > 0))
+  command.error('--record needs a whole run with --short or --long', { exitCode: 2 })
 
 function select(prefix: string): string[] {
   const names = filesMatching(prefix)
@@ -113,7 +118,8 @@ function total(kind: string): number {
 }
 
 const apart = (names: readonly string[]): string[][] => names.map((name) => [name])
-const inBatches = options.isolate ? apart : batchesOf
+const inBatches = (names: readonly string[]): string[][] =>
+  longestFirst((options.isolate ? apart : batchesOf)(names), part)
 const quick = inBatches(files.filter(isQuick))
 const slow = inBatches(files.filter((name) => !isQuick(name) && !RUN_ALONE.has(name)))
 
@@ -126,6 +132,7 @@ await Promise.all(
   ),
 )
 
+if (options.record && part !== 'all') recordDurations(part, secondsByFile)
 if (files.length > SLOWEST_SHOWN) {
   console.log('\nSlowest files:')
   const slowest = [...secondsByFile].sort(([, a], [, b]) => b - a).slice(0, SLOWEST_SHOWN)
