@@ -1,5 +1,6 @@
 // Assesses one segment for repair: which entries and offsets are lost, and whether to rebuild it.
 
+import { OFFSET_GAP } from '../../model/segment/lost.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { describeShortfall } from '../inventory/check.ts'
 import { mayMissMore } from '../recovery/recover-segments.ts'
@@ -65,17 +66,15 @@ export async function assessSegment(
     !damaged &&
     !scan.salvaged &&
     end >= (facts.endEntry ?? evidence.flushedEnd)
-  if (whole) {
-    const reason = open ? (possibleLoss ?? (mayBeShort(mark) ? mark : undefined)) : undefined
+  const mayLackTail = open && (possibleLoss !== undefined || mayBeShort(mark))
+  if (whole && !mayLackTail) {
     // If the WAL has the whole segment, the next boot recreates the file anyway.
     const rebuild = scan.headerPageFault && evidence.walFirst !== 0
-    if (reason === undefined && mark === undefined && !rebuild) return undefined
-    const losses = reason === undefined ? [] : [possibleTailLoss(facts, base, end, reason)]
-    if (!rebuild) {
-      return { facts, base, entries: [], gaps: [], losses, rebuild: false }
-    }
-    const { entries } = await scanSegmentFiles(disk, base, facts.key, true)
-    return { facts, base, entries, gaps: [], losses, rebuild }
+    if (mark === undefined && !rebuild) return undefined
+    const { entries } = rebuild
+      ? await scanSegmentFiles(disk, base, facts.key, true)
+      : { entries: [] }
+    return { facts, base, entries, gaps: [], losses: [], rebuild }
   }
   const listed = await scanSegmentFiles(disk, base, facts.key, true)
   return assessDamaged(facts, base, listed, evidence, damaged)
@@ -99,7 +98,7 @@ function assessDamaged(
     endOffsets: facts.endOffsets ?? knownEnds(facts, scan, [...entries, ...evidence.lost]),
     endEntry: facts.endEntry ?? knownEnd(scan, [...entries, ...evidence.lost]),
   }
-  const gaps = gapsOf(entries, bounds)
+  const gaps = [...gapsOf(entries, bounds)]
   const losses = gaps.map((gap) => lossOf(facts, base, scan, evidence, entries, gap))
   const { mark } = evidence
   const possibleLoss = evidence.hasUnknownLoss ? evidence.lostInWal : undefined
@@ -109,9 +108,20 @@ function assessDamaged(
     const short =
       bounds.endEntry < flushedEnd ? describeShortfall(flushedEnd, entries.length) : undefined
     const reason = possibleLoss ?? (mayBeShort(mark) ? mark : (torn ?? short))
-    if (reason !== undefined) losses.push(possibleTailLoss(facts, base, bounds.endEntry, reason))
+    if (reason !== undefined) {
+      losses.push(possibleTailLoss(facts, base, bounds.endEntry, reason))
+      gaps.push(gapAfter(facts, bounds.endEntry, bounds.endOffsets))
+    }
   }
   return { facts, base, entries, gaps, losses, rebuild: true }
+}
+
+/** Holes that follow a loss of unknown size, so that new records get no offset of a lost one [I4]. */
+function gapAfter(facts: SegmentFacts, first: number, endOffsets: readonly number[]): Gap {
+  const offsets = endOffsets.map((from, at) => {
+    return { partition: facts.firstPartition + at, from, end: from + OFFSET_GAP }
+  })
+  return { first, end: first + offsets.length, offsets }
 }
 
 /** The surviving entries below the segment's end, in order and without overlapping offsets. */

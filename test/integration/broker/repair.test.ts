@@ -7,6 +7,7 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
+import { OFFSET_GAP } from '../../../src/model/segment/lost.ts'
 import { DiskError } from '../../../src/ports/disk.ts'
 import { type BrokerSetup, type Cluster, type Settings } from '../../../src/sim/cluster.ts'
 import type { Machine } from '../../../src/sim/machine.ts'
@@ -77,7 +78,8 @@ async function readOver(
     const from = last === undefined ? offset : last.offset + last.records
     offset = Number(read.error.detail['nextOffset'])
     assert.ok(offset > from, 'reading goes on behind the hole')
-    for (let o = from; o < offset; o++) lost.add(o)
+    // After a loss of unknown size, the last hole stands for offsets that may have been used.
+    for (let o = from; o < from + ((offset - from) % OFFSET_GAP); o++) lost.add(o)
   }
 }
 
@@ -123,6 +125,7 @@ async function check(
       const there = expected.filter(({ offset }) => !told.has(offset))
       if (endUnknown(survey, topicId)) {
         assert.deepEqual(read.batches, there.slice(0, read.batches.length), note)
+        assert.ok(read.end >= (ends[p] ?? 0), `${note}: no offset is used twice`)
       } else {
         assert.deepEqual(read.batches, there, note)
         assert.equal(read.end, ends[p], `${note}: offsets go on where they ended`)

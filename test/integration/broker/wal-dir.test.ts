@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromUtf8 } from '../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
+import { OFFSET_GAP } from '../../../src/model/segment/lost.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
 import { repairDataDir } from '../../../src/server/offline-repair.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
@@ -430,7 +431,9 @@ test('repair --without-wal keeps the flushed records of a lone broker whose WAL 
     await interrupted.mismatches('a', /older copy/)
 
     assert.ok(await host.repair('a', true))
-    await host.serves('a', flushed)
+    const { batches, error } = await readAll(await host.start('a'), flushed.topicId, 0)
+    assert.deepEqual(batches, flushed.batches[0])
+    assert.equal(error?.detail['nextOffset'], (flushed.ends[0] ?? 0) + OFFSET_GAP)
   }))
 
 test('a start with little free space does not need the directory that the WAL has left', () =>
