@@ -15,10 +15,11 @@ export const ROLLING_RELEASES = [
   { version: '0.2.0', commit: '8f802ab1', level: 2 },
   { version: '0.3.0', commit: 'ef389704', level: 3 },
   { version: '0.4.0', commit: 'fadab097', level: 4 },
+  { version: '0.5.0', commit: '68da5ccf', level: 5 },
 ] as const
 
 /** New features are tested beside this release only. */
-export const PREVIOUS_RELEASE = ROLLING_RELEASES[3]
+export const PREVIOUS_RELEASE = ROLLING_RELEASES[4]
 
 export interface Output {
   readonly status: number | null
@@ -27,7 +28,7 @@ export interface Output {
 }
 
 /** Keeps the data directory small and independent of the host name. */
-const FLAGS = [
+export const FLAGS = [
   '--metadata-shards=2',
   '--wal-file-bytes=1MiB',
   '--reserve-bytes=1MiB',

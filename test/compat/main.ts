@@ -16,6 +16,7 @@ import { forceSnapshots, kafkaAt } from './metadata-snapshots.ts'
 import { POLICY, STORED, write } from './records.ts'
 import { STRICKEN, writeStricken } from './stricken.ts'
 import { surfaceOf } from './surface.ts'
+import { THREE_BROKERS, writeThreeBrokers } from './three-brokers.ts'
 
 const CLIENT_ENTRY = `
 export * from './index.js'
@@ -101,6 +102,7 @@ const target = join(FIXTURES, version)
 mkdirSync(target)
 // Later releases can name the directory of every topic.
 if (version === '0.3.0') writeFileSync(join(target, STRICKEN), pack(await writeStricken(checkout)))
+writeFileSync(join(target, THREE_BROKERS), pack(await writeThreeBrokers(checkout)))
 writeFileSync(join(target, LEVEL_4), pack(await writeLevel4(checkout)))
 writeFileSync(join(target, LEVEL_3), pack(await writeLevel3(checkout)))
 writeFileSync(join(target, LEVEL_2), pack(await writeLevel2(checkout)))

@@ -7,11 +7,11 @@ import { test } from 'node:test'
 import { FIXTURES, releases } from './fixtures.ts'
 import { surfaceOf } from './surface.ts'
 
-for (const release of releases()) {
-  // The newest release has nearly all that the earlier ones had.
-  const mark = release === releases().at(-1) ? '' : ' [long]'
-  test(`nothing public in ${release} was removed or changed${mark}`, async () => {
-    const snapshot = readFileSync(join(FIXTURES, release, 'surface.txt'), 'utf8')
+const SURFACE = 'surface.txt'
+
+for (const release of releases(SURFACE)) {
+  test(`nothing public in ${release} was removed or changed`, async () => {
+    const snapshot = readFileSync(join(FIXTURES, release, SURFACE), 'utf8')
       .trim()
       .split('\n')
     const current = new Set(await surfaceOf('.', release, new Set(snapshot)))

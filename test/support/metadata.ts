@@ -197,7 +197,7 @@ export function randomCommand(state: MetadataView, chance: Prng): Command {
     default: {
       const end = randomEnd(range, chance)
       if (chance.below(20) === 0) {
-        const gap = 1 + chance.below(1e9)
+        const gap = 1 + chance.below(50)
         return {
           kind: 'ForceEnd',
           topicId,
