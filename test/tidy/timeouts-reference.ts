@@ -30,6 +30,7 @@ import { producerSettings } from '../../src/client/producer/settings.ts'
 import * as producer from '../../src/client/producer/timings.ts'
 import * as slowness from '../../src/core/degradation/timings.ts'
 import * as segment from '../../src/core/segment/timings.ts'
+import { LISTEN_MS } from '../../src/core/swim/timings.ts'
 import { SWIM_SETTINGS } from '../../src/core/swim/types.ts'
 import * as httpServer from '../../src/io/http/timings.ts'
 import * as schemas from '../../src/io/schemas/timings.ts'
@@ -84,6 +85,11 @@ const STARTUP: readonly Row[] = [
     server.STALLED_PHASE_MS,
     '**the broker stays unready, and warns at that interval**',
     'join',
+  ],
+  [
+    'an existing cluster to announce itself, before a broker founds one or serves one alone',
+    LISTEN_MS,
+    'the broker [goes on](failures.md#an-accidental-second-cluster)',
   ],
   [
     'the other founding brokers to register',

@@ -231,7 +231,7 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     severity: 'warning',
     scope: 'broker',
     forMs: 0,
-    hint: 'run eg-cli backup --require-consistent to see the cause',
+    hint: 'run eg-cli backup to see the cause',
   },
   RecordUnfinished: {
     severity: 'warning',

@@ -11,7 +11,11 @@ import type { WallClocks } from '../../broker/common/wall-clocks.ts'
 import { answersToProbes } from '../../broker/degradation/link-prober.ts'
 import { keepClusterState, readClusterState } from '../../broker/metadata/cluster-state-file.ts'
 import { checkFeatureLevel, reportFeatureLevel } from '../../broker/metadata/feature-level.ts'
-import { openShardedLog, type ShardedLog } from '../../broker/metadata/sharded-log.ts'
+import {
+  openShardedLog,
+  type ShardedLog,
+  type ShardedLogOptions,
+} from '../../broker/metadata/sharded-log.ts'
 import { ShardRebalancer } from '../../broker/metadata/shards/shard-rebalancer.ts'
 import { WATCH_LIMITS } from '../../broker/metadata/shards/views/watches.ts'
 import type { VoterPlacement } from '../../broker/metadata/types.ts'
@@ -20,7 +24,6 @@ import type { RecoveryFile } from '../../broker/recovery/recovery-file.ts'
 import type { ControlTransportOptions } from '../../broker/transport/control/control-transport.ts'
 import { ControlTransport } from '../../broker/transport/control/control-transport.ts'
 import { CONTROL_TRANSPORT_SETTINGS } from '../../broker/transport/control/settings.ts'
-import type { ClusterView } from '../../core/metadata/types.ts'
 import type { StartMemory } from '../../model/cluster/boot-history.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
@@ -228,7 +231,7 @@ export function memoryOf(
 function shardsOf(
   options: MetadataOptions,
   peers: ControlTransport,
-  savedClusterState: ClusterView | undefined,
+  savedClusterState: ShardedLogOptions['savedClusterState'],
 ): ShardedLog {
   const { ports, settings, dataDir, journal, cluster, discovery } = options
   const { nodeId } = dataDir
