@@ -85,7 +85,7 @@ export function jsonRoute<Query, Body, Result>(
       await definition.authorize?.(call)
       const { cost, example } = definition
       const { memory, request } = call
-      if (definition.body === undefined) checkNoBody(request)
+      if (definition.body === undefined) await checkNoBody(request)
       const charges: Charge[] = []
       try {
         const body =
@@ -111,8 +111,14 @@ export function jsonRoute<Query, Body, Result>(
 }
 
 /** A change must not ignore a body such as `{"dryRun": true}`. The empty object passes. */
-function checkNoBody({ method, headers }: Call['request']): void {
-  if (method === 'GET' || Number(headers['content-length'] ?? 0) <= '{}'.length) return
+async function checkNoBody(request: HttpRequest): Promise<void> {
+  const { method, headers } = request
+  if (method === 'GET') return
+  const isEmpty =
+    headers['transfer-encoding'] === undefined
+      ? Number(headers['content-length'] ?? 0) <= '{}'.length
+      : (await request.readBody('{}'.length)) !== undefined
+  if (isEmpty) return
   throw new EastGuardError('INVALID_ARGUMENT', 'this request takes no body; nothing was changed')
 }
 

@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { utf8 } from '../../../src/base/bytes.ts'
+import { ROUTES } from '../../../src/listeners/http/routes.ts'
 import { filledTopic } from '../../support/groups/filled-topic.ts'
 import { unsecured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
@@ -131,6 +133,35 @@ test('an HTTP change that takes no body refuses one', () =>
     await c.admin.createTopic('t')
     const http = new HttpClient(c, { headers: { 'content-length': '15' } })
     assert.equal((await http.send('DELETE /v1/topics/t', DRY_RUN)).outcome, 'INVALID_ARGUMENT')
+    assert.deepEqual(await c.admin.listTopics(), ['t'])
+  }))
+
+test('an HTTP change that takes no body refuses a chunked one, unless it is empty', () =>
+  simulate(unsecured(1, WITH_HTTP), async (c) => {
+    const deleteWith = async (body: string): Promise<string> => {
+      const http = new HttpClient(c, {
+        headers: { 'transfer-encoding': 'chunked' },
+        readBody: async (maxBytes) => (body.length > maxBytes ? undefined : utf8(body)),
+      })
+      return (await http.send('DELETE /v1/topics/t')).outcome
+    }
+    for (const empty of ['', '{}']) {
+      await c.admin.createTopic('t')
+      assert.equal(await deleteWith(JSON.stringify(DRY_RUN)), 'INVALID_ARGUMENT')
+      assert.deepEqual(await c.admin.listTopics(), ['t'])
+      assert.equal(await deleteWith(empty), 'ok')
+    }
+  }))
+
+test('every HTTP change refuses an unknown query parameter', () =>
+  simulate(unsecured(1, WITH_HTTP), async (c) => {
+    await c.admin.createTopic('t')
+    for (const { method, path } of ROUTES.filter((route) => route.method !== 'GET')) {
+      const line = `${method} ${path.replace(/:\w+/g, 't')}?dryRun=true`
+      const { outcome, body } = await new HttpClient(c).send(line, {})
+      assert.equal(outcome, 'INVALID_ARGUMENT', line)
+      assert.match(body.error?.message ?? '', /dryRun/, line)
+    }
     assert.deepEqual(await c.admin.listTopics(), ['t'])
   }))
 
