@@ -184,7 +184,8 @@ export class ProduceHandler implements ProduceSink {
     redirect?: Redirect,
     duplicates?: readonly DuplicateRecord[],
   ): void {
-    if (error === 'NOT_LEADER' && this.forward(slot)) return
+    // Without a redirect, the batch may already be stored.
+    if (error === 'NOT_LEADER' && redirect !== undefined && this.forward(slot)) return
     const result: ProduceResult = {
       error,
       message,
