@@ -3,7 +3,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Scope } from '../../base/scope.ts'
-import { nextTurn } from '../../base/timing.ts'
+import { nextTurn, waitAtMost } from '../../base/timing.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { GroupState } from '../../core/offsets/rules.ts'
 import { backlogOf, hasBacklog, unfinishedIn } from '../../model/group/lag.ts'
@@ -24,6 +24,8 @@ import { Trend } from './trend.ts'
 /** A round starts no further group after this many partitions; the next round continues. */
 const ROUND_PARTITIONS_MAX = 2048
 const CONCURRENT_LOOKUPS = 64
+/** A round waits this long for a group, whose measurement then goes on beside those of the next. */
+const GROUP_WAIT_MS = 50
 
 export interface GroupLag {
   /** Records after the committed offsets, summed over the group's partitions. */
@@ -42,6 +44,11 @@ interface Behind extends OffsetCommit {
   readonly lag: number
 }
 
+interface Measured extends OffsetCommit {
+  /** Undefined if the partition is unavailable. */
+  readonly backlog: { readonly lag: number; readonly heldBack: number } | undefined
+}
+
 interface Dependencies {
   readonly clock: Clock
   readonly offsets: Pick<
@@ -58,6 +65,8 @@ export class GroupLagMeter {
   readonly ages: RecordAges
   private readonly deps: Dependencies
   private readonly context: RequestContext = { ...requestContext(), routing: 'remote-reads' }
+  /** The groups whose measurement has not ended. */
+  private readonly measuring = new Set<string>()
   private next = 0
 
   constructor(deps: Dependencies) {
@@ -86,53 +95,50 @@ export class GroupLagMeter {
     offsets.missed.prune(names)
     const first = this.next % Math.max(1, groups.length)
     let partitions = 0
+    let failure: unknown
     for (const group of [...groups.slice(first), ...groups.slice(0, first)]) {
       // Local lookups never yield, and a whole round takes tens of milliseconds.
       await nextTurn(clock)
-      if (partitions >= ROUND_PARTITIONS_MAX || scope.stopped) return
+      if (partitions >= ROUND_PARTITIONS_MAX || scope.stopped) break
       partitions += Math.max(1, group.positions.size)
       this.next++
-      const found = await this.lagOf(group)
-      if (found === undefined) continue
-      const trend = this.groups.get(group.header.group)?.trend ?? new Trend()
-      trend.add(found.unfinished, clock.monotonic())
-      this.groups.set(group.header.group, { trend, ...found })
+      if (this.measuring.has(group.header.group)) continue
+      await waitAtMost(clock, GROUP_WAIT_MS, this.measureGroup(group)).catch((error: unknown) => {
+        failure = error
+      })
     }
+    if (failure !== undefined) throw failure
+  }
+
+  private async measureGroup(state: GroupState): Promise<void> {
+    const { group } = state.header
+    this.measuring.add(group)
+    const found = await this.lagOf(state).finally(() => this.measuring.delete(group))
+    if (found === undefined) return
+    const trend = this.groups.get(group)?.trend ?? new Trend()
+    trend.add(found.unfinished, this.deps.clock.monotonic())
+    this.groups.set(group, { trend, ...found })
   }
 
   /** Undefined if a partition is unavailable, because a partial sum would look like progress. */
   private async lagOf(state: GroupState): Promise<Omit<GroupLag, 'trend'> | undefined> {
-    const { offsets, records } = this.deps
     const { header, positions } = state
-    const dropped = await offsets.droppedTopics(state).catch(() => undefined)
-    // Without members, as during a deploy, the stored marks tell what the last ones subscribed to.
-    const all = [...positions.values()].filter(({ topicId, droppedAtMs }) =>
-      dropped === undefined ? droppedAtMs === undefined : !dropped.has(topicId),
-    )
-    const topics = await offsets.topicsOf(all).catch(toEastGuardError)
+    const all = [...positions.values()]
+    const topics = await this.deps.offsets.topicsOf(all).catch(toEastGuardError)
     if (topics instanceof EastGuardError) return undefined
     const committed = all
       .map((each) => forNative(each, topics))
       .filter(({ topicId, offset }) => offset !== NO_OFFSET && topics.has(topicId))
+    const open = await this.notCaughtUp(header.group, committed)
+    const dropped = open.length === 0 ? undefined : await this.droppedTopics(state)
     const total = { records: 0, heldBack: 0 }
     const behind: Behind[] = []
-    while (committed.length > 0) {
-      const chunk = committed.splice(-CONCURRENT_LOOKUPS)
-      const askedMs = this.deps.clock.wall()
-      const ends = await records.findOffsets(
-        this.context,
-        chunk.map(({ topicId, partition }) => ({ topicId, partition, at: 'latest' })),
-      )
-      for (const [at, commit] of chunk.entries()) {
-        const end = ends[at]
-        if (end === undefined || end instanceof EastGuardError) return undefined
-        const { lag, heldBack } = backlogOf(end, commit.offset)
-        if (lag !== 0) behind.push({ lag: lag ?? 0, ...commit })
-        else if (heldBack === 0) this.ages.onEndSeen({ ...commit, offset: end.offset }, askedMs)
-        if (lag === 0) offsets.missed.onCaughtUp(header.group, commit, end.offset)
-        total.records += lag ?? 0
-        total.heldBack += heldBack
-      }
+    for (const { backlog, ...commit } of open) {
+      if (dropped?.has(commit.topicId)) continue
+      if (backlog === undefined) return undefined
+      if (backlog.lag !== 0) behind.push({ lag: backlog.lag, ...commit })
+      total.records += backlog.lag
+      total.heldBack += backlog.heldBack
     }
     await this.checkMissed(header, behind, topics)
     return {
@@ -140,6 +146,44 @@ export class GroupLagMeter {
       oldestAgeMs: await this.oldestAgeOf(header.group, behind, topics),
       ...total,
     }
+  }
+
+  private async notCaughtUp(group: string, commits: readonly OffsetCommit[]): Promise<Measured[]> {
+    const { offsets, records, clock } = this.deps
+    const open: Measured[] = []
+    for (let from = 0; from < commits.length; from += CONCURRENT_LOOKUPS) {
+      const chunk = commits.slice(from, from + CONCURRENT_LOOKUPS)
+      const askedMs = clock.wall()
+      const ends = await records.findOffsets(
+        this.context,
+        chunk.map(({ topicId, partition }) => ({ topicId, partition, at: 'latest' })),
+      )
+      for (const [at, commit] of chunk.entries()) {
+        const end = ends[at]
+        if (end === undefined || end instanceof EastGuardError) {
+          open.push({ backlog: undefined, ...commit })
+          continue
+        }
+        const { lag, heldBack } = backlogOf(end, commit.offset)
+        if (lag === 0) offsets.missed.onCaughtUp(group, commit, end.offset)
+        if (lag === 0 && heldBack === 0)
+          this.ages.onEndSeen({ ...commit, offset: end.offset }, askedMs)
+        else open.push({ backlog: { lag: lag ?? 0, heldBack }, ...commit })
+      }
+    }
+    return open
+  }
+
+  /** Costs a call to another broker for a native group. */
+  private async droppedTopics(state: GroupState): Promise<ReadonlySet<TopicId>> {
+    const dropped = await this.deps.offsets.droppedTopics(state).catch(() => undefined)
+    if (dropped !== undefined) return dropped
+    // Without members, as during a deploy, the stored marks tell what the last ones subscribed to.
+    const all = [...state.positions.values()]
+    const topicIds = new Set(all.map(({ topicId }) => topicId))
+    for (const { topicId, droppedAtMs } of all)
+      if (droppedAtMs === undefined) topicIds.delete(topicId)
+    return topicIds
   }
 
   private countUnfinished(group: string, behind: readonly Behind[]): Promise<number> {
