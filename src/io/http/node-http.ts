@@ -2,6 +2,7 @@
 
 import { createServer, type IncomingMessage, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { TransferProgress } from '../../base/limits/transfer-progress.ts'
 import type { Http, HttpRequest, HttpResponse } from '../../ports/http.ts'
 import type { Address, Listener } from '../../ports/streams.ts'
 import { networkError, showAddress } from '../tcp/errors.ts'
@@ -116,9 +117,6 @@ function whenClosed({ socket }: IncomingMessage, response: ServerResponse): Prom
   })
 }
 
-/** A body of which less arrives within HTTP_STALL_MS has stalled. */
-const PROGRESS_BYTES = 4096
-
 interface BodyProgress {
   pendingBytes: number
   doneBytes: number
@@ -134,10 +132,9 @@ async function readBody(
   // One buffer, because a chunk of one byte would cost a hundred as an object.
   const body = Buffer.allocUnsafe(Number(request.headers['content-length'] ?? maxBytes))
   progress.pendingBytes = body.length
-  let checkedBytes = 0
+  const received = new TransferProgress()
   const stallCheck = setInterval(() => {
-    if (progress.doneBytes - checkedBytes < PROGRESS_BYTES) request.socket.destroy()
-    checkedBytes = progress.doneBytes
+    if (!received.hasAdvanced(progress.doneBytes)) request.socket.destroy()
   }, HTTP_STALL_MS).unref()
   return new Promise<Uint8Array | undefined>((resolve) => {
     request.on('data', (chunk: Buffer) => {

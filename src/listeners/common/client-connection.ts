@@ -2,12 +2,10 @@
 //
 //   open ── drain ──> draining ── last response ──> ended ── the client closes ──> closed
 
+import { TransferProgress } from '../../base/limits/transfer-progress.ts'
 import type { ClientMemory, MemoryBudget, Transfer } from '../../broker/api.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Connection } from '../../ports/streams.ts'
-
-/** A request that arrives more slowly than this much per `frame_timeout_ms` has stalled. */
-const PROGRESS_BYTES = 4096
 
 export abstract class ClientConnection {
   protected readonly socket: Connection
@@ -20,7 +18,7 @@ export abstract class ClientConnection {
   /** When the client last made progress, on the monotonic clock. */
   protected activeAt: number
   private lastSentBytes = 0
-  private lastReceivedBytes = 0
+  private readonly received = new TransferProgress()
 
   /** The subclass must close `memory` when the socket has closed. */
   constructor(socket: Connection, clock: Clock, budget: MemoryBudget, unsentBytesMax?: number) {
@@ -70,9 +68,9 @@ export abstract class ClientConnection {
   /** Whether the request that is arriving has made progress since this last returned true. */
   protected hasReceivedMore(): boolean {
     const { doneBytes, pendingBytes } = this.receiving()
-    const hasMore = doneBytes - this.lastReceivedBytes >= PROGRESS_BYTES
-    if (hasMore || pendingBytes === 0) this.lastReceivedBytes = doneBytes
-    return hasMore && pendingBytes > 0
+    if (pendingBytes > 0) return this.received.hasAdvanced(doneBytes)
+    this.received.countFrom(doneBytes)
+    return false
   }
 
   protected setPaused(paused: boolean): void {
