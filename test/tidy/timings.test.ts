@@ -216,11 +216,6 @@ const CLIENTS: readonly Ordering[] = [
     network.BROKER_ATTEMPT_MS,
   ],
   [
-    "a broker that discards a group's progress is not taken for silent",
-    groups.PROGRESS_DISCARD_MS,
-    network.BROKER_ATTEMPT_MS,
-  ],
-  [
     'a broker that reads the ages of records is not taken for silent',
     groups.RECORD_AGE_READS_MS,
     network.BROKER_ATTEMPT_MS,

@@ -27,11 +27,6 @@ assert(
   'a slow lookup fails before the forwarded call, whose time-out would blame the coordinator',
 )
 /**
- * How long a request waits for a group's saved progress to be discarded, which is less than a
- * client waits before it tries another broker.
- */
-export const PROGRESS_DISCARD_MS = 2000
-/**
  * How long a request reads records to learn their ages, which is well below the time after which a
  * client tries another broker.
  */
