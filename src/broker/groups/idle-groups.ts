@@ -1,16 +1,22 @@
 // The groups that have outlived `offsets_retention_ms`, and stay because their commits still matter.
 // They are the only groups that give way when their user runs out of room in an offsets partition.
 
+import { groupBy } from '../../base/collections/maps.ts'
 import { hasCode } from '../../base/has-code.ts'
+import type { OffsetStore } from '../../core/offsets/offset-store.ts'
 import type { GroupState } from '../../core/offsets/rules.ts'
+import { groupPartition } from '../../model/topic/system-topics.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import { EVICTION_ALERT_MS } from './timings.ts'
 
 interface Coordinator {
-  groupsOfUser(partition: number, user: string | undefined): Promise<readonly GroupState[]>
+  storeOf<T>(partition: number, view: (store: OffsetStore) => T): Promise<T>
   isInUse(state: GroupState): Promise<boolean>
   expire(state: GroupState): Promise<void>
 }
+
+/** Chooses among a user's idle groups those that may be evicted. */
+type Choice = (idle: readonly string[], store: OffsetStore) => readonly string[]
 
 export class IdleGroups {
   private readonly coordinator: Coordinator
@@ -36,22 +42,42 @@ export class IdleGroups {
     return this.ports.clock.monotonic() - this.evictedAtMs < EVICTION_ALERT_MS ? this.evictions : 0
   }
 
-  /** `unwatchedMs` is the part of the period that this broker has not seen pass. */
-  keep(state: GroupState, unwatchedMs: number): void {
-    if (!this.kept.has(state)) this.kept.set(state, this.ports.clock.monotonic() + unwatchedMs)
+  /** From `watchedAtMs` on, a monotonic time, the group may be evicted. */
+  keep(state: GroupState, watchedAtMs: number): void {
+    if (!this.kept.has(state)) this.kept.set(state, watchedAtMs)
   }
 
   wasWatched(state: GroupState): boolean {
-    return this.ports.clock.monotonic() >= (this.kept.get(state) ?? Infinity)
+    return (
+      state.isIdle === true || this.ports.clock.monotonic() >= (this.kept.get(state) ?? Infinity)
+    )
   }
 
-  /**
-   * Evicts the user's longest idle group in the partition, other than `writer`. Resolves with false if
-   * there is none, and with true if the caller should look at the room again.
-   */
-  async makeRoom(partition: number, user: string | undefined, writer?: string): Promise<boolean> {
+  /** Evicts idle groups until the users of these groups have room to spare in the groups' partitions. */
+  async relieveUsersOf(groups: readonly string[]): Promise<void> {
+    for (const [partition, names] of groupBy(groups, groupPartition)) {
+      const users = await this.coordinator.storeOf(
+        partition,
+        (store) => new Set(names.map((group) => store.userOf(group))),
+      )
+      for (const user of users)
+        while (await this.evict(partition, user, (idle, store) => store.crowding(user, idle)));
+    }
+  }
+
+  /** Evicts the user's longest idle group in the partition, other than `writer`. See `evict`. */
+  makeRoom(partition: number, user: string | undefined, writer: string): Promise<boolean> {
+    return this.evict(partition, user, (idle) => idle.filter((group) => group !== writer))
+  }
+
+  /** Resolves with false if no group can go, and with true if the caller should look at the room again. */
+  private async evict(
+    partition: number,
+    user: string | undefined,
+    choose: Choice,
+  ): Promise<boolean> {
     while (this.eviction !== undefined) if (await this.eviction.catch(() => false)) return true
-    this.eviction = this.evictOldest(partition, user, writer)
+    this.eviction = this.evictOldest(partition, user, choose)
     try {
       return await this.eviction
     } finally {
@@ -62,12 +88,16 @@ export class IdleGroups {
   private async evictOldest(
     partition: number,
     user: string | undefined,
-    writer: string | undefined,
+    choose: Choice,
   ): Promise<boolean> {
     const { coordinator, ports } = this
-    const idle = (await coordinator.groupsOfUser(partition, user))
-      .filter((state) => this.kept.has(state) && state.header.group !== writer)
-      .sort((a, b) => a.activeAtMs - b.activeAtMs)
+    const idle = await coordinator.storeOf(partition, (store) => {
+      const names = [...store.groups]
+        .filter(([group, state]) => store.userOf(group) === user && this.wasWatched(state))
+        .map(([group]) => group)
+      return choose(names, store).flatMap((group) => store.groups.get(group) ?? [])
+    })
+    idle.sort((a, b) => a.activeAtMs - b.activeAtMs)
     for (const state of idle) {
       if (await coordinator.isInUse(state)) continue
       try {

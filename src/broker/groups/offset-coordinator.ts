@@ -300,7 +300,8 @@ export class OffsetCoordinator {
     return this.checkedNames.has(state) || (await this.membersOf(state.header)).length > 0
   }
 
-  get storesDroppedTopics(): boolean {
+  /** Whether dropped topics and idle groups can be marked. */
+  get storesIdleMarks(): boolean {
     return featureLevel(this.deps.metadata.state) >= FEATURE_LEVEL_6
   }
 
@@ -331,17 +332,8 @@ export class OffsetCoordinator {
     return this.append({ type: 'expire', group: header.group, activeAtMs })
   }
 
-  /** Evicts idle groups until the group's user has room to spare in its offsets partition. */
-  async relieveUserOf(group: string): Promise<void> {
-    const user = await this.lastWriter(group)
-    const isCrowded = (): Promise<boolean> => this.read(group, (_, store) => store.isCrowded(user))
-    while ((await isCrowded()) && (await this.idle.makeRoom(groupPartition(group), user)));
-  }
-
-  groupsOfUser(partition: number, user: string | undefined): Promise<readonly GroupState[]> {
-    return this.deps.systemTopics.read(OFFSETS_TOPIC, partition, OFFSETS_SECTION, (store) =>
-      [...store.groups.values()].filter(({ header }) => store.userOf(header.group) === user),
-    )
+  storeOf<T>(partition: number, view: (store: OffsetStore) => T): Promise<T> {
+    return this.deps.systemTopics.read(OFFSETS_TOPIC, partition, OFFSETS_SECTION, view)
   }
 
   /** Whether the group has an offset in a topic whose deletion can still be undone. */

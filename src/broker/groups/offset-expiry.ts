@@ -4,7 +4,8 @@
 // A group that has members but does not commit is marked as active periodically, so a brief restart
 // does not make it expire. The period starts again if it ran out during an outage, or if a wrong
 // clock put its start in the future. After the period, an empty group stays for as long as one of its
-// commits lies within its topic; idle-groups.ts bounds the room that such groups take.
+// commits lies within its topic; idle-groups.ts bounds the room that such groups take. The group is
+// then marked as idle, which tells later coordinators that its period has really passed.
 
 import { groupBy } from '../../base/collections/maps.ts'
 import type { GroupState } from '../../core/offsets/rules.ts'
@@ -37,35 +38,41 @@ export function isDormant(state: GroupState, wallMs: number, retentionMs: number
   return state.header.kind !== 'cursor' && pinnedOutputs(state).length === 0
 }
 
-/** Returns true if the group expired. */
+/** The time of one scan of all groups. */
+export interface ScanTime extends ClusterTime {
+  readonly monotonicMs: number
+}
+
+/** `kept`: the group has outlived the period, and may have to give way once the scan is complete. */
+type Outcome = 'expired' | 'kept' | 'recent'
+
 export async function expireOffsets(
   coordinator: OffsetCoordinator,
   { header: { group } }: GroupState,
-  now: ClusterTime,
+  now: ScanTime,
   retentionMs: number,
-): Promise<boolean> {
+): Promise<Outcome> {
   // An eviction may have removed the group since it was listed.
   const state = await coordinator.read(group, (current) => current)
-  if (state === undefined) return false
+  if (state === undefined) return 'recent'
   const { version } = state.header
   const outcome = await checkIdle(coordinator, state, now, retentionMs)
-  if (outcome === 'expired') return true
+  if (outcome === 'expired') return outcome
   const partitions = [
     ...(await coordinator.ofDeletedTopics([...state.positions.values()])),
     ...(outcome === 'kept' ? [] : await checkDropped(coordinator, state, now, retentionMs)),
   ]
   if (partitions.length > 0)
     await coordinator.append({ type: 'remove', group, version, partitions })
-  if (outcome === 'kept') await coordinator.relieveUserOf(group)
-  return false
+  return outcome
 }
 
 async function checkIdle(
   coordinator: OffsetCoordinator,
   state: GroupState,
-  { earliestMs, latestMs, uptimeMs }: ClusterTime,
+  { earliestMs, latestMs, uptimeMs, monotonicMs }: ScanTime,
   retentionMs: number,
-): Promise<'expired' | 'kept' | 'recent'> {
+): Promise<Outcome> {
   const { header, activeAtMs, positions } = state
   // A cursor lasts as long as its topic. So does a pipeline's group, since its output topic never
   // forgets the positions that the pinned partition count belongs to.
@@ -86,7 +93,9 @@ async function checkIdle(
   if (wasWatched && idleMs < limitMs) return 'recent'
   if (await hasCommitInTopic(coordinator, state)) {
     if (idleMs < limitMs) return 'recent'
-    coordinator.idle.keep(state, wasWatched ? 0 : limitMs)
+    coordinator.idle.keep(state, monotonicMs + (wasWatched ? 0 : limitMs))
+    if (wasWatched && !state.isIdle && coordinator.storesIdleMarks)
+      await coordinator.append({ type: 'markIdle', group: header.group, activeAtMs })
     return 'kept'
   }
   if (!wasWatched) return touch()
@@ -130,7 +139,7 @@ async function checkDropped(
   { earliestMs }: ClusterTime,
   retentionMs: number,
 ): Promise<readonly TopicPartition[]> {
-  if (!coordinator.storesDroppedTopics) return []
+  if (!coordinator.storesIdleMarks) return []
   const dropped = await coordinator.droppedTopics(state)
   if (dropped === undefined) return []
   const all = [...state.positions.values()]

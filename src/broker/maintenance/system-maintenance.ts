@@ -90,19 +90,29 @@ export class SystemMaintenance {
 
   private async expire(retentionMs: number): Promise<void> {
     const { offsets, wallClocks, metadata, options, ports } = this.deps
-    const now = wallClocks.now(isAlone(metadata, options))
+    const now = {
+      monotonicMs: ports.clock.monotonic(),
+      ...wallClocks.now(isAlone(metadata, options)),
+    }
+    const kept: string[] = []
     let failure: unknown
     for (const state of await offsets.localGroups()) {
       if (this.deps.scope.stopped || metadata.isCollectionSuspended) return
       try {
-        if (await expireOffsets(offsets, state, now, retentionMs)) {
-          ports.log.info('the offsets of an inactive group expired', { group: state.header.group })
-        }
+        const { group } = state.header
+        const outcome = await expireOffsets(offsets, state, now, retentionMs)
+        if (outcome === 'kept') kept.push(group)
+        if (outcome === 'expired')
+          ports.log.info('the offsets of an inactive group expired', { group })
       } catch (error) {
         failure = error
       }
       await nextTurn(ports.clock)
     }
+    // Only a complete scan knows which groups have been idle for longest.
+    await offsets.idle.relieveUsersOf(kept).catch((error: unknown) => {
+      failure = error
+    })
     if (failure !== undefined) this.warn('expiring offsets', failure)
   }
 

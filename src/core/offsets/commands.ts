@@ -71,6 +71,8 @@ const COMMANDS = {
   claimProgress: s.variant(15, CLAIM_REQUEST),
   /** Names all topics to which no member subscribes. Needs feature level 6. */
   drop: s.variant(16, { group: s.text, topicIds: s.list(TOPIC_ID) }),
+  /** Fails if the group was written after `activeAtMs`. Needs feature level 6. */
+  markIdle: s.variant(17, { group: s.text, activeAtMs: s.i64 }),
 }
 const { variantOf } = s.union('type', COMMANDS)
 export type OffsetCommand = s.Union<'type', typeof COMMANDS>

@@ -10,7 +10,7 @@
 // table may hold progress of format 2.
 //
 // Version 5 may set the second bit of a position's partition, and then ends the position with the
-// i64 time at which the group dropped its topic.
+// i64 time at which the group dropped its topic. It sets the top bit of an idle group's position count.
 
 import { assert } from '../../base/assert.ts'
 import { EMPTY } from '../../base/bytes.ts'
@@ -52,6 +52,7 @@ import {
   decide,
   type GroupCommand,
   type GroupState,
+  groupActive,
   type Position,
   positionKey,
   positionOf,
@@ -64,6 +65,7 @@ const HEADER = s.struct(STORED_GROUP)
 const PLAIN_POSITION = s.struct({ ...OFFSET_COMMIT, epoch: s.i64 })
 const HAS_LEADER_EPOCH = 2 ** 31
 const IS_DROPPED = 2 ** 30
+const IS_IDLE = 2 ** 31
 const POSITION: s.Schema<Position> = {
   ...PLAIN_POSITION,
   write(w, position) {
@@ -119,6 +121,7 @@ export class OffsetStore implements StateSection {
   private leaderEpochs = 0
   /** How many belong to a dropped topic. */
   private dropped = 0
+  private idleGroups = 0
   private readonly byName = new Map<string, Group>()
   private readonly shares = new Shares()
   private readonly pending = new PendingOffsets()
@@ -127,12 +130,12 @@ export class OffsetStore implements StateSection {
   get encodedBytes(): number {
     const users = this.shares.encodedBytes(this.byName.size)
     const least = this.level >= FEATURE_LEVEL_2 ? 4 * this.byName.size : 0
-    const progress = Math.max(this.progress.encodedBytes, this.dropped > 0 ? 4 : 0)
+    const progress = Math.max(this.progress.encodedBytes, this.level >= FEATURE_LEVEL_6 ? 4 : 0)
     return this.bytes + this.pending.bytes + progress + Math.max(users, least)
   }
 
   get level(): number {
-    if (this.dropped > 0) return FEATURE_LEVEL_6
+    if (this.dropped + this.idleGroups > 0) return FEATURE_LEVEL_6
     if (this.progress.hasDetails) return FEATURE_LEVEL_5
     if (!this.progress.isEmpty) return FEATURE_LEVEL_4
     return this.leaderEpochs + this.pending.bytes === 0 ? this.shares.level : FEATURE_LEVEL_2
@@ -143,10 +146,14 @@ export class OffsetStore implements StateSection {
     return this.shares.userOf(group)
   }
 
-  /** Whether the user's next groups may soon be refused, or their progress. */
-  isCrowded(user: string | undefined): boolean {
+  /**
+   * Those of the user's `idle` groups whose removal helps, if its next groups may soon be refused,
+   * or their progress.
+   */
+  crowding(user: string | undefined, idle: readonly string[]): readonly string[] {
     const used = this.bytes + this.pending.bytes
-    return this.shares.isCrowded(user, used, SECTION_BYTES_MAX) || this.progress.isCrowded(user)
+    if (this.shares.isCrowded(user, used, SECTION_BYTES_MAX)) return idle
+    return this.progress.crowding(user, idle)
   }
 
   get groups(): ReadonlyMap<string, GroupState> {
@@ -165,6 +172,7 @@ export class OffsetStore implements StateSection {
       const record = new RecordReader(batch).next()
       const { command, timeMs } = decodeCommand(record?.value ?? EMPTY)
       const group = this.byName.get(command.group)
+      if (command.type === 'markIdle') return this.markIdle(command.group, command.activeAtMs)
       if (command.type === 'request' || command.type === 'discardProgress')
         return this.changeProgress(command, serial)
       const change = decide(group, command, serial, timeMs)
@@ -173,6 +181,7 @@ export class OffsetStore implements StateSection {
       if (change === 'delete') {
         assert(group !== undefined, 'only an existing group is deleted')
         this.bytes -= group.bytes
+        if (group.isIdle) this.idleGroups--
         for (const position of group.positions.values()) this.countOptions(position, -1)
         this.byName.delete(command.group)
         this.shares.delete(command.group)
@@ -202,7 +211,18 @@ export class OffsetStore implements StateSection {
     }
   }
 
-  private changeProgress(command: Exclude<OffsetCommand, GroupCommand>, serial: number): undefined {
+  private markIdle(name: string, activeAtMs: number): undefined {
+    const group = this.byName.get(name)
+    if (group === undefined) throw unknownGroup(name)
+    if (group.activeAtMs !== activeAtMs) throw groupActive(name)
+    if (!group.isIdle) this.idleGroups++
+    this.byName.set(name, { isIdle: true, ...group })
+  }
+
+  private changeProgress(
+    command: Extract<OffsetCommand, { type: 'request' | 'discardProgress' }>,
+    serial: number,
+  ): undefined {
     const group = this.byName.get(command.group)
     if (command.type === 'discardProgress') this.progress.discard(command.group, command.partitions)
     else if (group === undefined) throw unknownGroup(command.group)
@@ -310,6 +330,7 @@ export class OffsetStore implements StateSection {
       else positions.set(key, next)
     }
     this.bytes = total
+    if (old?.isIdle) this.idleGroups--
     this.shares.set(header.group, user, group.bytes)
     this.progress.countShare(header.group)
     this.byName.set(header.group, group)
@@ -346,8 +367,8 @@ export class OffsetStore implements StateSection {
 
   digest(): number {
     let digest = this.shares.hash ^ this.pending.hash ^ this.progress.hash
-    for (const { hash, activeAtMs } of this.byName.values()) {
-      digest = Math.imul(digest ^ hash, 0x9e3779b1) ^ activeAtMs
+    for (const { hash, activeAtMs, isIdle } of this.byName.values()) {
+      digest = Math.imul(digest ^ hash, 0x9e3779b1) ^ activeAtMs ^ (isIdle ? IS_IDLE : 0)
     }
     return digest
   }
@@ -356,9 +377,9 @@ export class OffsetStore implements StateSection {
     const writeUser = this.shares.encoder(w, version)
     let written = 0
     w.u32(this.byName.size)
-    for (const { header, activeAtMs, positions } of this.byName.values()) {
+    for (const { header, activeAtMs, positions, isIdle } of this.byName.values()) {
       HEADER.write(w, header)
-      w.i64(activeAtMs).u32(positions.size)
+      w.i64(activeAtMs).u32(positions.size + (isIdle ? IS_IDLE : 0))
       for (const position of positions.values()) {
         POSITION.write(w, position)
         if (++written % POSITIONS_PER_STEP === 0) yield
@@ -378,7 +399,8 @@ export class OffsetStore implements StateSection {
       const positions = new Map<string, Position>()
       const group = { header, positions, activeAtMs: r.i64(), bytes: GROUP_FIXED_BYTES, hash: 0 }
       recount(group, HEADER, undefined, header)
-      for (let left = r.count(1); left > 0; left--) {
+      const count = r.u32()
+      for (let left = count % IS_IDLE; left > 0; left--) {
         const position = POSITION.read(r)
         positions.set(positionKey(position), position)
         recount(group, POSITION, undefined, position)
@@ -387,6 +409,7 @@ export class OffsetStore implements StateSection {
       }
       store.byName.set(header.group, group)
       store.bytes += group.bytes
+      if (count >= IS_IDLE) store.markIdle(header.group, group.activeAtMs)
       readUser(header.group, group.bytes)
     }
     if (version > 2) yield* store.progress.decode(r)

@@ -132,8 +132,13 @@ export class ProgressTable {
     )
   }
 
-  isCrowded(user: string | undefined): boolean {
-    return this.shares.isCrowded(user, this.total.bytes, TABLE_BYTES_MAX)
+  /** Those of the user's `idle` groups that have progress, if the table is crowded only with them. */
+  crowding(user: string | undefined, idle: readonly string[]): readonly string[] {
+    const isCrowded = (freed: number): boolean =>
+      this.shares.isCrowded(user, this.total.bytes, TABLE_BYTES_MAX, freed)
+    const idleBytes = idle.reduce((sum, group) => sum + (this.byGroup.get(group)?.bytes ?? 0), 0)
+    if (!isCrowded(0) || isCrowded(idleBytes)) return []
+    return idle.filter((group) => this.byGroup.has(group))
   }
 
   /** In format 1, so that release 0.4.0 can restore it. */

@@ -32,10 +32,15 @@ export interface GroupState {
   readonly positions: ReadonlyMap<string, Position>
   /** Wall time of the last accepted command. */
   readonly activeAtMs: number
+  /** A coordinator has seen the group stay empty for the whole retention. Any write clears it. */
+  readonly isIdle?: boolean
 }
 
-/** The commands that change a group. The two that are left out change only the progress table. */
-export type GroupCommand = Exclude<OffsetCommand, { type: 'request' | 'discardProgress' }>
+/** The commands that write to a group. The others change only the progress table or `isIdle`. */
+export type GroupCommand = Exclude<
+  OffsetCommand,
+  { type: 'request' | 'discardProgress' | 'markIdle' }
+>
 
 export interface Change {
   readonly header: StoredGroup

@@ -76,11 +76,14 @@ export class Shares {
     return `the groups of user '${user}' need ${needed} bytes in the partition that stores group '${group}'; the user's share is ${share}`
   }
 
-  /** Whether the user has used most of its room for new groups. Without a user, that is all room. */
-  isCrowded(user: string | undefined, used: number, capacity: number): boolean {
-    if (user === undefined) return used > CROWDED_SHARE * capacity
+  /**
+   * Whether the user has used most of its room for new groups, even after it has `freed` some bytes.
+   * Without a user, that is all room.
+   */
+  isCrowded(user: string | undefined, used: number, capacity: number, freed: number = 0): boolean {
+    if (user === undefined) return used - freed > CROWDED_SHARE * capacity
     const held = this.bytesByUser.get(user) ?? 0
-    return held > CROWDED_SHARE * NEW_GROUP_SHARE * (capacity - used + held)
+    return held - freed > CROWDED_SHARE * NEW_GROUP_SHARE * (capacity - used + held)
   }
 
   /** How many of the partition's `free` bytes an existing group's user may still take. */

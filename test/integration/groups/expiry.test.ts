@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RetryAfter } from '../../../src/client/run/retry-after.ts'
+import { listsBytes } from '../../../src/model/group/progress-codec.ts'
+import { MIB } from '../../../src/model/topic/policy.ts'
 import { groupPartition, OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { encodeAssignment, encodeSubscription } from '../../../src/wire/kafka/consumer-protocol.ts'
@@ -11,6 +13,7 @@ import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts
 import { SYNC_GROUP } from '../../../src/wire/kafka/messages/sync-group.ts'
 import { resetOffsets } from '../../../src/wire/native/groups.ts'
 import { addUser, connectionOf, groupGrant, login, topicGrant } from '../../support/access.ts'
+import { claimAll, waitingAt } from '../../support/groups/progress.ts'
 import { numbers } from '../../support/groups/records.ts'
 import type { RawClient } from '../../support/kafka/raw-client.ts'
 import { coordinatorFor } from '../../support/kafka/raw-consumer.ts'
@@ -107,6 +110,77 @@ test('a write that lacks room evicts the longest idle groups, and raises an aler
     assert.match((await alertOf(c, 'GroupsEvicted')) ?? '', /2 idle groups/)
     await c.sleep(RETENTION_MS / 4)
     assert.deepEqual(await names(c), [...oldestFirst.slice(3), ...groups.slice(6)].sort())
+  }))
+
+test('a crowded progress table evicts no group whose removal would not relieve it', () =>
+  simulate(ONE_BROKER, SHORT, async (c) => {
+    await createFilled(c, 't', 1, 2)
+    const [plain = '', small = '', ...large] = groupsOfOnePartition(6)
+    const commit = async (group: string, records: number): Promise<void> => {
+      const owner = await claimAll(c.client, 't', group)
+      assert.deepEqual(await owner.commit(0, waitingAt(numbers(records))), ['stored'])
+    }
+    await c.admin.resetOffsets(plain, 'earliest', { topic: 't' })
+    await commit(small, 1)
+    await c.sleep(2 * RETENTION_MS)
+    const records = Math.floor((1.4 * MIB) / listsBytes(waitingAt([0])))
+    for (const group of large) await commit(group, records)
+    await c.sleep(RETENTION_MS / 2)
+    assert.deepEqual(await names(c), [plain, small, ...large].sort())
+    await c.sleep(RETENTION_MS)
+    assert.deepEqual(await names(c), [plain, ...large.slice(1)].sort())
+  }))
+
+/** Crowds an offsets partition with seven groups, of which the first to be created is used last. */
+async function crowdPartition(c: Cluster): Promise<string[]> {
+  const kafka = await coordinatorFor(c, { t: 200 })
+  const groups = groupsOfOnePartition(7)
+  const oldestFirst = groups.slice().reverse()
+  for (const group of groups) await commitAsKafka(kafka, group, 't')
+  for (const group of oldestFirst) {
+    await commitAsKafka(kafka, group, 't', { partitions: 200, committedMetadata: 'x'.repeat(4090) })
+    await c.sleep(10)
+  }
+  return oldestFirst
+}
+
+test('after a long outage, groups are evicted only a whole period later, the longest idle first', () =>
+  simulate(ONE_KAFKA, SHORT, async (c) => {
+    const oldestFirst = await crowdPartition(c)
+    c.kill(0)
+    await c.sleep(2 * RETENTION_MS)
+    await c.start(0)
+    await c.sleep(RETENTION_MS * 0.9)
+    assert.equal((await names(c)).length, 7)
+    await c.sleep(RETENTION_MS * 0.6)
+    assert.deepEqual(await names(c), oldestFirst.slice(1).sort())
+  }))
+
+test('groups that were idle before a restart give way at once, the longest idle first', () =>
+  simulate(ONE_KAFKA, SHORT, async (c) => {
+    const kafka = await coordinatorFor(c, { t: 200 })
+    const [last = '', ...groups] = groupsOfOnePartition(7)
+    const large = { partitions: 200, committedMetadata: 'x'.repeat(4090) }
+    for (const group of groups) await commitAsKafka(kafka, group, 't')
+    const oldestFirst = groups.slice().reverse()
+    for (const group of oldestFirst) await commitAsKafka(kafka, group, 't', large)
+    await c.sleep(2 * RETENTION_MS)
+    await c.admin.splitRange(OFFSETS_TOPIC, 0)
+    await c.sleep(1000)
+    await crashBroker(c)
+    await commitAsKafka(await coordinatorFor(c, {}), last, 't', large)
+    await c.sleep(RETENTION_MS / 2)
+    assert.deepEqual(await names(c), [...oldestFirst.slice(1), last].sort())
+  }))
+
+test('a group that returns after a long pause keeps the offsets of a topic whose member is late', () =>
+  simulate(ONE_BROKER, SHORT, async (c) => {
+    for (const topic of ['t', 'late']) await createFilled(c, topic, 1, 2)
+    await startApp(c, { topics: ['t', 'late'], stopAtEnd: true }).ended
+    await c.sleep(3 * RETENTION_MS)
+    startApp(c)
+    await c.sleep(RETENTION_MS / 2)
+    assert.deepEqual(await committedTopics(c), ['late', 't'])
   }))
 
 test("a running group's offsets for a dropped topic expire, across a restart of the coordinator", () =>
