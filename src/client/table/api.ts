@@ -1,6 +1,6 @@
 // The public types of `client.table`.
 
-import type { TransactionReadOptions } from '../consumer/api.ts'
+import type { ConsumerOptions, TransactionReadOptions } from '../consumer/api.ts'
 import type { Deserializers, Serializer } from '../serialization.ts'
 import type { Bytes } from '../types.ts'
 
@@ -12,6 +12,8 @@ export interface TableOptions<K = Bytes, V = Bytes>
   readonly keySerializer?: Serializer<K> | undefined
   /** Called after each change, including those of the initial load. Null means deleted. */
   readonly onChange?: (key: K, value: V | null) => unknown
+  /** As for a consumer. A key whose newest record is skipped may show an older value. */
+  readonly onUnreadable?: NonNullable<ConsumerOptions['onUnreadable']>
   /** Stops the table with ABORTED. */
   readonly signal?: AbortSignal
 }

@@ -26,7 +26,7 @@ import { transactionBatch } from './whole-transactions.ts'
 const LOAD_ATTEMPTS = 3
 
 /** Validated by `consumerSettings`. */
-const READING = ['signal', ...TRANSACTION_READ_OPTIONS] as const
+const READING = ['signal', 'onUnreadable', ...TRANSACTION_READ_OPTIONS] as const
 
 const OPTIONS = z.object({
   ...DESERIALIZER_OPTIONS,
