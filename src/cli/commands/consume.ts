@@ -140,14 +140,15 @@ async function consume(
   const { count } = options
   const { out, client, signal, call } = context
   const start = startOf(out, from, options)
-  const write = recordWriter(out, options)
+  const write = recordWriter(out, options, () => partitions)
   using decoder = RecordDecoder.open(options, out)
   // Fail fast on an unreachable cluster or unknown topic; the consumer would keep retrying.
   const { timeoutMs = Infinity } = options
-  await client.admin().describeTopic(topic, {
+  const { policy } = await client.admin().describeTopic(topic, {
     ...call,
     timeoutMs: Math.min(call.timeoutMs ?? Infinity, timeoutMs),
   })
+  const partitions: number = policy.partitions
   const countWaits = !context.atPrompt || start === 'latest' || options.timeoutMs !== undefined
   const stops = options.until !== undefined || options.exit === true
   const endless = options.follow === true || (count !== undefined && countWaits && !stops)
@@ -300,7 +301,11 @@ function startOf(out: Output, from: string, options: ConsumeOptions): ConsumeFro
 }
 
 /** The writer resolves only when the records are written, because a group then commits them. */
-function recordWriter(out: Output, options: ConsumeOptions): RecordWriter {
+function recordWriter(
+  out: Output,
+  options: ConsumeOptions,
+  partitions: () => number,
+): RecordWriter {
   if (options.format !== undefined) {
     if (out.json) throw new UsageError('--format cannot be combined with --json')
     const format = compileFormat(options.format, out.terminal)
@@ -319,7 +324,10 @@ function recordWriter(out: Output, options: ConsumeOptions): RecordWriter {
   }
   const line = (record: ConsumerRecord, decoded: KeyAndValue<Decoded> | undefined): string => {
     if (out.json) {
-      const json = printableJson(recordJson(record))
+      const fields = recordJson(record)
+      // Partitions may be added during the read.
+      fields['partition_count'] = Math.max(partitions(), record.partition + 1)
+      const json = printableJson(fields)
       return decoded === undefined ? json : `${json.slice(0, -1)}${decodedMembers(decoded)}}`
     }
     const notes = decoded === undefined ? [] : failureNotes(decoded)

@@ -20,7 +20,6 @@ import { refusalCheck } from './produce-refusals.ts'
 interface ProduceOptions extends InputOptions {
   readonly header?: readonly Header[]
   readonly repartition?: true
-  readonly file?: string
   readonly partition?: number
   readonly codec: Codec
   readonly acks?: Acks

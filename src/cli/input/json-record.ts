@@ -16,6 +16,7 @@ const FIELDS = [
   'headers',
   'timestamp_ms',
   'partition',
+  'partition_count',
   'topic',
   'offset',
 ]
@@ -80,6 +81,7 @@ export function parseJsonRecord(text: string): InputRecord {
     headers: headersOf(fields['headers'] ?? [], text),
     timestamp: integerOf(fields, 'timestamp_ms'),
     partition: integerOf(fields, 'partition'),
+    partitionCount: integerOf(fields, 'partition_count'),
     isExported: 'offset' in fields,
   }
 }

@@ -6,11 +6,13 @@ import type { Output } from '../output.ts'
 import { ExportLayout, REPARTITION_ADVICE } from './export-layout.ts'
 import { type JsonItem, jsonItems } from './json-items.ts'
 import { idOfValue, parseJsonRecord, parseJsonValue } from './json-record.ts'
+import { RewindableInput } from './rewindable.ts'
 import type { InputOptions, InputRecord, RecordReader } from './types.ts'
 
 const EPOCH_SECONDS_DIGITS = 10
 /** Also drops a byte order mark. */
 const UTF8 = new TextDecoder('utf-8', { fatal: true })
+const LENIENT_UTF8 = new TextDecoder()
 
 export function jsonReader(options: InputOptions, out: Output): RecordReader {
   const { values, keyField, idField, startAt = 1 } = options
@@ -38,9 +40,11 @@ export function jsonReader(options: InputOptions, out: Output): RecordReader {
     return withId(record)
   }
   return async function* (input, partitions) {
-    const isChecked = partitions !== Infinity && options.keepPartitions !== true
+    const isChecked = partitions !== Infinity && options.keepPartitions !== true && !values
     const layout = isChecked ? new ExportLayout(partitions) : undefined
-    for await (const items of jsonItems(input)) {
+    await using rewindable = layout && new RewindableInput(input, options.file)
+    if (layout && rewindable) await checkExport(rewindable, layout, partitions, out)
+    for await (const items of jsonItems(rewindable?.secondPass() ?? input)) {
       const [first] = items
       if (first === undefined) continue
       const unit = first.element === undefined ? 'line' : 'element'
@@ -67,6 +71,43 @@ export function jsonReader(options: InputOptions, out: Output): RecordReader {
       layout?.check()
       yield { records, positions, unit, next, bytes }
     }
+  }
+}
+
+/** Reads a whole export before anything is stored, unless its first record settles whether it fits. */
+async function checkExport(
+  input: RewindableInput,
+  layout: ExportLayout,
+  partitions: number,
+  out: Output,
+): Promise<void> {
+  let isFirst = true
+  for await (const items of jsonItems(input.firstPass()))
+    for (const item of items) {
+      if (isFirst && LENIENT_UTF8.decode(item.bytes).trim() === '') continue
+      const record = exportedIn(item)
+      if (record !== undefined) layout.add(record, () => placeOf(item))
+      if (layout.isRefused) return layout.check()
+      if (!isFirst) continue
+      isFirst = false
+      if (record === undefined || record.partitionCount === partitions) return
+      if (input.path !== undefined) continue
+      // A pipe from `consume --follow` has no end.
+      if (record.partitionCount !== undefined) return
+      out.note(
+        'the export has no partition_count, so all of it is read first; --keep-partitions skips that',
+      )
+    }
+  layout.check()
+}
+
+/** The second pass reports an invalid item. */
+function exportedIn({ bytes }: JsonItem): InputRecord | undefined {
+  try {
+    const record = parseJsonRecord(UTF8.decode(bytes))
+    return record.isExported && record.partition !== undefined ? record : undefined
+  } catch {
+    return undefined
   }
 }
 

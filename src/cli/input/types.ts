@@ -17,6 +17,7 @@ export interface InputOptions {
   readonly values?: true
   readonly csv?: true
   readonly keepPartitions?: true
+  readonly file?: string
   /** Records before this position are skipped. */
   readonly startAt?: number
 }
@@ -33,6 +34,8 @@ export interface InputRecord {
   readonly deduplicationId?: string | undefined
   readonly timestamp?: number | undefined
   readonly partition?: number | undefined
+  /** Of the topic from which it was exported. */
+  readonly partitionCount?: number | undefined
   /** It has an offset, so another topic chose its partition. */
   readonly isExported?: boolean
 }

@@ -1,6 +1,8 @@
 // An export that is loaded into a topic with other partitions.
 
 import assert from 'node:assert/strict'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { utf8 } from '../../../src/base/bytes.ts'
@@ -8,6 +10,7 @@ import { EastGuard } from '../../../src/index.ts'
 import { partitionOf } from '../../../src/model/topic/partitioner.ts'
 import { startBroker } from '../../../src/testing.ts'
 import { Rig } from '../../support/cli/rig.ts'
+import { inTempDir } from '../../support/virtual-time.ts'
 
 test('an import keeps each key in the partition that producers choose, or stores nothing', async () => {
   await using broker = await startBroker()
@@ -48,4 +51,44 @@ test('an import keeps each key in the partition that producers choose, or stores
   for (const partitions of [3, 4, 8])
     codes.push((await run(`produce t${partitions} --jsonl`, `${custom}\n`)).code)
   assert.deepEqual(codes, [2, 0, 2])
+})
+
+test('a large export of any partitioner fits its own width, and stores nothing in another', async () => {
+  await using broker = await startBroker()
+  await using client = new EastGuard({ seeds: [broker.address] })
+  const rig = new Rig()
+  rig.connect = () => new EastGuard({ seeds: [broker.address] })
+  const run = (line: string, input = '') =>
+    rig.run(line.split(' '), Readable.from((input.match(/[^]{1,65536}/g) ?? []).map(utf8)))
+  const stored = async (topic: string): Promise<number> =>
+    (await client.admin().listOffsets(topic, 'latest')).reduce((sum, end) => sum + end.offset, 0)
+  for (const width of [2, 4, 8]) await run(`create-topic t${width} -p ${width}`)
+  for (const topic of ['custom', 'default']) {
+    await run(`create-topic ${topic} -p 4`)
+    await client.producer().sendBatch(
+      Array.from({ length: 400 }, (_, i) => ({
+        topic,
+        key: `key-${i}`,
+        value: 'v'.repeat(1000),
+        partition: topic === 'custom' ? i % 4 : undefined,
+      })),
+    )
+    let stated = ''
+    for (const partition of [0, 1, 2, 3])
+      stated += (await run(`consume ${topic} --json -p ${partition}`)).out
+    for (const exported of [stated, stated.replaceAll('"partition_count":4,', '')])
+      await inTempDir(async (dir) => {
+        const file = join(dir, 'export.jsonl')
+        await writeFile(file, exported)
+        for (const source of ['', ` --file ${file}`]) {
+          const before = await stored('t4')
+          const { code, err } = await run(`produce t4 --jsonl${source}`, exported)
+          assert.deepEqual([code, await stored('t4')], [0, before + 400], err)
+          for (const other of ['t2', 't8']) {
+            const refused = await run(`produce ${other} --jsonl${source}`, exported)
+            assert.deepEqual([refused.code, await stored(other)], [2, 0], refused.err)
+          }
+        }
+      })
+  }
 })

@@ -70,7 +70,14 @@ test('--jsonl round-trips consume --json, also when saved as UTF-16 with CRLF', 
       { key_base64: 'gA==', value: null, headers: [] },
       { key: '', value: '', headers: [] },
       { key: null, value_base64: '/wAK', headers: [] },
-    ].map((rest, offset) => ({ topic: 'copy', partition: 2, offset, timestamp_ms: 9, ...rest })),
+    ].map((rest, offset) => ({
+      topic: 'copy',
+      partition: 2,
+      partition_count: 3,
+      offset,
+      timestamp_ms: 9,
+      ...rest,
+    })),
   )
   const parsed = (lines: string): unknown => JSON.parse(`[${lines.trim().replaceAll('\n', ',')}]`)
   for (const input of [text, Buffer.from(`\uFEFF${text}\n`.replaceAll('\n', '\r\n'), 'utf16le')]) {
