@@ -4,12 +4,12 @@ import type { Command } from 'commander'
 import type { OffsetAt } from '../../client/api.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
-import { plural } from '../output.ts'
+import { type Output, plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 import { checkCanAsk, propose } from './consent.ts'
 import { impactJson, impactLines } from './impact.ts'
 import { previewOf } from './lookup.ts'
-import { parseTimestamp } from './timestamp.ts'
+import { parseUnambiguousTime } from './timestamp.ts'
 
 /** The present time may come from a machine whose clock is this far ahead. */
 const CLOCK_SKEW_MS = 60_000
@@ -40,7 +40,7 @@ async function deleteRecords(
 ): Promise<void> {
   const { client, call, out } = context
   const { partition, yes } = flags
-  const { before, records } = parseBefore(text)
+  const { before, records } = parseBefore(out, text)
   checkCanAsk(context, flags, `delete-records ${topic}`)
   const only = partition === undefined ? {} : { partitions: [partition] }
   const { impact } = await previewOf(context, (admin, dryRun) =>
@@ -85,7 +85,7 @@ async function deleteRecords(
   )
 }
 
-function parseBefore(text: string): { before: number | OffsetAt; records: string } {
+function parseBefore(out: Output, text: string): { before: number | OffsetAt; records: string } {
   if (text === 'latest') return { before: text, records: 'all records' }
   if (/^\d+$/.test(text))
     return { before: Number(text), records: `the records before offset ${text}` }
@@ -94,9 +94,7 @@ function parseBefore(text: string): { before: number | OffsetAt; records: string
       `'${text}' is not an offset, a time such as @2026-01-31 or @-7d, or latest`,
     )
   }
-  const { timestampMs, warning } = parseTimestamp(text.slice(1), Date.now())
-  // Deletion cannot be undone, so an ambiguous time is an error.
-  if (warning !== undefined) throw new UsageError(warning)
+  const timestampMs = parseUnambiguousTime(text.slice(1), Date.now(), out)
   if (timestampMs > Date.now() + CLOCK_SKEW_MS)
     throw new UsageError(
       `${new Date(timestampMs).toISOString()} is in the future; to delete all records, write latest`,

@@ -14,7 +14,7 @@ import { commandLine } from '../shell/words.ts'
 import { wholeNumber } from './arguments.ts'
 import { propose } from './consent.ts'
 import { startLookups } from './lookup.ts'
-import { parseTimestamp } from './timestamp.ts'
+import { parseUnambiguousTime } from './timestamp.ts'
 
 const POSITIONS =
   'earliest, latest, current, an offset, a time such as @2026-01-31T12:00:00Z or @-1h, or a list such as orders:0=17,1=40'
@@ -59,7 +59,7 @@ async function resetOffsets(
   const { topic, partition: partitions, dryRun = false, yes = false } = options
   if (partitions !== undefined && topic === undefined)
     throw new UsageError('--partition needs --topic')
-  const to = parsePosition(position)
+  const to = parsePosition(out, position)
   const admin = client.admin()
   const selection = { topic, partitions, ...call }
   const mayAsk = !yes && !dryRun
@@ -215,17 +215,14 @@ function topicsIn(resets: readonly OffsetReset[]): string[] {
   return [...new Set(resets.map(({ topic }) => topic))]
 }
 
-function parsePosition(text: string): ResetTarget {
+function parsePosition(out: Output, text: string): ResetTarget {
   const word = text.toLowerCase()
   if (word === 'earliest' || word === 'latest' || word === 'current') return word
   if (/^\d+$/.test(text)) return { offset: Number(text) }
   const offsets = parseOffsetList(text)
   if (offsets !== undefined) return { offsets }
   if (!text.startsWith('@')) throw new UsageError(`'${text}' is not a position: use ${POSITIONS}`)
-  const { timestampMs, warning } = parseTimestamp(text.slice(1), Date.now())
-  // A misread time repeats or skips records, and with --yes nobody would notice.
-  if (warning !== undefined) throw new UsageError(warning)
-  return { timestampMs }
+  return { timestampMs: parseUnambiguousTime(text.slice(1), Date.now(), out) }
 }
 
 function partitionList(text: string, earlier: readonly number[] = []): readonly number[] {

@@ -2,11 +2,14 @@
 
 import { durationAmbiguity, parseDuration } from '../../base/units.ts'
 import { UsageError } from '../failure.ts'
+import type { Output } from '../output.ts'
 
 interface Timestamp {
   readonly timestampMs: number
-  /** Set when the user may have meant another time. */
+  /** Says how a form other than the exact ones was read. */
   readonly warning?: string
+  /** The user may well have meant another time. */
+  readonly isAmbiguous?: boolean
 }
 
 const FORMS = 'write @2026-01-31, @2026-01-31T12:00:00Z, @-1h or milliseconds since 1970'
@@ -15,6 +18,8 @@ const TIME_OF_DAY = /\d+:\d\d(:\d\d(\.\d+)?)?(\s*(UTC|GMT)?[+-]\d\d:?\d\d)?/i
 const MONTH_NAME = /(?<![a-z])(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)/i
 /** 29, 30 or 31 outside a time of day. */
 const LATE_DAY = /(?<![\d:]|:\d\d\.)(29|30|31)(?![\d:])/
+/** `date` prints it in China and in America, and `Date.parse` assumes America. */
+const SHARED_ZONE = /(?<!\()\bCST\b/i
 /** Epoch milliseconds outside this span, 1973 to 5138, are probably in another unit. */
 const PLAUSIBLE_MS_MIN = 1e11
 const PLAUSIBLE_MS_MAX = 1e14
@@ -32,6 +37,15 @@ export function parseTimestamp(text: string, nowMs: number): Timestamp {
   return fromDate(text)
 }
 
+/** For a command that skips or deletes records: with --yes, nobody would notice a misread time. */
+export function parseUnambiguousTime(text: string, nowMs: number, out: Output): number {
+  const { timestampMs, warning, isAmbiguous } = parseTimestamp(text, nowMs)
+  if (warning === undefined) return timestampMs
+  if (isAmbiguous) throw new UsageError(warning)
+  out.warn(warning)
+  return timestampMs
+}
+
 function invalid(text: string, reason: string): UsageError {
   return new UsageError(`'@${text}' is not a valid time: ${reason}`)
 }
@@ -47,7 +61,7 @@ function fromEpoch(digits: string): Timestamp {
   const plausible = timestampMs >= PLAUSIBLE_MS_MIN && timestampMs < PLAUSIBLE_MS_MAX
   if (timestampMs === 0 || (plausible && !/^20\d{10}(\d\d)?$/.test(digits))) return { timestampMs }
   const read = `@${digits} is read as milliseconds since 1970, which is ${showTime(timestampMs)}`
-  return { timestampMs, warning: `${read}; ${likelySpelling(digits)}` }
+  return { timestampMs, warning: `${read}; ${likelySpelling(digits)}`, isAmbiguous: true }
 }
 
 function likelySpelling(digits: string): string {
@@ -82,7 +96,8 @@ function checkOrder(text: string): void {
 function fromDate(text: string): Timestamp {
   checkOrder(text)
   // Date.parse assumes the year 2001 when there is none.
-  const parsed = /\d{4}|^\d+\/\d+\/\d\d/.test(text) ? Date.parse(text) : Number.NaN
+  const hasYear = /\d{4}|^\d+\/\d+\/\d\d/.test(text.replace(TIME_OF_DAY, ' '))
+  const parsed = hasYear ? Date.parse(text) : Number.NaN
   if (Number.isNaN(parsed)) throw invalid(text, FORMS)
   // Date.parse turns February 30 into March 2. The 15th is in the same month in every time zone.
   const day = LATE_DAY.exec(text)?.[0]
@@ -93,5 +108,6 @@ function fromDate(text: string): Timestamp {
   }
   const timestampMs = Math.max(0, parsed)
   if (ISO_DATE.test(text)) return { timestampMs }
-  return { timestampMs, warning: `@${text} is read as ${showTime(parsed)}; to be exact, ${FORMS}` }
+  const warning = `@${text} is read as ${showTime(parsed)}; to be exact, ${FORMS}`
+  return { timestampMs, warning, isAmbiguous: SHARED_ZONE.test(text) }
 }
