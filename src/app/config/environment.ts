@@ -1,7 +1,6 @@
 // Finds configuration keys among environment variables. Other software writes to the environment
 // too, so an unknown variable is an error only if it is evidently a misspelled key.
 
-import { nearestName } from '../../base/nearest-name.ts'
 import { CONFIG_KEYS, type ConfigKey, variableOf } from './key.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
@@ -64,20 +63,46 @@ export function findVariable(env: Environment, key: ConfigKey): string | undefin
 /** The words that people leave out of a key, or replace with their own. */
 const OPTIONAL_WORDS =
   /^default_|_(ms|millis|seconds|secs|minutes|mins|hours|days|bytes|mb|gb|file|path)$/g
-/** Two slips turn a shorter key into another word, such as HOST into HOME. */
+/** A slip turns a shorter key into another word, such as HOST into HOSTS. */
 const FUZZY_LENGTH_MIN = 8
+/** Stems that are close to a key, but that applications and deployment scripts define for themselves. */
+const APPLICATION_STEMS: ReadonlySet<string> = new Set([
+  'acks',
+  'admin_password',
+  'auth',
+  'cache',
+  'host',
+  'https_port',
+  'max_message',
+  'min_insync_replicas',
+  'oidc_ca',
+  'oidc_token',
+  'partitions',
+  'replication_factor',
+  'schema_registry_ca',
+  'schema_registry_password',
+  'tls_ca',
+  'transactions',
+])
 
 function stemOf(key: string): string {
   return key.replace(OPTIONAL_WORDS, '')
 }
 
-/** The keys that `written` probably means. */
+/** At most one letter is changed, added, left out or swapped. Two slips turn PORT into HOST or CERT. */
+function isOneSlip(written: string, key: string): boolean {
+  const a = written.replaceAll('_', '').split('')
+  const b = key.replaceAll('_', '').split('')
+  while (a.length > 0 && a[0] === b[0]) for (const letters of [a, b]) letters.shift()
+  while (a.length > 0 && a.at(-1) === b.at(-1)) for (const letters of [a, b]) letters.pop()
+  return Math.max(a.length, b.length) <= 1 || (a.length === 2 && a.reverse().join() === b.join())
+}
+
+/** The keys that `written` evidently means. */
 function meantKeys(written: string): readonly ConfigKey[] {
-  const sameStem = CONFIG_KEYS.filter((key) => stemOf(key) === stemOf(written))
-  const near = nearestName(written, CONFIG_KEYS)
-  if (near !== undefined && (near.length >= FUZZY_LENGTH_MIN || sameStem.includes(near)))
-    return [near]
-  return sameStem
+  if (APPLICATION_STEMS.has(stemOf(written)) && !written.startsWith('default_')) return []
+  const near = CONFIG_KEYS.find((key) => key.length >= FUZZY_LENGTH_MIN && isOneSlip(written, key))
+  return near === undefined ? CONFIG_KEYS.filter((key) => stemOf(key) === stemOf(written)) : [near]
 }
 
 /** Appends to `faults` and `warnings`. Values are left out: a misspelled variable may hold a secret. */

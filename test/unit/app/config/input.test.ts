@@ -50,6 +50,17 @@ test('an unrelated variable gives only a warning', () => {
     ])
 })
 
+test('the variables of applications that share an environment file do not stop the start', () => {
+  const names = `KAFKA_HOST CLIENT_HOST HTTP_HOST CLUSTER_HOST DATA_HOST URL TOPIC GROUP BROKERS
+    IMAGE TAG HOSTS HOST_PATH DATA_ROOT HTTP_URL HTTP_URI HTTP_IP HTTPS_PORT CLIENT_ID CLIENT_CERT
+    CLUSTER_ID KAFKA_BROKERS ACKS PARTITIONS REPLICATION_FACTOR TRANSACTIONS MAX_MESSAGE_BYTES CACHE
+    TIMEOUT_MS TLS TLS_CA AUTH_FILE OIDC_TOKEN OIDC_CLIENT_ID ADMIN_PASSWORD SCHEMA_REGISTRY_PASSWORD`
+  for (const name of names.split(/\s+/)) {
+    const { config, warnings } = loadConfig({ env: { [`EASTGUARD_${name}`]: '3' } })
+    assert.deepEqual([config, warnings.length], [configOf({}), 1], name)
+  }
+})
+
 test('a typed duration that was not meant as milliseconds is refused with its likely meaning', () => {
   const readFile = (path: string) => (path === 'eastguard.yaml' ? 'undo_window_ms: 24' : undefined)
   assert.match(faultOf({ readFile }), /undo_window_ms \(file .*Write 24h/)
