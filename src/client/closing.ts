@@ -5,10 +5,13 @@ import { deadlineIn, TIMER_MS_MAX, within } from '../base/timing.ts'
 import type { Cluster } from './network/cluster.ts'
 import { hasFields } from './validation/arguments.ts'
 import { signalOption, timeoutOption } from './validation/call-options.ts'
+import { unknownName } from './validation/names.ts'
 
 /** The end of a time-out that is kept for committing and leaving: a share of it, up to a limit. */
 const RESERVE_SHARE = 0.25
 const RESERVE_MS_MAX = 1000
+
+const LIMITS = ['timeoutMs', 'signal']
 
 export interface Closeable {
   close(): Promise<void>
@@ -29,6 +32,23 @@ export interface Closeable {
 type Target = Required<Pick<Closeable, 'close' | 'abandon' | 'isInTransaction'>> &
   Pick<Closeable, 'endGrace' | 'stopWaiting'>
 
+/**
+ * The error for an unknown option, which may be meant to hold back a commit or a flush. An instance
+ * of a class passes, because as a listener `close` gets events and errors.
+ */
+export function closeRefusal(
+  options: unknown,
+  further: readonly string[] = [],
+): EastGuardError | undefined {
+  if (!hasFields(options)) return undefined
+  // `Object.prototype` has no prototype, in any realm.
+  const prototype: unknown = Object.getPrototypeOf(options)
+  if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return undefined
+  const names = [...LIMITS, ...further]
+  const unknown = Object.keys(options).find((name) => !names.includes(name))
+  return unknown === undefined ? undefined : unknownName('close', unknown, names)
+}
+
 /** Calls `target.close()`, and abandons it once the limits in `options` are reached. */
 export function closeWithin(
   cluster: Cluster,
@@ -36,6 +56,8 @@ export function closeWithin(
   options: unknown,
   target: Target,
 ): Promise<void> {
+  const refusal = closeRefusal(options)
+  if (refusal !== undefined) return Promise.reject(refusal)
   // As an event listener, `close` gets arguments such as a signal's name.
   const isLimited = hasFields(options)
   const closed = isLimited ? closeLimited(cluster, what, options, target) : target.close()
@@ -57,7 +79,7 @@ async function closeLimited(
   target: Target,
 ): Promise<void> {
   const { clock } = cluster.ports
-  const options = cluster.callOptions.read('close', input, ['timeoutMs', 'signal'])
+  const options = cluster.callOptions.read('close', input, LIMITS)
   const timeoutMs = timeoutOption(options) ?? TIMER_MS_MAX
   const deadline = deadlineIn(clock, timeoutMs, signalOption(options))
   const reserveMs = Math.min(RESERVE_MS_MAX, RESERVE_SHARE * timeoutMs)

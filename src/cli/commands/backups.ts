@@ -20,6 +20,7 @@ interface RestoreFlags {
   readonly topic?: readonly string[]
   readonly uploads?: true
   readonly allowGaps?: true
+  readonly requireConsistent?: true
   readonly as?: string
   readonly replicationFactor?: number
 }
@@ -108,6 +109,8 @@ async function restore(context: CommandContext, id: string, flags: RestoreFlags)
 }
 
 async function verify(context: CommandContext, id: string, flags: RestoreFlags): Promise<void> {
+  if (flags.uploads && flags.requireConsistent)
+    throw new UsageError('uploads are never consistent; leave out --require-consistent')
   const request = selection(id, flags)
   const result = await follow(context, 'verified', (options) =>
     context.client.admin().verifyBackup({ ...options, ...request }),

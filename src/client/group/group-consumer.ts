@@ -7,7 +7,7 @@ import { aborted, deadlineIn, nextTurn } from '../../base/timing.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { CallOptions, CloseOptions, ConsumerBatch, ConsumerRecord } from '../api.ts'
-import { closeWithin } from '../closing.ts'
+import { closeRefusal, closeWithin } from '../closing.ts'
 import { IdleTimer } from '../consumer/idle-timer.ts'
 import { OPEN_TRANSACTION_CHECK_MS } from '../consumer/timings.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -321,6 +321,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run' | 'writeTo'>,
   }
 
   close(options?: GroupCloseOptions): Promise<void> {
+    const refusal = closeRefusal(options, ['leaveGroup'])
+    if (refusal !== undefined) return Promise.reject(refusal)
     // The loop itself may be the caller, so its record cannot be waited for.
     this.delivered?.endDelivery()
     this.tasks?.reportFailure()

@@ -23,3 +23,9 @@ for (const command of ['backup', 'verify-backup', 'restore']) {
     assert.deepEqual([json.code, JSON.parse(json.out).consistent], [1, false])
   })
 }
+
+test('verify-backup refuses to require that uploads are consistent', async () => {
+  const { code, err } = await new Rig().run(['verify-backup', '--uploads', '--require-consistent'])
+  assert.equal(code, 2)
+  assert.match(err, /uploads are never consistent/)
+})
