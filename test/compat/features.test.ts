@@ -3,7 +3,10 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { deadlineIn } from '../../src/base/timing.ts'
+import type { Cluster } from '../../src/client/network/cluster.ts'
 import { EastGuard } from '../../src/index.ts'
+import { resetOffsets } from '../../src/wire/native/groups.ts'
 import { run } from './checkout.ts'
 import {
   contentsOf,
@@ -17,6 +20,21 @@ import {
 } from './features.ts'
 import { pathsIn, releases, unpack } from './fixtures.ts'
 import { verify, write } from './records.ts'
+
+/** Leaves the group as a crash before its first periodic commit does. */
+async function rewindPipeline(client: EastGuard): Promise<void> {
+  const admin = client.admin()
+  const { topicId } = await admin.describeTopic('compacted')
+  const committed = async () => (await admin.describeGroup('pipeline')).partitions[0]
+  const offsets = [
+    { topicId, partition: 0, offset: 0, metadata: (await committed())?.metadata ?? '' },
+  ]
+  await admin.deleteGroup('pipeline')
+  const cluster: Cluster = Reflect.get(client, 'cluster')
+  const request = { group: 'pipeline', kind: 'native', offsets } as const
+  await cluster.call('a rewind', resetOffsets, request, deadlineIn(cluster.ports.clock, 30_000))
+  assert.equal((await committed())?.committed, 0)
+}
 
 for (const release of releases(FEATURES)) {
   test(`the groups, users and topics of ${release} load without loss and keep working`, async (t) => {
@@ -46,6 +64,7 @@ for (const release of releases(FEATURES)) {
         await assert.rejects(client.admin().resetOffsets('pipeline', 'earliest'), {
           message: /has the outputs of partition 0/,
         })
+        await rewindPipeline(client)
         await runPipeline(client, 8)
         assert.equal(await contentsOf(client, 'copied'), '0:a=2 1:c=1 2:b=undefined 3:d=2 4:e=1')
       })

@@ -34,6 +34,32 @@ async function runAndGrow(c: Cluster): Promise<void> {
   await c.admin.addPartitions('out', 5)
 }
 
+/** Leaves the group as a crash before its first periodic commit does. */
+async function rewind(c: Cluster): Promise<void> {
+  const { topicId } = await c.admin.describeTopic('t')
+  const { partitions } = await c.admin.describeGroup('g')
+  const offsets = partitions.map(({ partition, metadata }) => ({
+    topicId,
+    partition,
+    offset: 0,
+    metadata,
+  }))
+  await c.admin.deleteGroup('g')
+  await connectionOf(c).request(resetOffsets, { group: 'g', kind: 'native', offsets }, 5000)
+}
+
+test('a pipeline that reads its input again repeats nothing after output partitions were added', () =>
+  simulate(ONE_BROKER, async (c) => {
+    await runAndGrow(c)
+    let transformed = 0
+    for (const round of [1, 2]) {
+      await rewind(c)
+      await pipeline(c.client, true, () => transformed++).run()
+      assert.equal(transformed, 60 * round)
+      await assertOnce(c, 2, 30)
+    }
+  }))
+
 test('resets over records without outputs keep the count', () =>
   simulate(ONE_BROKER, async (c) => {
     await runAndGrow(c)
@@ -194,16 +220,20 @@ for (const [cleanup, policy] of [
   ['retention', { retentionMs: 1000 }],
   ['compaction', { cleanupPolicy: 'compact' }],
 ] as const) {
-  test(`a reset cannot repeat the outputs that ${cleanup} has removed`, () =>
+  test(`neither a reset nor a crash repeats the outputs that ${cleanup} has removed`, () =>
     simulate(withListeners(1), async (c) => {
       await createFilled(c, 't', 1, 40)
       await c.admin.createTopic('out', { policy: { partitions: 2, segmentMs: 1000, ...policy } })
+      let transformed = 0
       const run = () =>
         c.client
           .pipeline({
             input: { group: 'g', topic: 't', stopAtEnd: true },
             output: { topic: 'out' },
-            transform: ({ offset }) => ({ key: `${offset % 10}`, value: `${offset}` }),
+            transform: ({ offset }) => {
+              transformed++
+              return { key: `${offset % 10}`, value: `${offset}` }
+            },
           })
           .run()
       await run()
@@ -212,7 +242,9 @@ for (const [cleanup, policy] of [
       await c.sleep(20_000)
       assert.equal((await values(c, 'out')).length, cleanup === 'compaction' ? 10 : 0)
       await assert.rejects(c.admin.resetOffsets('g', 'earliest'), REFUSED)
+      await rewind(c)
       await run()
+      assert.equal(transformed, 80)
       const ends = await c.admin.listOffsets('out', 'latest')
       assert.equal(
         ends.reduce((sum, { offset }) => sum + offset, 0),

@@ -261,6 +261,27 @@ test('256 partitions get their ranges despite max_ranges, while more are added [
     await assertIsolated(cluster, 255)
   }))
 
+test('a wide range beyond the first 256 partitions stays whole, and keeps to max_ranges [long]', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { admin } = cluster
+    await crowdedTopic(cluster, { partitions: 256, maxRanges: 2 })
+    await setLimit(cluster)
+    // Release 0.5.0 added such partitions with the limit in place.
+    const { retentionBytes } = (await admin.describeTopic(topic)).policy
+    await admin.alterTopic(topic, { retentionBytes: -1 })
+    await admin.addPartitions(topic, 300)
+    await admin.alterTopic(topic, { retentionBytes })
+    await untilRanges(cluster, 257)
+    await assertIsolated(cluster, 255)
+    const { ranges } = await admin.describeTopic(topic)
+    const wide = ranges.filter((r) => r.state === 'active' && r.endPartition > r.firstPartition + 1)
+    assert.deepEqual(
+      wide.map(({ firstPartition }) => firstPartition),
+      [256],
+    )
+    await assert.rejects(admin.splitRange(topic, wide[0]?.range ?? 0), { code: 'RANGE_FIXED' })
+  }))
+
 test('ranges that were split and merged stay apart, also if the limit is removed at once [long]', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     await crowdedTopic(cluster, { partitions: 4, mergeWindowMs: 1000, splitWindowMs: 1000 })
