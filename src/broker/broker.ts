@@ -393,6 +393,8 @@ export class Broker {
     const splitter = new IdSplitter(parts.ports, idMeter, cluster)
     const task = new PeriodicTask(this.scope, {}, () => {
       const holders = idMeter.holders()
+      for (const { topic, range } of holders)
+        runtimes.get(topic.topicId)?.leaderOf(range.firstPartition)?.storeAgeOfIds()
       budget.check(holders)
       splitter.check()
       if (holders.length > 0) task.runWithin(ID_CHECK_INTERVAL_MS)

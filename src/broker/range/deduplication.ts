@@ -24,6 +24,7 @@ import { RANGES_MAX, scalingPolicy, type TopicPolicy } from '../../model/topic/p
 import { encodeMarker } from '../../model/transaction/marker.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { ACKS_ALL, type ProduceRequest } from '../common/sinks.ts'
+import { ID_CHECK_INTERVAL_MS } from './timings.ts'
 
 /** While a range refuses ids, a change of its leader delays their expiry by at most this much. */
 export const TIME_MARKER_INTERVAL_MS = 10_000
@@ -80,6 +81,14 @@ export function markIds(
 ): Entry {
   setWindow(entry.batch, deduplicationWindowMs)
   return deduplicationMode === 'strict' ? withStrictIds(entry) : entry
+}
+
+/**
+ * Log time pauses from a range's last entry until the next leader starts, so an idle range stores it
+ * this often while it has ids. A restart then prolongs an id by no more than its window is rounded up.
+ */
+export function idleMarkerIntervalMs({ deduplicationWindowMs = 0 }: TopicPolicy): number {
+  return Math.max(ID_CHECK_INTERVAL_MS, deduplicationWindowMs * RELEASED_SHARE_MIN)
 }
 
 export function hasIdsToRelease({ idTable }: RangeState, logTimeMs: number): boolean {

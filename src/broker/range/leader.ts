@@ -32,6 +32,7 @@ import {
   checkIds,
   fullRangeMessage,
   hasIdsToRelease,
+  idleMarkerIntervalMs,
   markIds,
   TIME_MARKER_INTERVAL_MS,
   timeMarker,
@@ -287,27 +288,38 @@ export class RangeLeader implements RangeRole {
 
   /** Replicas drop expired ids only at a commit, so an idle range needs an entry for that. */
   releaseExpiredIds(): void {
-    const { replica, segment, context } = this
-    const { state } = replica
-    if (state === undefined) return void replica.ensureLoaded()?.catch(() => {})
-    if (segment?.mayAppend !== true || !hasIdsToRelease(state, this.logTime())) return
-    if (
-      replica.status !== 'live' ||
-      replicaShortage(replica) !== undefined ||
-      !context.leased(replica.key)
-    )
-      return
-    this.storeLogTime(replica.range.firstPartition, state, segment)
-    context.store.commit()
+    const { state } = this.replica
+    if (state === undefined) return void this.replica.ensureLoaded()?.catch(() => {})
+    if (hasIdsToRelease(state, this.logTime())) this.storeLogTimeIfIdle(TIME_MARKER_INTERVAL_MS)
   }
 
-  /** Appends a `timeMarker`, if one is due. */
-  private storeLogTime(partition: number, state: RangeState, segment: SegmentLeader): void {
+  /** Keeps the ids of an idle range from growing younger at a restart or a change of leader. */
+  storeAgeOfIds(): void {
+    const { state, topic } = this.replica
+    if ((state?.idTable?.size ?? 0) > 0) this.storeLogTimeIfIdle(idleMarkerIntervalMs(topic.policy))
+  }
+
+  private storeLogTimeIfIdle(idleMs: number): void {
+    const { replica, segment, context } = this
+    const { state } = replica
+    if (state === undefined || segment?.mayAppend !== true || replica.status !== 'live') return
+    if (replicaShortage(replica) !== undefined || !context.leased(replica.key)) return
+    if (this.storeLogTime(replica.range.firstPartition, state, segment, idleMs))
+      context.store.commit()
+  }
+
+  /** Appends a `timeMarker` if the last entry is that old, and returns whether it did. */
+  private storeLogTime(
+    partition: number,
+    state: RangeState,
+    segment: SegmentLeader,
+    idleMs: number = TIME_MARKER_INTERVAL_MS,
+  ): boolean {
     const { clock, store } = this.context
-    if (this.logTime() - state.logTimeMs < TIME_MARKER_INTERVAL_MS) return
+    if (this.logTime() - state.logTimeMs < idleMs) return false
     const batch = timeMarker(clock.wall())
     const capacity = store.capacity(batch.length + ENVELOPE_BYTES, false)
-    if (capacity === 'wait' || capacity === 'full') return
+    if (capacity === 'wait' || capacity === 'full') return false
     const marker = {
       partition,
       batch,
@@ -317,6 +329,7 @@ export class RangeLeader implements RangeRole {
       greatestKeyHash: KEY_HASH_MAX,
     }
     this.append(marker, undefined, state, segment)
+    return true
   }
 
   private check(request: ProduceRequest, state: RangeState): Verdict {
