@@ -38,6 +38,7 @@ import {
 import type { Log } from '../../ports/log.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
 import { CommitHolds } from './commit-holds.ts'
 import { type MarkerSenderDeps, sendMarkers } from './marker-sender.ts'
@@ -166,7 +167,7 @@ export class TransactionCoordinator {
   private async mayHaveLostRecords({ header, partitions }: TransactionState): Promise<boolean> {
     const { metadata } = this.deps
     for (const { topicId, partition } of partitions.values()) {
-      const topic = await metadata.load({ topicId })
+      const topic = ifPresent(metadata.topic(topicId)) ?? (await metadata.load({ topicId }))
       if (topic !== undefined && hasLossSince(topic, partition, header.startedAtMs)) return true
     }
     return false

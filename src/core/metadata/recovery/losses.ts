@@ -59,9 +59,19 @@ export function outcomesKnownFrom(topic: Topic, partition: number): number {
   return offset
 }
 
+/** Every commit of a transaction asks for each of its partitions, and there are nearly always none. */
+const withLosses = new WeakMap<Topic, readonly Range[]>()
+
+function rangesWithLosses(topic: Topic): readonly Range[] {
+  const ranges =
+    withLosses.get(topic) ?? topic.ranges.filter((range) => lossesOfRange(topic, range).length > 0)
+  withLosses.set(topic, ranges)
+  return ranges
+}
+
 /** Whether a segment of the partition is lost that was still open at this wall time or later. */
 export function hasLossSince(topic: Topic, partition: number, wallMs: number): boolean {
-  return topic.ranges.some((range) => {
+  return rangesWithLosses(topic).some((range) => {
     if (
       !lossesOfRange(topic, range).some(
         (loss) => loss.partition === partition && loss.offset < loss.nextOffset,
