@@ -3,7 +3,6 @@
 
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
-import { hasCode } from '../../base/has-code.ts'
 import type { CommandContext } from '../context.ts'
 import { plural } from '../output.ts'
 import { requireConsent } from './consent.ts'
@@ -43,7 +42,7 @@ export async function forceAllEnds(
       try {
         outcomes.push(await endSegment(context, each))
       } catch (error) {
-        if (!(error instanceof EastGuardError)) throw error
+        if (!(error instanceof EastGuardError) || error.code === 'ABORTED') throw error
         failures.push(`${nameOfSegment(each)} was not ended: ${messageOf(error)}`)
       }
     })
@@ -60,7 +59,7 @@ export async function forceAllEnds(
     throw new Error(`${plural(failures.length, 'range')} may still be unavailable`)
 }
 
-/** Adds the ranges without a reachable replica to `failures`. */
+/** Adds the ranges that cannot be ended or examined to `failures`. */
 async function plan(context: CommandContext, failures: string[]): Promise<readonly PlannedEnd[]> {
   const planned: PlannedEnd[] = []
   await forEachConcurrently(
@@ -76,7 +75,9 @@ async function plan(context: CommandContext, failures: string[]): Promise<readon
         if (known.answers.length > 0) planned.push({ end: longestCopy(known), ...found })
         else failures.push(`${nameOfSegment(found)} cannot be ended: ${remedy}`)
       } catch (error) {
-        if (!hasCode(error, 'END_NOT_FORCED')) throw error
+        if (!(error instanceof EastGuardError) || error.code === 'ABORTED') throw error
+        if (error.code !== 'END_NOT_FORCED' && error.code !== 'UNKNOWN_TOPIC')
+          failures.push(`range ${number} of topic ${topic} was not examined: ${error.message}`)
       }
     },
   )

@@ -3,12 +3,15 @@
 // then reports the gap in each partition's offsets.
 
 import type { Command } from 'commander'
+import { EastGuardError } from '../../base/errors.ts'
 import type { ForceableEnd } from '../../client/api.ts'
+import { FEATURE_LEVEL_6 } from '../../model/cluster/versions.ts'
 import type { BrokerView, RangeView } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
+import { ifAvailable } from './broker-survey.ts'
 import { requireConsent } from './consent.ts'
 import { forceAllEnds } from './force-end-all.ts'
 import {
@@ -52,14 +55,29 @@ export function addForceEndCommand(program: Command, context: () => CommandConte
       wholeNumber(0),
     )
     .option('--yes', 'skip the confirmation prompt')
-    .action((topic: string | undefined, range: number | undefined, options: Options) => {
+    .action(async (topic: string | undefined, range: number | undefined, options: Options) => {
       if (options.all && (topic ?? options.end) !== undefined)
         throw new UsageError('force-end --all takes no topic, range or --end')
-      if (options.all) return forceAllEnds(context(), options)
-      if (topic === undefined || range === undefined)
+      if (!options.all && range === undefined)
         throw new UsageError('force-end needs a topic and a range, or --all')
-      return forceEnd(context(), topic, range, options)
+      const made = context()
+      await requireGaps(made)
+      if (topic === undefined || range === undefined) await forceAllEnds(made, options)
+      else await forceEnd(made, topic, range, options)
     })
+}
+
+/** A shard leader of release 0.5.0 would accept the command, and give the lost offsets to new records. */
+async function requireGaps({ client, call }: CommandContext): Promise<void> {
+  const level = (await ifAvailable(client.admin().describeUpgrade(call)))?.featureLevel
+  if (level === undefined || level >= FEATURE_LEVEL_6) return
+  throw new EastGuardError(
+    'UNSUPPORTED_VERSION',
+    `force-end needs feature level ${FEATURE_LEVEL_6}, and the cluster is at level ${level}`,
+    {
+      hint: 'upgrade the running brokers, remove those that are gone for good, and run finalize-upgrade',
+    },
+  )
 }
 
 async function forceEnd(

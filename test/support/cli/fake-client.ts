@@ -38,6 +38,7 @@ function unknown(name: string): EastGuardError {
 const NOTHING_REMOVED = { impact: NO_IMPACT, undoWindowMs: 0 }
 
 export class FakeClient implements Client {
+  featureLevel = 3
   readonly topics: Map<string, TopicView> = new Map()
   readonly records: Map<string, ConsumerRecord[]> = new Map()
   readonly created: CreateTopicOptions[] = []
@@ -254,7 +255,7 @@ export class FakeClient implements Client {
       describeConfig: () => assert.fail('not faked'),
       alterConfig: () => assert.fail('not faked'),
       describeUpgrade: async () => ({
-        featureLevel: 3,
+        featureLevel: this.featureLevel,
         brokers: [{ nodeNumber: 1, version: '0.3.0', supportedLevel: 3 }],
       }),
       finalizeUpgrade: () => assert.fail('not faked'),

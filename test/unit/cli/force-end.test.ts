@@ -12,6 +12,7 @@ const [ONE, TWO, THREE] = ['11', '22', '33'].map((byte) => nodeId(byte.repeat(16
 
 async function stuck(): Promise<Rig> {
   const rig = await Rig.withTopic()
+  rig.client.featureLevel = 6
   const topic = rig.client.topics.get('t')
   assert.ok(topic && ONE && TWO && THREE)
   const replicas = [ONE, TWO, THREE]
@@ -225,4 +226,12 @@ test('force-end waits for a running replica that is still loading its copy', asy
   const { code, err } = await rig.run(['force-end', 't', '2', '--yes'])
   assert.deepEqual([code, rig.client.forced], [0, ['t/2/4 at 20']])
   assert.match(err, /^waiting for broker 3 \(b3\)/)
+})
+
+test('force-end refuses a cluster whose shard leaders may use the lost offsets again', async () => {
+  const rig = await stuck()
+  rig.client.featureLevel = 5
+  const { code, err } = await rig.run(['force-end', 't', '2', '--yes'])
+  assert.deepEqual([code, rig.client.forced], [1, []])
+  assert.match(err, /needs feature level 6/)
 })
