@@ -1,7 +1,6 @@
 // Metadata commands and their results. The proposer chooses ids, tokens, times and placement, so
 // applying a command is deterministic. Preconditions are checked when it is applied.
 
-import type { ErrorCode } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
 import { ACCESS_CHANGE, CREDENTIAL } from '../../model/access/codec.ts'
 import type { RestartLockHolder } from '../../model/cluster/restart-lock.ts'
@@ -17,6 +16,7 @@ import { GROUP_CONFIG_CHANGE } from '../../model/group/config.ts'
 import { CLUSTER_ID, NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { UPLOAD } from '../../model/segment/upload.ts'
+import type { Refusal } from '../../model/topic/change-faults.ts'
 import type { NodeRole } from '../../model/topic/metadata.ts'
 import { REMOVAL_KINDS, REMOVAL_OUTCOMES } from '../../model/topic/removal.ts'
 import { type CommandSchema, command } from './command-schema.ts'
@@ -525,12 +525,7 @@ interface Answers {
   SetNodeRole: { readonly role: NodeRole }
 }
 
-export interface Refusal {
-  readonly ok: false
-  readonly code: ErrorCode
-  readonly message: string
-  readonly detail: Readonly<Record<string, unknown>>
-}
+export type { Refusal }
 export type ResultOf<K extends CommandKind> =
   | { readonly ok: true; readonly answer: Answers[K] }
   | Refusal

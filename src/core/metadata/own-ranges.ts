@@ -4,11 +4,12 @@
 // topic then has fewer active ranges than `ranges` says, and its coordinator splits them until it
 // has as many. No other state is kept, so a new coordinator or a restored topic just goes on.
 
+import { protectedFault } from '../../model/topic/change-faults.ts'
 import { OWN_RANGE_PARTITIONS_MAX } from '../../model/topic/policy.ts'
 import { isSamePolicy } from '../../model/topic/stored-policy.ts'
 import type { CommandOf, DropScope, ResultOf, Step } from './commands.ts'
 import { refuse } from './topic.ts'
-import { alterTopic, policyConflict, protectedFault } from './topics.ts'
+import { alterTopic, policyConflict } from './topics.ts'
 import type { Range, Topic } from './types.ts'
 
 export function separatePartitions(

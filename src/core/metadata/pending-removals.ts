@@ -6,6 +6,7 @@
 //
 // EndRemoval ends either. A topic with both has its deletion ended first.
 
+import { protectionFault } from '../../model/topic/change-faults.ts'
 import { POLICY_TABLE } from '../../model/topic/policy.ts'
 import {
   higherLimit,
@@ -195,15 +196,6 @@ export function deletionFault(
   // The remedies are in the message, because Kafka clients get no hint.
   const message = `the topic '${name}' was deleted, and is kept until its undo window ends; 'eg-cli undo ${name}' brings it back, and 'eg-cli purge ${name}' removes it now and frees its name`
   return refuse(code, message, { name })
-}
-
-export function protectionFault(
-  { name, policy }: Pick<Topic, 'name' | 'policy'>,
-  what: string,
-): Refusal | undefined {
-  if (policy.protection !== 'enabled') return undefined
-  const message = `the topic '${name}' is protected against ${what}; if that is intended, first run: eg-cli alter-topic ${name} --config protection=disabled`
-  return refuse('TOPIC_PROTECTED', message, { name, protection: policy.protection })
 }
 
 /** Refuses to protect a topic that would still lose records at the deadline of an earlier change. */

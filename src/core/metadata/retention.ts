@@ -4,14 +4,14 @@
 
 import { BOUNDARY_DIGEST, BOUNDARY_GENERATION, isBoundary } from '../../model/segment/boundary.ts'
 import { storageNumber } from '../../model/segment/key.ts'
+import { protectedFault, protectionFault } from '../../model/topic/change-faults.ts'
 import { overlap } from '../../model/topic/compaction.ts'
 import { rangeLimitBytes, retentionLimits } from '../../model/topic/policy.ts'
 import type { CommandOf, DropBasis, Refusal, ResultOf, Step } from './commands.ts'
 import { rangeByNumber } from './lookup.ts'
 import { sizeScopeOf } from './own-ranges.ts'
-import { deletionFault, policyInEffect, protectionFault } from './pending-removals.ts'
+import { deletionFault, policyInEffect } from './pending-removals.ts'
 import { openSegment, raised, refuse, withRange, withRanges } from './topic.ts'
-import { protectedFault } from './topics.ts'
 import type { Range, Segment, Topic } from './types.ts'
 
 export function dropSegments(

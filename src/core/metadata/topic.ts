@@ -1,19 +1,13 @@
 // Helpers that build and update immutable topic values, sharing unchanged parts.
 
-import type { ErrorCode } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { refuse } from '../../model/topic/change-faults.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Refusal } from './commands.ts'
 import { activeOf, rangeByNumber } from './lookup.ts'
 import type { Placement, Range, Segment, Topic } from './types.ts'
 
-export function refuse(
-  code: ErrorCode,
-  message: string,
-  detail: Readonly<Record<string, unknown>> = {},
-): Refusal {
-  return { ok: false, code, message, detail }
-}
+export { refuse }
 
 export function openSegment(
   segment: number,

@@ -4,11 +4,11 @@
 // because a segment covers a fixed set of partitions.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { fixedKeyFault, protectedFault, protectionFault } from '../../model/topic/change-faults.ts'
 import { isSystemTopic, topicNameFault } from '../../model/topic/name.ts'
 import {
   OWN_RANGE_PARTITIONS_MAX,
   PARTITIONS_MAX,
-  POLICY_ROWS,
   POLICY_TABLE,
   scaledRetentionBytes,
   type TopicPolicy,
@@ -26,13 +26,7 @@ import type { CommandOf, Refusal, ResultOf, Step } from './commands.ts'
 import { reserveEpochs, withEpochBase } from './epoch-base.ts'
 import { requireTiles } from './invariants.ts'
 import { activeOf } from './lookup.ts'
-import {
-  deletionFault,
-  lateProtectionFault,
-  protectionFault,
-  removalFault,
-  withPolicy,
-} from './pending-removals.ts'
+import { deletionFault, lateProtectionFault, removalFault, withPolicy } from './pending-removals.ts'
 import { reservationFault } from './reservations.ts'
 import { openRange, openSegment, placementFault, refuse, withRanges, zeros } from './topic.ts'
 import type { MetadataState, MetadataView, Placement, Range, Topic } from './types.ts'
@@ -252,24 +246,6 @@ function addedRanges(
     at += width
   }
   return ranges
-}
-
-/** Refuses the operation if the topic is a system topic. */
-export function protectedFault(topic: Pick<Topic, 'name'>, what: string): Refusal | undefined {
-  if (!isSystemTopic(topic.name)) return undefined
-  return refuse('TOPIC_PROTECTED', `the system topic '${topic.name}' cannot be ${what}`, {
-    name: topic.name,
-  })
-}
-
-export function fixedKeyFault(before: TopicPolicy, after: TopicPolicy): Refusal | undefined {
-  const changed = POLICY_ROWS.find(
-    ({ property, changes }) =>
-      changes === 'no' && before[property] !== undefined && before[property] !== after[property],
-  )
-  return (
-    changed && refuse('INVALID_POLICY', `${changed.name} can only be set when a topic is created`)
-  )
 }
 
 function faultOf(policy: StoredPolicy): Refusal | undefined {

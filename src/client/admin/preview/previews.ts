@@ -2,9 +2,12 @@
 // the change itself.
 
 import { EastGuardError } from '../../../base/errors.ts'
-import { protectionFault } from '../../../core/metadata/pending-removals.ts'
-import { fixedKeyFault, protectedFault } from '../../../core/metadata/topics.ts'
 import { FEATURE_LEVEL_6 } from '../../../model/cluster/versions.ts'
+import {
+  fixedKeyFault,
+  protectedFault,
+  protectionFault,
+} from '../../../model/topic/change-faults.ts'
 import { defaultMode } from '../../../model/topic/deduplication-mode.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import type { TopicPolicy } from '../../../model/topic/policy.ts'
