@@ -135,12 +135,20 @@ for (const release of releases(LEVEL_2)) {
     assert.equal(repair.status, 0, repair.stdout + repair.stderr)
   })
 
+  // Otherwise a lone broker that has recorded its clock ignores the gap, and waits for the time-out.
+  const confirmsClock = ['--clock-gap-hold-ms=0']
   test(`the open transactions of ${release} time out after a long stop`, () =>
-    withStoreBroker('.', unpackSite(release, YEAR_MS), 'SIGKILL', async ({ client }) => {
-      await transactionsEnd(client)
-      assert.deepEqual(await ledgerOf(client), [0, 5])
-      assert.deepEqual(await committedBy(client, 'early', 'late'), [1, 1])
-    }))
+    withStoreBroker(
+      '.',
+      unpackSite(release, YEAR_MS),
+      'SIGKILL',
+      async ({ client }) => {
+        await transactionsEnd(client)
+        assert.deepEqual(await ledgerOf(client), [0, 5])
+        assert.deepEqual(await committedBy(client, 'early', 'late'), [1, 1])
+      },
+      confirmsClock,
+    ))
 
   test(`a new cluster restores a backup of ${release}`, async () => {
     const source = unpackSite(release, YEAR_MS)

@@ -72,6 +72,7 @@ export async function withStoreBroker<T>(
   site: Site,
   signal: 'SIGTERM' | 'SIGKILL',
   body: (broker: StoreBroker) => Promise<T>,
+  moreFlags: readonly string[] = [],
 ): Promise<T> {
   const sdk = await load<Sdk>(root, 'build/src/index.js')
   const port = await freePort()
@@ -81,6 +82,7 @@ export async function withStoreBroker<T>(
     `--object-store-url=${storeUrl(site)}`,
     '--retention-check-ms=1s',
     '--kafka-consumer-session-timeout-ms=600s',
+    ...moreFlags,
   ]
   const shift = clockShift(site.shiftMs)
   const run = async (seeds: [string], process: BrokerProcess): Promise<T> => {

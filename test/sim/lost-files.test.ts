@@ -15,18 +15,19 @@ import { type TestContext, testContext } from './context.ts'
 const VALUES = Array.from({ length: 1000 }, (_, i) => `record ${i}`)
 const topic = 'orders'
 
-function run(damage: (b: Machine) => void | Promise<void>) {
+function run(damage: (b: Machine) => void | Promise<void>, forcesEnd: boolean = false) {
   const plan = replicationPlan(3)
   const context = testContext(3, {
     brokers: 3,
     settings: (broker) => replicationSettings(plan, broker),
   })
-  return driven(context.world.clock, () => loseAndRead(context, damage))
+  return driven(context.world.clock, () => loseAndRead(context, damage, forcesEnd))
 }
 
 async function loseAndRead(
   { cluster, violations }: TestContext,
   damage: Parameters<typeof run>[0],
+  forcesEnd: boolean,
 ) {
   const [a, b, c] = cluster.machines as [Machine, Machine, Machine]
   const { client } = cluster
@@ -51,11 +52,15 @@ async function loseAndRead(
   b.start()
   await cluster.sleep(15_000)
   const { issues } = await client.admin().describeCluster()
+  if (forcesEnd) {
+    const { segment } = await client.admin().describeForcedEnd(topic, 0)
+    await client.admin().forceEnd(topic, 0, { segment, end: 0 })
+  }
   c.start()
   await cluster.sleep(20_000)
 
   await client.producer().send({ topic, value: 'afterwards' })
-  const values = await readValues(client, topic)
+  const values = await readValues(client, topic, forcesEnd ? { onUnreadable: 'skip' } : {})
   assert.deepEqual(violations, [])
   const quarantined = c.disk.paths().filter((path) => path.startsWith('quarantine/'))
   return {
@@ -78,13 +83,21 @@ for (const loss of FILE_LOSSES) {
   })
 }
 
-test('if one replica loses a file undetected, the intact replica quarantines the lost records and raises an alert', async () => {
-  const { values, quarantined, alerts } = await run(async ({ disk }) => {
-    loseFiles(disk, 'deleted')
-    const inventory = await readInventory(disk.mount())
-    assert.ok(inventory !== undefined)
-    await writeInventory(disk.mount(), { ...inventory, segments: {} })
-  })
+async function loseUndetected({ disk }: Machine): Promise<void> {
+  loseFiles(disk, 'deleted')
+  const inventory = await readInventory(disk.mount())
+  assert.ok(inventory !== undefined)
+  await writeInventory(disk.mount(), { ...inventory, segments: {} })
+}
+
+test('a range also waits for the intact replica if the other has lost a file undetected', async () => {
+  const { values, quarantined } = await run(loseUndetected)
+  assert.deepEqual(values, [...VALUES, 'afterwards'])
+  assert.equal(quarantined.length, 0)
+})
+
+test('after a forced end, the intact replica quarantines the lost records and raises an alert', async () => {
+  const { values, quarantined, alerts } = await run(loseUndetected, true)
   assert.ok(values.length < VALUES.length)
   assert.equal(alerts.find(({ name }) => name === 'RecordsQuarantined')?.state, 'firing')
   const saved = Buffer.concat(quarantined)

@@ -64,6 +64,7 @@ export class TappedCluster extends Simulation {
     if (broker === cluster.machines.length) tap.disk(cluster.add().disk)
     const config = configOf({
       host,
+      auth: 'off',
       host_label: host,
       display_name: host,
       join_seed_nodes: broker === 0 ? [] : [brokerHost(0)],

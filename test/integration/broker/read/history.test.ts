@@ -176,8 +176,8 @@ test('runs from a file leave out aborted records, and end at an open transaction
       await sendEach(9, 10)
       await restart(cluster)
       const read: number[] = []
-      for await (const { timestamp } of cluster.client.consumer({ topic: 't', stopAtEnd: true }))
-        read.push(timestamp)
+      const options = { topic: 't', stopAtEnd: true, onOpenTransaction: 'stop' } as const
+      for await (const { timestamp } of cluster.client.consumer(options)) read.push(timestamp)
       assert.deepEqual(read, [1, 2, 4, 5, 6, 7])
     })
   }))

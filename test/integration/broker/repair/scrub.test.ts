@@ -138,7 +138,8 @@ test('a damaged replica is kept when the other replicas have undetected damage [
 
 test('damage to the only replica is counted once, shown as not in sync, and fails the scrub command', () =>
   withSegments({ replicationFactor: 1 }, async (cluster) => {
-    const member = cluster.machines.find((one) => segmentFiles(one).length > 0) ?? assert.fail()
+    const { ranges } = await cluster.admin.describeTopic('t')
+    const member = cluster.machine(cluster.indexOf(ranges[0]?.segments[0]?.replicas[0]))
     member.disk.flipBit(segmentFile(member, 0), 6000, 0)
     const { text, error } = await runCommand(cluster, 'scrub', 't')
     assert.match(text, /unrepaired: broker \d, t, range 0, segment \d\n.*damaged at byte 4096/)

@@ -45,6 +45,8 @@ test('the leader checks the offset before it sends a consumer to its rack', () =
     const { leader, other } = await withTopic(cluster)
     await send(leader, batchAt([1, 2, 3]))
     await cluster.admin.deleteRecords('t', 1, { partitions: [0] })
+    // The call may have gone to another broker, which the leader follows a moment later.
+    await cluster.sleep(100)
     const answers = []
     for (const offset of [0, 1, 3, 4]) {
       const { errorCode, preferredReadReplica } = await poll(leader, offset, {

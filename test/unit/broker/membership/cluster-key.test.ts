@@ -50,7 +50,7 @@ test('brokers with a wrong or missing cluster key cannot join and do not disturb
   const d = await net.start('d', ['x', 'n', 'a'], WITH_KEY)
   const socket = lost[0]?.process.ports.datagrams
   const other = await socket?.bind({ host: 'z', port: 9 }, () => {})
-  for (let i = 0; i < 50; i++) other?.send(prng(i).bytes(200), addressOf('a'))
+  for (let i = 0; i < 50; i++) other?.send(prng(i).bytes(200), addressOf('b'))
   await net.until('those that have one key are together', () => agreed([...inside, d]))
   await net.until('so are those that have the other', () => agreed(outside))
   await net.run(30_000)
@@ -61,7 +61,7 @@ test('brokers with a wrong or missing cluster key cannot join and do not disturb
     assert.equal(broker.joined, undefined)
     assert.equal(broker.members.cluster, undefined)
   }
-  assert.equal(await inside[0]?.metric('unopened_packets_total'), 50)
+  assert.equal(await inside[1]?.metric('unopened_packets_total'), 50)
 })
 
 test('both sides log a cluster key mismatch once, with the setting to correct', async () => {

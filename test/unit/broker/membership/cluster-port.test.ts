@@ -4,6 +4,7 @@ import { EastGuardError } from '../../../../src/base/errors.ts'
 import { prng } from '../../../../src/base/prng.ts'
 import { requestSync } from '../../../../src/broker/membership/request-sync.ts'
 import { syncFrame } from '../../../../src/broker/membership/sync-frames.ts'
+import { LISTEN_MS } from '../../../../src/core/swim/timings.ts'
 import type { Address, Connection, Streams } from '../../../../src/ports/streams.ts'
 import type { SimProcess } from '../../../../src/sim/process.ts'
 import { simWorld } from '../../../../src/sim/world.ts'
@@ -100,6 +101,7 @@ test('the cluster port closes the oldest pending connections past its limit, and
 test('a membership sync with an unresponsive peer does not delay other syncs', async () => {
   const net = new Net(34)
   const a = await net.start('a')
+  await net.run(LISTEN_MS)
   // It takes connections, and says nothing.
   const hole = net.world.process('hole')
   await hole.ports.streams.listen(addressOf('hole'), (connection) => {
@@ -254,6 +256,7 @@ test('a join fails if the cluster identity cannot be persisted', async () => {
 test('a sync request that arrives byte by byte gets a response', async () => {
   const net = new Net(41)
   await net.start('a')
+  await net.run(LISTEN_MS)
   const stranger = net.world.process('stranger')
   const dialled = await dial(stranger, addressOf('a'), net)
   const request = writeSyncRequest({

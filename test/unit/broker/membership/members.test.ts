@@ -59,7 +59,7 @@ test('a broker that founded a cluster by mistake yields to the existing cluster,
   const [a, b] = await net.cluster(['a', 'b'])
   await net.run(1000)
   const lost = await net.start('lost')
-  await net.run(100)
+  await net.run(500)
   assert.ok(a?.joined !== undefined && b !== undefined && lost.joined !== undefined)
   b.process.kill()
   // A member of the other cluster still has its address from before the disk was replaced.
