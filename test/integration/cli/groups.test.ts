@@ -31,7 +31,7 @@ test('groups are listed, described, reset and deleted', async () => {
     JSON.parse(await cli(client, `${line} --json`))
   await client.admin().createTopic('t', { policy: { partitions: 1 } })
   const producer = client.producer()
-  for (const timestamp of [1000, 2000, 3000])
+  for (const timestamp of [1.5e12, 1.6e12, 1.7e12])
     await producer.send({ topic: 't', value: 'v', timestamp })
   const at = { topic: 't', partition: 0 }
 
@@ -43,7 +43,7 @@ test('groups are listed, described, reset and deleted', async () => {
   for (const [position, offset, skipped, repeated] of [
     ['earliest', 0, 0, 1],
     ['latest', 3, 2, 0],
-    ['@2500', 2, 1, 0],
+    ['@1650000000000', 2, 1, 0],
   ]) {
     assert.deepEqual(await json(`reset-offsets g ${position} --dry-run`), {
       group: 'g',

@@ -19,7 +19,8 @@ async function createWith(client: Client, value: string): Promise<void> {
 async function deleteUnheard(cluster: Cluster): Promise<Client> {
   const client = cluster.connect({ seeds: ['b2:2921', 'b1:2921'] })
   await createWith(cluster.client, 'old')
-  await cluster.sleep(1000)
+  // Until the others have become voters, the founder's loss stops every shard.
+  await cluster.sleep(5000)
   cutOff(cluster, 'b1')
   await cluster.sleep(15_000)
   await client.admin().deleteTopic('t')

@@ -2,19 +2,20 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { LISTEN_MS } from '../../../src/core/swim/timings.ts'
 import { readAll } from '../../support/client/read.ts'
 import { statusAt } from '../../support/probes.ts'
 import { simulate, timed } from '../../support/simulate.ts'
 
 const SYNC_MS = 500
 
-test('a new single broker waits for no timer before it is ready and takes a record', () =>
+test('a new single broker only listens for a cluster before it is ready and takes a record', () =>
   simulate({ brokers: 0, settings: { metadataShards: 256 } }, async (cluster) => {
     await cluster.start(0)
     await cluster.admin.createTopic('t')
     await cluster.client.producer({ lingerMs: 0 }).send({ topic: 't', value: 'x' })
     // Each disk operation takes up to 1 ms.
-    assert.ok(cluster.now < 200, `${cluster.now} ms`)
+    assert.ok(cluster.now < LISTEN_MS + 200, `${cluster.now} ms`)
   }))
 
 for (const [title, prefix, readMs] of [
