@@ -23,7 +23,7 @@ In a path, \`~/\`, \`$NAME\` and \`\${NAME}\` are expanded, and surrounding quot
 exists exactly as written is used as it is, with a warning. A name or label over 64 bytes is shortened to its beginning and a hash.
 
 An unknown key or a bad value stops the start with a message that names key, value and source. So does a duration without a unit that was evidently
-not meant as milliseconds, such as \`undo_window_ms=24\`, and an \`EASTGUARD_*\` variable that resembles a key. Any other unknown \`EASTGUARD_*\`
+not meant as milliseconds, such as \`undo_window_ms=24\`, and an \`EASTGUARD_*\` variable that is evidently a misspelled key, such as \`EASTGUARD_DEFAULT_RETENTION\`. Any other unknown \`EASTGUARD_*\`
 variable gives a warning. The variables that Kubernetes sets for a Service (\`EASTGUARD_SERVICE_HOST\`,
 \`EASTGUARD_CLIENT_PORT=tcp://...\`) are ignored.
 
