@@ -199,6 +199,7 @@ test('requests that race through all brokers and a fail-over store each record o
         await Promise.all(brokers.map((broker) => post(keyed(c, key, broker), `-${key} shared`)))
       ).sort()
     assert.deepEqual(await race('a', numbers(3)), ['0d 1d', '0d 1d', '0n 1n'])
+    assert.deepEqual(await values(c, 't'), ['-a', 'shared'])
     c.kill(leader)
     const others = numbers(3).filter((broker) => broker !== leader)
     assert.deepEqual(await race('b', others), ['2d 1d', '2n 1d'])
