@@ -45,6 +45,8 @@ assert(
   Math.max(CLUSTER_WAIT_POLL_MS, PROCEDURE_POLL_MS) < CLUSTER_STABLE_MS,
   'a cluster is polled while it must stay settled',
 )
+/** How long restarted brokers may take to end the segments that were open before. */
+export const SEGMENTS_END_WITHIN_MS = 5000
 /** The shortest interval between the progress messages of a wait. */
 export const WAIT_PROGRESS_MS = 2000
 /** How often `rolling-restart` renews its lock. */

@@ -15,7 +15,7 @@ import type { NodeRole } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
 import { withContext } from '../failure.ts'
 import { plural, showBytesCount } from '../output.ts'
-import { CLUSTER_STABLE_MS } from '../timings.ts'
+import { PROCEDURE_POLL_MS, SEGMENTS_END_WITHIN_MS } from '../timings.ts'
 import { timeoutOption } from './arguments.ts'
 import { brokerNamed } from './broker-names.ts'
 import { ifAvailable, ifSupported, isLive, needsUpgrade } from './broker-survey.ts'
@@ -212,15 +212,16 @@ async function checkRoom({ context }: View, target: Target, flags: Flags): Promi
 /** A broker that is down cannot hand over the records that only it has. */
 async function checkRecords(view: View, target: Target): Promise<void> {
   if (target.cores.some(isLive)) return
-  const lossesNow = async (): Promise<readonly Risk[]> =>
-    (await risksWithout(view, target)).filter(
-      ({ kind }) => kind === 'records' || kind === 'single-replica',
-    )
-  if ((await lossesNow()).length === 0) return
+  const { time, signal } = view.context
   // The copies of brokers that have just restarted count only once their segments have ended.
-  await view.context.time.sleep(CLUSTER_STABLE_MS, view.context.signal)
-  const losses = await lossesNow()
-  if (losses.length === 0) return
+  const deadline = time.now() + SEGMENTS_END_WITHIN_MS
+  let losses: readonly Risk[]
+  for (; ; await time.sleep(PROCEDURE_POLL_MS, signal)) {
+    const risks = await risksWithout(view, target)
+    losses = risks.filter(({ kind }) => kind === 'records' || kind === 'single-replica')
+    if (losses.length === 0) return
+    if (time.now() >= deadline) break
+  }
   const message = `${target.subject} is down, and without it ${showRisks(losses)}`
   throw new EastGuardError('INVALID_ARGUMENT', message, {
     hint: 'start it first; if its disk is gone, remove-broker gives up those records',
