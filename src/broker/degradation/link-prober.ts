@@ -8,10 +8,11 @@ import * as s from '../../base/schema.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { PeerPort } from '../../model/cluster/faults.ts'
 import type { NodeId } from '../../model/ids.ts'
+import type { Timer } from '../../ports/clock.ts'
 import type { LinkProbe } from '../../wire/peer/segments.ts'
 import type { PeerMessage } from '../../wire/peer/shards.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
-import { LINK_PROBE_TIMEOUT_MS } from './timings.ts'
+import { LINK_PROBE_REPEAT_MS, LINK_PROBE_TIMEOUT_MS } from './timings.ts'
 
 const PADDING = new Uint8Array(9216)
 const ECHO = { name: 'link.probe', request: s.blob, response: s.blob }
@@ -61,12 +62,19 @@ export class LinkProber {
     return new Promise((resolve) => {
       const settle = (isAnswered: boolean): void => {
         timer.cancel()
+        repeat?.cancel()
         this.waiting.delete(id)
         resolve(isAnswered)
       }
       const timer = this.scope.clock.after(LINK_PROBE_TIMEOUT_MS, () => settle(false))
       this.waiting.set(id, settle)
-      this.send(node, { kind: 'link-probe', id, isAnswer: false })
+      let repeat: Timer | undefined
+      // A link that is between two dials drops what it is given.
+      const send = (): void => {
+        repeat = this.scope.clock.after(LINK_PROBE_REPEAT_MS, send)
+        this.send(node, { kind: 'link-probe', id, isAnswer: false })
+      }
+      send()
     })
   }
 

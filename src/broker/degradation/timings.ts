@@ -69,6 +69,8 @@ export const FAULT_TICK_MS = 100
 export const LARGE_PACKET_INTERVAL_MS = 5000
 /** A probe of a peer's port fails after this long. */
 export const LINK_PROBE_TIMEOUT_MS = 1500
+/** How often an unanswered probe of the cluster port is sent again. */
+export const LINK_PROBE_REPEAT_MS = 250
 assert(PEER_CONNECT_MS < LINK_PROBE_TIMEOUT_MS, 'a probe has time to connect first')
 assert(
   LINK_PROBE_TIMEOUT_MS < PEER_REPORT_TIMEOUT_MS,
