@@ -298,7 +298,7 @@ export const ERRORS = {
     number: 59,
     retriable: false,
     meaning: 'an HTTP write stored only some of its records',
-    hint: 'send again only the records whose result has an error',
+    hint: 'do not send the stored records again; each other result has its own error and hint',
   },
   DEDUPLICATION_FULL: {
     number: 38,

@@ -56,7 +56,8 @@ export function topicsTable(): string {
     [
       helpOf(row),
       row.option && `Set by \`${row.option}\`.`,
-      row.kafka && `Kafka: \`${row.kafka}\`.`,
+      row.kafka &&
+        `Kafka: \`${row.kafka}\`${row.type === 'size' && row.kafkaValue === 'per partition' ? ', which counts per partition' : ''}.`,
     ]
       .filter(Boolean)
       .join(' '),

@@ -63,7 +63,7 @@ export function findVariable(env: Environment, key: ConfigKey): string | undefin
 /** The words that people leave out of a key, or replace with their own. */
 const OPTIONAL_WORDS =
   /^default_|_(ms|millis|seconds|secs|minutes|mins|hours|days|bytes|mb|gb|file|path)$/g
-/** A slip turns a shorter key into another word, such as HOST into HOSTS. */
+/** A slip turns a shorter key into another word, such as HOST into HOSTS. A swap does not. */
 const FUZZY_LENGTH_MIN = 8
 /** Stems that are close to a key, but that applications and deployment scripts define for themselves. */
 const APPLICATION_STEMS: ReadonlySet<string> = new Set([
@@ -95,13 +95,14 @@ function isOneSlip(written: string, key: string): boolean {
   const b = key.replaceAll('_', '').split('')
   while (a.length > 0 && a[0] === b[0]) for (const letters of [a, b]) letters.shift()
   while (a.length > 0 && a.at(-1) === b.at(-1)) for (const letters of [a, b]) letters.pop()
-  return Math.max(a.length, b.length) <= 1 || (a.length === 2 && a.reverse().join() === b.join())
+  if (a.length === 2 && a.reverse().join() === b.join()) return true
+  return key.length >= FUZZY_LENGTH_MIN && Math.max(a.length, b.length) <= 1
 }
 
 /** The keys that `written` evidently means. */
 function meantKeys(written: string): readonly ConfigKey[] {
   if (APPLICATION_STEMS.has(stemOf(written)) && !written.startsWith('default_')) return []
-  const near = CONFIG_KEYS.find((key) => key.length >= FUZZY_LENGTH_MIN && isOneSlip(written, key))
+  const near = CONFIG_KEYS.find((key) => isOneSlip(written, key))
   return near === undefined ? CONFIG_KEYS.filter((key) => stemOf(key) === stemOf(written)) : [near]
 }
 

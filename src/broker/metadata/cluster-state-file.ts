@@ -35,7 +35,7 @@ interface Saver {
   readonly disk: Disk
   readonly nodeId: NodeId
   readonly shards: Shards
-  onFailed(error: Error): void
+  readonly onFailed: (error: Error) => void
 }
 
 /** Call it once shard 0 has caught up, so that the file never goes back. */

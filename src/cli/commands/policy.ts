@@ -5,6 +5,7 @@ import type { PolicyChanges } from '../../client/api.ts'
 import { POLICY_ROWS, type PolicyKey, type TopicPolicy } from '../../model/topic/policy.ts'
 import { choicesText, parseValue, policyKeyName } from '../../model/topic/policy-keys.ts'
 import { LIMIT_KEYS } from '../../model/topic/removal.ts'
+import { checkTypedRetention } from '../../model/topic/typed-window.ts'
 import { UsageError } from '../failure.ts'
 import { showBytesCount, showDuration } from '../output.ts'
 import { isUnlimited, meansUnlimited } from './arguments.ts'
@@ -84,6 +85,14 @@ export function policyOf(settings: readonly string[]): PolicyChanges {
     policy[row.property] = isWindow ? text : value
   }
   return policy as PolicyChanges
+}
+
+/** Refuses a retention that was evidently not meant as milliseconds. */
+export function checkRetentionUnit(settings: readonly string[]): void {
+  for (const setting of settings) {
+    const [name = '', text = ''] = setting.split('=').map((each) => each.trim())
+    checkTypedRetention(POLICY_ROWS.find((each) => isNamed(each, name))?.name ?? name, text)
+  }
 }
 
 /** Explains each retention that was typed without a unit, and is short enough to be a mistake. */

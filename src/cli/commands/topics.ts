@@ -27,7 +27,14 @@ import { impactJson, impactLines } from './impact.ts'
 import { listTopics } from './list-topics.ts'
 import { previewOf } from './lookup.ts'
 import { changesOfTopic, policyOfNewTopic } from './partition-limits.ts'
-import { POLICY_NAMES, policyJson, policyOf, showPolicyValue, unitNotes } from './policy.ts'
+import {
+  checkRetentionUnit,
+  POLICY_NAMES,
+  policyJson,
+  policyOf,
+  showPolicyValue,
+  unitNotes,
+} from './policy.ts'
 import { noteUndo, windowLines } from './removals.ts'
 import { describeBrokers } from './servers.ts'
 
@@ -96,6 +103,7 @@ default_replication_factor (3), capped at the number of brokers.`,
         )
       }
       const { out, client, call } = context()
+      checkRetentionUnit(options.config ?? [])
       const mode = options.mode ?? (options.ranges === undefined ? undefined : 'fixed')
       const topic = await client.admin().createTopic(name, {
         policy: {

@@ -5,7 +5,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { nearestName } from '../../base/nearest-name.ts'
 import { POLICY_ROWS, type PolicyKey, type TopicPolicy } from '../../model/topic/policy.ts'
 import { POLICY_KEYS, parsePolicy, parseValue } from '../../model/topic/policy-keys.ts'
-import { checkTypedWindow } from '../../model/topic/typed-window.ts'
+import { checkTypedRetention, checkTypedWindow } from '../../model/topic/typed-window.ts'
 import { readQuantity } from './validation.ts'
 
 const TEXT_LENGTH_MAX = 100
@@ -29,6 +29,7 @@ function rowOf(name: string): PolicyKey {
 function withoutUnit(row: PolicyKey, text: string): string {
   if (row.type !== 'duration' && row.type !== 'size' && row.type !== 'rate') return text
   checkTypedWindow(row.name, text)
+  checkTypedRetention(row.name, text)
   if (parseValue(row, text) !== undefined) return text
   if (row.unlimited && UNLIMITED.test(text)) return '-1'
   const result = readQuantity(row.type, text)

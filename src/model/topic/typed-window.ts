@@ -1,4 +1,4 @@
-// Refuses an undo or deduplication window that was typed in hours or seconds, but without its unit.
+// Refuses a window or a retention that was typed in hours or seconds, but without its unit.
 // Only clients and the HTTP listener check this, so that stored values and Kafka's tools keep working.
 
 import { bareDurationFault } from '../../base/bare-duration.ts'
@@ -13,8 +13,17 @@ const WINDOW_ERRORS: Readonly<Record<string, 'INVALID_POLICY' | 'INVALID_CONFIG'
 /** Accepts any other key. */
 export function checkTypedWindow(key: string, typed: unknown): void {
   const code = Object.hasOwn(WINDOW_ERRORS, key) ? WINDOW_ERRORS[key] : undefined
+  if (code !== undefined) check(key, typed, code)
+}
+
+/** For a command or request that cannot ask what was meant. */
+export function checkTypedRetention(key: string, typed: unknown): void {
+  if (key === 'retention_ms') check(key, typed, 'INVALID_POLICY')
+}
+
+function check(key: string, typed: unknown, code: 'INVALID_POLICY' | 'INVALID_CONFIG'): void {
   // A number such as 5000 was written by somebody who counts in milliseconds.
-  if (code === undefined || /^[1-5]?\d000$/.test(String(typed).trim())) return
+  if (/^[1-5]?\d000$/.test(String(typed).trim())) return
   const fault = bareDurationFault(String(typed), USUAL_WINDOW_MS)
   if (fault !== undefined) throw new EastGuardError(code, `${key}: ${fault}`)
 }

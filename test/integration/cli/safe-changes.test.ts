@@ -28,7 +28,8 @@ test('a retention without a unit is explained, and needs consent although it rem
     assertEnded(await runCli(c, line, { confirm: async () => false }), 1, explained)
     assert.equal((await c.admin.describeTopic('t')).policy.retentionMs, 168 * HOUR_MS)
     assertEnded(await runCli(c, `${line} --yes`), 0, explained)
-    assertEnded(await runCli(c, 'create-topic u --config retention_ms=3600'), 0, /milliseconds/)
+    assertEnded(await runCli(c, 'create-topic u --config retention.ms=604800'), 1, /Write 7d/)
+    assertEnded(await runCli(c, 'create-topic u --config retention_ms=3600ms'), 0, /u/)
   }))
 
 test("Kafka's retention.bytes is a limit per partition, or is refused", () =>

@@ -325,7 +325,7 @@ test('the window waits for the last broker of a rolling upgrade [long]', () =>
 
 test('a broker that has missed the end of an upgrade deletes nothing without the window [long]', () =>
   // With most seeds, broker 3 learns the level too early from another voter.
-  simulate(unsecured(0), { seed: 4 }, async (c) => {
+  simulate(unsecured(0), { seed: 5 }, async (c) => {
     await c.startAll(5, { settings: atLevel(4) })
     for (const broker of [0, 1, 2, 3]) await c.start(broker)
     const names = Array.from({ length: 12 }, (_, i) => `t${i}`)

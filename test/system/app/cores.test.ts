@@ -69,10 +69,11 @@ async function setUp(t: TestContext, flags: (dir: string) => string[] = () => []
         Array.from({ length: RECORDS }, (_, i) => ({ topic: 'orders', key: `${i}`, value: 'v' })),
       )
     },
-    async count(): Promise<number> {
+    async count(onUnreadable?: 'skip'): Promise<number> {
       await using client = new EastGuard({ seeds })
       let count = 0
-      for await (const _ of client.consumer({ topic: 'orders', stopAtEnd: true })) count++
+      const options = { topic: 'orders', stopAtEnd: true, ...(onUnreadable && { onUnreadable }) }
+      for await (const _ of client.consumer(options)) count++
       return count
     },
   }
@@ -428,5 +429,7 @@ test('the logs of all cores move with wal_dir, and repair covers every core [lon
   const repaired = repair(`--wal-dir=${walDir}`, '--without-wal', '--accept-loss')
   assert.equal(repaired.status, 0, repaired.stderr)
   await server.start(3, `--wal-dir=${walDir}`)
-  assert.equal(await server.count(), RECORDS)
+  // Nothing tells how much the missing log held, so its ranges continue after a gap.
+  await assert.rejects(server.count(), { code: 'RECORDS_LOST' })
+  assert.equal(await server.count('skip'), RECORDS)
 })

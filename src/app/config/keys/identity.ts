@@ -11,7 +11,7 @@ export const IDENTITY_KEYS = {
     kind: 'text',
     default: '127.0.0.1',
     section: 'Identity and addresses',
-    what: 'The address that all listeners bind. Any address other than loopback lets other machines connect, so the broker warns unless auth is required and a cluster key is set.',
+    what: 'The address that all listeners bind. Other machines are served only once auth is set. The broker then warns unless auth is required and a cluster key is set.',
   },
   advertise_host: {
     kind: 'text',

@@ -76,7 +76,8 @@ export function withSegments(
     cacheBytes: 16 * MIB,
     unflushedBytesMax: 8 * MIB,
   }
-  return simulate({ settings: { ...sizes, ...changes } }, async (cluster) => {
+  // A segment rolls only once the other brokers have registered.
+  return simulate({ warmUpMs: 2000, settings: { ...sizes, ...changes } }, async (cluster) => {
     const policy = { partitions: 1, replicationFactor, segmentBytes: 64 * 1024 }
     await cluster.admin.createTopic('t', { policy })
     const producer = cluster.client.producer({ lingerMs: 0, codec: 'none' })

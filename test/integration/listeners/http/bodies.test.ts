@@ -159,7 +159,12 @@ test('a validation error names the field and gives a hint', () =>
         "there is no policy key 'retention.ms'",
         /did you mean 'retention_ms'/,
       ],
-      [CREATE, policy({ retention_ms: 1, retentionMs: 2 }), 'retention_ms is given twice'],
+      [CREATE, policy({ retention_ms: '1d', retentionMs: '2d' }), 'retention_ms is given twice'],
+      [
+        CREATE,
+        policy({ retention_ms: 3600 }),
+        'retention_ms: 3600 without a unit means 3600 milliseconds, or 3.6 s. Write 1h (3600 seconds) if you mean that, or 3600ms',
+      ],
       [
         'PATCH /v1/topics/t',
         { policy: { partitions: 2 } },

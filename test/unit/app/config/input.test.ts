@@ -34,6 +34,7 @@ test('a misspelled variable is refused with the likely key, and without its valu
     ['DEFAULT_RETENTION', 'DEFAULT_RETENTION_MS'],
     ['RETENTION_HOURS', 'DEFAULT_RETENTION_MS'],
     ['MEMORY', 'MEMORY_BYTES'],
+    ['AUHT', 'AUTH'],
     ['TLS_CERT', 'TLS_CERT_FILE'],
   ]) {
     const fault = faultOf({ env: { [`EASTGUARD_${written}`]: '30d' } })
