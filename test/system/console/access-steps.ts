@@ -266,7 +266,7 @@ async function grantSteps(t: TestContext, ui: Operator, root: EastGuard): Promis
       await ui.follow('Partitions')
       await ui.press('Compact')
       await ui.confirm('Compact now', `Compacted ${topic}`, topic)
-      await ui.review('Add partitions', { total: '5' })
+      await ui.review('Add partitions', { total: '5', moveKeys: true })
       await ui.confirm('Add partitions', 'has 5 partitions', topic)
       await ui.review('Trim records', { start: 'offset', at: '1', partition: '0' })
       await ui.confirm('Delete records', 'Deleted up to 1 record', topic)
