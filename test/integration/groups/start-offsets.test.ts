@@ -62,7 +62,7 @@ test('from: { timestampMs } does not skip older records in added partitions', ()
   }))
 
 test("members that start concurrently from 'latest' skip all older records and no newer ones [long]", () =>
-  simulate(ONE_BROKER, async (c) => {
+  simulate(ONE_BROKER, { settings: { connectionsMax: 1000 } }, async (c) => {
     for (const topic of ['t', 'tt']) await createFilled(c, topic, 8, 2)
     for (const round of numbers(24)) {
       const subscription = round % 2 === 0 ? { topics: ['t', 'tt'] } : { pattern: /^t/ }

@@ -51,7 +51,7 @@ for (const [seconds, options] of [
   [60, { unavailableTimeoutMs: 5000, instanceId: 'a' }],
 ] as const)
   test(`a member with ${JSON.stringify(options)} rejoins after a suspension of ${seconds} s [long]`, () =>
-    simulate(ONE_BROKER, { deadlineMs: DEADLINE_MS }, (c) =>
+    simulate(ONE_BROKER, { deadlineMs: DEADLINE_MS, settings: { connectionsMax: 1000 } }, (c) =>
       suspendInEveryPhase(c, seconds * 1000, options),
     ))
 
