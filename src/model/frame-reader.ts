@@ -69,7 +69,7 @@ export class FrameReader {
     this.read(chunk, onFrame, undefined, false)
   }
 
-  /** What has arrived of the frame being reassembled. */
+  /** The bytes that have arrived of the frame being reassembled. */
   get partialFrame(): Uint8Array {
     return this.gathered.subarray(0, this.have)
   }

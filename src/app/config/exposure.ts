@@ -1,4 +1,4 @@
-// What other machines can do with a broker. Until `auth` is set, they can do nothing.
+// Decides whether other machines are served. Until `auth` is set, they are not.
 
 import { parseAddress } from '../../base/address.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -17,7 +17,7 @@ export function isLocalOnly(config: ResolvedConfig): boolean {
 }
 
 /**
- * Throws INVALID_CONFIG if the broker would give out addresses at which it serves nobody. It is no
+ * Throws INVALID_CONFIG if the broker would give out addresses at which it serves no one. It is no
  * fault of the configuration as such, because offline commands open no port.
  */
 export function checkExposure(config: ResolvedConfig): void {

@@ -105,7 +105,7 @@ async function checkIdle(
 
 /**
  * Whether retention has yet to pass one of the group's commits. A commit at the end of a partition
- * counts, because it marks the records to come. But a partition that nobody writes to would keep the
+ * counts, because it marks the records to come. But a partition without writes would keep the
  * group for ever, so an empty one does not count once the group has lost other records of its topic.
  */
 async function hasCommitInTopic(

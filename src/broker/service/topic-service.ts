@@ -129,7 +129,7 @@ async function alter(
   const command = undoWindow ? { ...plain, undoWindow } : plain
   // After a concurrent change, this one could need a window that it lacks.
   const mayRemove = deps.config.undoWindowMs > 0 && REMOVAL_KEYS.some((key) => key in changes)
-  // A default must not overwrite a mode that somebody chooses meanwhile.
+  // A default must not overwrite a mode that a user chooses meanwhile.
   const addsMode = plain.changes.deduplicationMode !== changes.deduplicationMode
   const isGuarded =
     (seen !== undefined || undoWindow !== undefined || mayRemove || addsMode) &&

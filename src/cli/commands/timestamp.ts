@@ -37,7 +37,7 @@ export function parseTimestamp(text: string, nowMs: number): Timestamp {
   return fromDate(text)
 }
 
-/** For a command that skips or deletes records: with --yes, nobody would notice a misread time. */
+/** For a command that skips or deletes records: with --yes, a misread time would go unnoticed. */
 export function parseUnambiguousTime(text: string, nowMs: number, out: Output): number {
   const { timestampMs, warning, isAmbiguous } = parseTimestamp(text, nowMs)
   if (warning === undefined) return timestampMs

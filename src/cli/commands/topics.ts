@@ -294,7 +294,7 @@ async function reviewPolicy(
   return preview
 }
 
-/** What the limits that begin to apply or fall will do from then on. */
+/** Describes the future effect of each limit that falls or begins to apply. */
 function limitLines(name: string, before: TopicPolicy, after: TopicPolicy): string[] {
   const [kept, { retentionMs, retentionBytes }] = [
     keepingBoth(before, after),

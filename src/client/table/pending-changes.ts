@@ -7,7 +7,7 @@
 //
 //   key a   T U        U is complete, but waits for T.
 //   key b     U V      V waits for U, and so for T.
-//   key c   W          W waits for nobody.
+//   key c   W          W does not wait.
 //
 // Producers that overwrite each other's keys without a pause form an endless chain. A unit therefore
 // does not wait for one that appeared long after it was complete; it supersedes that one's earlier

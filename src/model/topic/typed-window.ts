@@ -22,7 +22,7 @@ export function checkTypedRetention(key: string, typed: unknown): void {
 }
 
 function check(key: string, typed: unknown, code: 'INVALID_POLICY' | 'INVALID_CONFIG'): void {
-  // A number such as 5000 was written by somebody who counts in milliseconds.
+  // A number such as 5000 was evidently counted in milliseconds.
   if (/^[1-5]?\d000$/.test(String(typed).trim())) return
   const fault = bareDurationFault(String(typed), USUAL_WINDOW_MS)
   if (fault !== undefined) throw new EastGuardError(code, `${key}: ${fault}`)
