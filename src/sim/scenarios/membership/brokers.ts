@@ -14,7 +14,7 @@ type Standing =
   /** Not started yet. */
   | 'spare'
   | 'member'
-  /** Misconfigured to bootstrap a second cluster. */
+  /** Wiped and without seeds. It joins if the members reach it in time, or founds a second cluster. */
   | 'mistaken'
   /** Permanently stopped. */
   | 'retired'
@@ -61,9 +61,20 @@ export class Brokers {
   }
 
   private numbers(standing: Standing): readonly number[] {
+    this.admitInvited()
     return this.all
       .map((_, broker) => broker)
       .filter((broker) => this.standings[broker] === standing)
+  }
+
+  private admitInvited(): void {
+    const { all, standings } = this
+    for (const [broker, { clusterId }] of all.entries()) {
+      if (standings[broker] !== 'mistaken' || clusterId === undefined) continue
+      if (!all.some((one, i) => standings[i] === 'member' && one.clusterId === clusterId)) continue
+      standings[broker] = 'member'
+      this.wiped.add(broker)
+    }
   }
 
   nodeOf(broker: number): NodeId | undefined {
@@ -91,6 +102,7 @@ export class Brokers {
 
   foundByMistake(broker: number, downMs: number): void {
     this.standings[broker] = 'mistaken'
+    this.machine(broker).clusterId = undefined
     this.machine(broker).wipe(downMs)
   }
 

@@ -21,7 +21,7 @@ export type ChangeStep =
   /** The broker loses its disk and rejoins as a new node. */
   | { readonly kind: 'replace'; readonly broker: number; readonly downMs: number }
   /**
-   * Like `replace`, but without seeds: the broker bootstraps a second cluster and must detect it.
+   * Like `replace`, but without seeds: the broker must rejoin, or detect the second cluster that it founds.
    */
   | { readonly kind: 'mistake'; readonly broker: number; readonly downMs: number }
   /** Moves all shards off the broker. `undrain` reverses this. */
