@@ -312,7 +312,7 @@ const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
     promise:
       'consumers miss only records that the topic policy removes, and expired data is deleted',
     seeds: 60,
-    sample: [everyClusterStep(), everyTransaction()],
+    sample: [everyClusterStep(), everyTransaction(), 40010004],
     perRun: {
       acknowledged: 100,
       'native records': 100,
