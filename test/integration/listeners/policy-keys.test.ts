@@ -21,7 +21,8 @@ import { OBJECT_STORE } from '../object-storage/support.ts'
 
 /** A value that a small cluster accepts. It is not the default, unless that is the minimum. */
 function sampleOf(row: PolicyKey): Value {
-  if (row.property === 'deduplicationWindowMs') return 60_000
+  // A smaller number without a unit is refused as a likely mistake.
+  if (row.property === 'deduplicationWindowMs' || row.property === 'retentionMs') return 60_000
   if ('min' in row) return row.type === 'count' ? row.min : row.min + 1
   return allowedValues(row).find((value) => value !== row.default) ?? assert.fail(row.name)
 }
