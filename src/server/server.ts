@@ -221,7 +221,11 @@ async function catchUpMetadata(startup: Startup, member: MetadataOptions): Promi
   const countTopics = (): void => startup.hooks.onTopicCount?.(log.localTopics().size)
   countTopics()
   log.onChange(countTopics)
-  await startup.fatal.unlessAborted(joinMetadata(member, metadata))
+  await startup.fatal.unlessAborted(
+    joinMetadata(member, metadata, (reason) => {
+      startup.notReady = reason
+    }),
+  )
   await discovery.metadataLoaded(log)
   if (!(isForRecovery(member) && log.deferred.has(CLUSTER_SHARD)))
     await startup.fatal.unlessAborted(ensureAdminUser(startup, log))

@@ -11,6 +11,8 @@ export const STALLED_PHASE_MS = 30_000
  * packet and a busy original, and delays each start whose previous address is silent.
  */
 export const ORIGINAL_PROBE_MS = 3000
+/** How often a starting broker checks whether the cluster has reached a feature level that it serves. */
+export const LEVEL_POLL_MS = 200
 
 // Founding a cluster
 
@@ -21,12 +23,8 @@ export const FOUNDING_POLL_MS = 50
  * crashed.
  */
 export const FOUNDERS_WAIT_MS = 5000
-/**
- * How long a server waits for a new cluster to reach the feature level that its further cores need.
- */
-export const CORES_FOUNDING_WAIT_MS = 10_000
 assert(
-  Math.max(FOUNDERS_WAIT_MS, CORES_FOUNDING_WAIT_MS) < STALLED_PHASE_MS,
+  FOUNDERS_WAIT_MS < STALLED_PHASE_MS,
   'a wait for the other founders is not reported as a stall',
 )
 

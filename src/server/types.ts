@@ -195,7 +195,7 @@ export interface CoreHost {
   /** The advertised address of its cluster port. */
   readonly seed: Address
   /** Why the cluster cannot take new cores, if it cannot. Call it once the broker has started. */
-  refusal(): Promise<string | undefined>
+  refusal(): string | undefined
   /** The servers of the cluster, without removed ones. */
   countServers(): number
   /** Whether the cluster has removed the whole server. */

@@ -1,7 +1,6 @@
 // A simulated server: machines that start, stop and fail together, one per core. Each keeps a host
 // of its own, because the simulated network gives every broker the same ports.
 
-import { FEATURE_LEVEL_4 } from '../model/cluster/versions.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { ServerSettings } from '../server/types.ts'
 import type { BrokerSetup, Cluster } from './cluster.ts'
@@ -75,11 +74,7 @@ export class Server {
   }
 
   private admits({ nodeId }: Machine): boolean {
-    if (nodeId !== undefined) return true
-    const { first } = this
-    return (
-      first.ready && (first.metrics.readGauge('eastguard_feature_level') ?? 0) >= FEATURE_LEVEL_4
-    )
+    return nodeId !== undefined || this.first.ready
   }
 
   private onRemoved(machine: Machine): void {

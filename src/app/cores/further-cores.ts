@@ -76,8 +76,7 @@ export class FurtherCores {
       return
     }
     const refusal =
-      (await host.refusal()) ??
-      (await checkRoomForCores(loaded.config).then(() => undefined, messageOf))
+      host.refusal() ?? (await checkRoomForCores(loaded.config).then(() => undefined, messageOf))
     if (refusal !== undefined) {
       this.awaited = []
       log.warn(`only ${1 + host.stored.length} of ${loaded.config.cores} cores run: ${refusal}`, {

@@ -5,10 +5,9 @@ import {
   brokersBelow,
   featureLevel,
   levelFault,
-  lowestSupportedLevel,
   supportedLevel,
 } from '../../core/metadata/features.ts'
-import type { Requirement } from '../../model/cluster/versions.ts'
+import { OLDEST_SERVED_LEVEL, type Requirement } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { MetadataLog } from './types.ts'
@@ -23,7 +22,7 @@ export function requireFeatureLevel(
   { state }: Pick<MetadataLog, 'state'>,
   { feature, level }: Requirement,
 ): void {
-  if (level <= featureLevel(state)) return
+  if (level <= clusterLevel({ state })) return
   const brokers = brokersBelow(state, level).join(', ')
   throw new EastGuardError(
     'UNSUPPORTED_VERSION',
@@ -32,16 +31,13 @@ export function requireFeatureLevel(
   )
 }
 
-export function clusterLevel({ state }: MetadataLog): number {
-  return featureLevel(state)
+/** The level to act on. A broker that starts for a recovery may have no copy of the stored one. */
+export function clusterLevel({ state }: Pick<MetadataLog, 'state'>): number {
+  return Math.max(OLDEST_SERVED_LEVEL, featureLevel(state))
 }
 
 export function recordedLevel({ state }: MetadataLog, node: NodeId): number {
   return supportedLevel(state.nodes.get(node))
-}
-
-export function lowestRecordedLevel({ state }: MetadataLog): number {
-  return lowestSupportedLevel(state)
 }
 
 export function reportFeatureLevel(

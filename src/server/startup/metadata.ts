@@ -1,7 +1,7 @@
 // Metadata start-up. The metadata must catch up before log recovery, which relies on it to
 // interpret the files on disk.
 //
-//   confirm the journal ─> open shards ─> listen ─> catch up ─> register this broker
+//   confirm the journal ─> open shards ─> listen ─> catch up ─> register this broker ─> level gate
 
 import { hasCode } from '../../base/has-code.ts'
 import { Scope } from '../../base/scope.ts'
@@ -26,7 +26,6 @@ import { ControlTransport } from '../../broker/transport/control/control-transpo
 import { CONTROL_TRANSPORT_SETTINGS } from '../../broker/transport/control/settings.ts'
 import type { StartMemory } from '../../model/cluster/boot-history.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
@@ -37,6 +36,7 @@ import { isFull } from '../lifecycle/disk-failure.ts'
 import { SHARD_HANDOVER_MS } from '../timings.ts'
 import type { ServerPorts, ServerSettings } from '../types.ts'
 import type { Discovery } from './discovery.ts'
+import { awaitServedLevel, checkLevelForRecovery, hasServedLevel } from './level-gate.ts'
 import { register } from './registration.ts'
 
 /** Raft log entries per shard that stay in memory after a snapshot. */
@@ -238,8 +238,6 @@ function shardsOf(
   const { founder, shards } = cluster
   // Includes peers marked dead, which may still be reachable from this broker.
   const others = (): readonly NodeId[] => discovery.activePeers().map((peer) => peer.nodeId)
-  const { featureLevel } = settings.capabilities ?? CAPABILITIES
-  const mayFilter = settings.metadataFeed !== 'full' && featureLevel >= FEATURE_LEVEL_2
   return openShardedLog({
     ports,
     journal,
@@ -251,7 +249,7 @@ function shardsOf(
     ...settings.metadataTiming,
     snapshotBytesLeast: settings.journalFileBytes * SNAPSHOT_SHARE,
     entriesKept: settings.metadataEntriesKept ?? ENTRIES_KEPT,
-    views: mayFilter ? (settings.watchLimits ?? WATCH_LIMITS) : undefined,
+    views: settings.metadataFeed === 'full' ? undefined : (settings.watchLimits ?? WATCH_LIMITS),
     send: (to, messages) => {
       peers.send(to, messages)
     },
@@ -282,7 +280,11 @@ function createRebalancer(
     replaceMs: membership.replaceMs,
     // Walrus clients ask once who leads shard 0, and then poll that node.
     stickyLeader: settings.walrus && dataDir.nodeId,
-    liveBrokers: () => discovery.membershipView(),
+    // No shard moves before the level gate, because 0.5.0 places shards differently at low levels.
+    liveBrokers: () => {
+      const view = discovery.membershipView()
+      return hasServedLevel(log) ? view : { ...view, stableSince: undefined }
+    },
     hasTopics: (shard) => log.shards.stateMachineOf(shard).state.topics.size > 0,
     hasLocalTopics: () => log.localTopics().size > 0,
     degraded,
@@ -293,12 +295,14 @@ function createRebalancer(
 }
 
 /**
- * Resolves when the metadata has caught up and this broker has its node number. Shards without a
- * quorum are deferred; if the cluster's own shard is one, the broker registers in the background.
+ * Resolves when the metadata has caught up, this broker has its node number, and the cluster has a
+ * level that it serves. Shards without a quorum are deferred; if the cluster's own shard is one, the
+ * broker relies on its copy of that shard, and registers in the background.
  */
 export async function joinMetadata(
   options: MetadataOptions,
   metadata: OpenedMetadata,
+  onWaiting: (reason: string) => void,
 ): Promise<void> {
   const { log } = metadata
   const { featureLevel } = options.settings.capabilities ?? CAPABILITIES
@@ -308,14 +312,18 @@ export async function joinMetadata(
   // serves without knowing the cluster's brokers, users and feature level.
   const { hasServed, nodeId } = options.dataDir
   const mayDefer = (shard: number): boolean =>
-    shard !== CLUSTER_SHARD || (hasServed && log.state.nodes.has(nodeId))
+    shard !== CLUSTER_SHARD || (hasServed && log.state.nodes.has(nodeId) && hasServedLevel(log))
   await (isForRecovery(options) ? log.startForRecovery() : log.catchUpAll(mayDefer))
   const join = async (): Promise<void> => {
     metadata.keepClusterState()
     await storeBans(options, log)
     await register(options, log)
   }
-  if (!log.deferred.has(CLUSTER_SHARD)) return await join()
+  if (!log.deferred.has(CLUSTER_SHARD)) {
+    await join()
+    return await awaitServedLevel(options.ports, log, onWaiting)
+  }
+  if (isForRecovery(options)) checkLevelForRecovery(log)
   log
     .catchUp(CLUSTER_SHARD)
     .then(join)

@@ -6,14 +6,15 @@ import { CAPABILITIES } from '../../broker/capabilities.ts'
 import {
   checkFeatureLevel,
   clusterLevel,
-  lowestRecordedLevel,
   recordedLevel,
 } from '../../broker/metadata/feature-level.ts'
 import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import { IN_CLUSTER_SHARD } from '../../broker/metadata/topic-lookup.ts'
+import { featureLevel, lowestSupportedLevel } from '../../core/metadata/features.ts'
 import { numberInName } from '../../model/cluster/label.ts'
 import type { ServerCore } from '../../model/cluster/servers.ts'
 import type { NodeId } from '../../model/ids.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import type { NodeCluster } from '../../storage/datadir/node-file.ts'
 import { FOUNDING_POLL_MS } from '../timings.ts'
@@ -29,61 +30,60 @@ interface Member {
 }
 
 export async function register(member: Member, log: ShardedLog): Promise<void> {
-  const { featureLevel: supported } = member.settings.capabilities ?? CAPABILITIES
-  const { nodeId } = member.dataDir
-  checkFeatureLevel(log, supported)
-  if (member.settings.holdsFeatureLevel === true) return await registerHeld(member, log, supported)
-  await foundCluster(member, log)
-  await addNode(member, log)
-  // The level may have risen while this broker was registering.
-  checkFeatureLevel(log, supported)
-  if (recordedLevel(log, nodeId) !== supported) await recordLevel(log, nodeId, supported)
-}
-
-/**
- * Registers the cluster's level in place of the supported one, so that it does not rise. A new
- * cluster has nothing to roll back to, and begins at its founder's level. The founder records that
- * level before it founds the cluster. The others add themselves only once it is in effect, because
- * they could not tell an unfinished founding from a cluster of release 0.1.0.
- */
-async function registerHeld(member: Member, log: ShardedLog, supported: number): Promise<void> {
-  const { dataDir, cluster, ports } = member
+  const { settings, dataDir, ports } = member
+  const { featureLevel: supported } = settings.capabilities ?? CAPABILITIES
   const { nodeId } = dataDir
-  const isFounded = (): boolean =>
-    log.state.cluster !== undefined && clusterLevel(log) >= lowestRecordedLevel(log)
-  if (cluster.founder && !isFounded()) {
-    await addNode(member, log)
-    if (log.state.cluster === undefined) await recordLevel(log, nodeId, supported)
-    await foundCluster(member, log)
-    await recordLevel(log, nodeId, recordedLevel(log, nodeId))
-  }
-  for (let polls = 1; !log.state.nodes.has(nodeId) && !isFounded(); polls++) {
+  checkFeatureLevel(log, supported)
+  if (member.cluster.founder && !isFounded(log)) await foundCluster(member, log, supported)
+  for (let polls = 1; !log.state.nodes.has(nodeId) && !isFounded(log); polls++) {
     if (polls === FOUNDING_POLLS_QUIET)
       ports.log.warn('waiting for the founding broker to register the cluster')
-    await sleep(ports.clock, FOUNDING_POLL_MS)
-    await log.readBarrier(IN_CLUSTER_SHARD).catch(unlessTransient)
+    await pollRegistry(ports.clock, log, FOUNDING_POLL_MS)
   }
   await addNode(member, log)
+  // A broker that holds the level registers the cluster's in place of its own.
+  const wanted = (): number => (settings.holdsFeatureLevel === true ? clusterLevel(log) : supported)
   for (;;) {
+    // The level may rise while this broker registers.
     checkFeatureLevel(log, supported)
-    const level = clusterLevel(log)
+    const level = wanted()
     if (recordedLevel(log, nodeId) === level) break
     await recordLevel(log, nodeId, level).catch((error: unknown) => {
-      if (clusterLevel(log) === level) throw error
+      if (wanted() === level) throw error
     })
   }
-  if (clusterLevel(log) === supported) return
+  if (wanted() === supported) return
   ports.log.info('the feature level is held, so that the upgrade can be rolled back', {
-    featureLevel: clusterLevel(log),
+    featureLevel: wanted(),
     supported,
     hint: "run 'eg-cli finalize-upgrade' once the new release has proved itself on all brokers",
   })
 }
 
-async function foundCluster({ cluster }: Member, log: ShardedLog): Promise<void> {
-  const { id: clusterId, founder, shards, foundedMs: timeMs } = cluster
-  if (founder && log.state.cluster === undefined)
+/**
+ * A new cluster begins at its founder's level. The founder records that level first, so that an
+ * unfinished founding differs from a cluster at the base level. The others add themselves only
+ * once it is in effect, because one that crashed before recording its own would hold it down.
+ */
+async function foundCluster(member: Member, log: ShardedLog, supported: number): Promise<void> {
+  const { nodeId } = member.dataDir
+  const { id: clusterId, shards, foundedMs: timeMs } = member.cluster
+  await addNode(member, log)
+  if (log.state.cluster === undefined) {
+    await recordLevel(log, nodeId, supported)
     await proposeWithRetry(log, { kind: 'FoundCluster', clusterId, shards, timeMs })
+  }
+  await recordLevel(log, nodeId, recordedLevel(log, nodeId))
+}
+
+function isFounded({ state }: ShardedLog): boolean {
+  return state.cluster !== undefined && featureLevel(state) >= lowestSupportedLevel(state)
+}
+
+/** Waits, and then catches up with shard 0 if that has a quorum. Rejects once the log is closed. */
+export async function pollRegistry(clock: Clock, log: ShardedLog, waitMs: number): Promise<void> {
+  await sleep(clock, waitMs)
+  await log.readBarrier(IN_CLUSTER_SHARD).catch(unlessTransient)
 }
 
 function recordLevel(log: ShardedLog, nodeId: NodeId, level: number): Promise<void> {

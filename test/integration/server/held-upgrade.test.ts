@@ -12,6 +12,7 @@ import { atLevel, secured } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 
 const NEWEST = CAPABILITIES.featureLevel
+const OLD = NEWEST - 1
 const HELD = { holdsFeatureLevel: true }
 
 function onThree(settings: Settings, run: (cluster: Cluster) => Promise<void>): Promise<void> {
@@ -42,48 +43,41 @@ for (const seeds of [[0], [0, 1, 2]]) {
     }))
 }
 
-for (const old of [1, 2]) {
-  test(`a held upgrade from level ${old} can be rolled back until it is finalized [long]`, () =>
-    onThree(atLevel(old), async (cluster) => {
-      const admin = cluster.admin
-      await restart(cluster, [0, 1, 2], HELD)
-      assert.equal(levelOf(cluster), old)
-      await assert.rejects(admin.alterConfig({ log_level: 'debug' }), {
-        code: 'UNSUPPORTED_VERSION',
-        message: /hold the level back/,
-      })
-      await restart(cluster, [1], atLevel(old))
-      await assert.rejects(admin.finalizeUpgrade(), {
-        code: 'UNSUPPORTED_VERSION',
-        message: /: broker \d runs an earlier release$/,
-      })
-      await restart(cluster, [0, 2], atLevel(old))
-      await restart(cluster, [0, 1, 2], HELD)
-      assert.equal((await admin.describeUpgrade()).featureLevel, old)
+test('a held upgrade can be rolled back until it is finalized [long]', () =>
+  onThree(atLevel(OLD), async (cluster) => {
+    const admin = cluster.admin
+    await restart(cluster, [0, 1, 2], HELD)
+    assert.equal(levelOf(cluster), OLD)
+    await restart(cluster, [1], atLevel(OLD))
+    await assert.rejects(admin.finalizeUpgrade(), {
+      code: 'UNSUPPORTED_VERSION',
+      message: /: broker \d runs an earlier release$/,
+    })
+    await restart(cluster, [0, 2], atLevel(OLD))
+    await restart(cluster, [0, 1, 2], HELD)
+    assert.equal((await admin.describeUpgrade()).featureLevel, OLD)
 
-      assert.equal((await admin.finalizeUpgrade()).featureLevel, NEWEST)
-      await admin.alterConfig({ log_level: 'debug' })
-      assert.ok(cluster.logs.some(({ fields }) => fields['call'] === 'cluster.finalizeUpgrade'))
-      await restart(cluster, [1], HELD)
-      assert.equal(levelOf(cluster, 1), NEWEST)
-      await assert.rejects(restart(cluster, [2], atLevel(old)), { code: 'UNSUPPORTED_VERSION' })
-    }))
+    assert.equal((await admin.finalizeUpgrade()).featureLevel, NEWEST)
+    assert.ok(cluster.logs.some(({ fields }) => fields['call'] === 'cluster.finalizeUpgrade'))
+    await restart(cluster, [1], HELD)
+    assert.equal(levelOf(cluster, 1), NEWEST)
+    await assert.rejects(restart(cluster, [2], atLevel(OLD)), { code: 'UNSUPPORTED_VERSION' })
+  }))
 
-  test(`an empty held broker keeps level ${old}, even as the only one that holds it`, () =>
-    onThree(atLevel(old), async (cluster) => {
-      await restart(cluster, [3], HELD)
-      const admin = clientOf(cluster, { user: 'admin', password: 'correct horse' }, 3).admin()
-      await restart(cluster, [0, 1, 2], {})
-      assert.equal(levelOf(cluster), old)
-      await restart(cluster, [4], HELD)
-      await admin.setBrokerRole(cluster.broker(3).nodeId, 'removed')
-      await cluster.sleep(1000)
-      assert.equal(levelOf(cluster), old)
-    }))
-}
+test('an empty held broker keeps the level, even as the only one that holds it', () =>
+  onThree(atLevel(OLD), async (cluster) => {
+    await restart(cluster, [3], HELD)
+    const admin = clientOf(cluster, { user: 'admin', password: 'correct horse' }, 3).admin()
+    await restart(cluster, [0, 1, 2], {})
+    assert.equal(levelOf(cluster), OLD)
+    await restart(cluster, [4], HELD)
+    await admin.setBrokerRole(cluster.broker(3).nodeId, 'removed')
+    await cluster.sleep(1000)
+    assert.equal(levelOf(cluster), OLD)
+  }))
 
 test('an upgrade is not finalized while a broker is down, which may return with the old release', () =>
-  onThree(atLevel(2), async (cluster) => {
+  onThree(atLevel(OLD), async (cluster) => {
     await restart(cluster, [0, 1, 2], HELD)
     cluster.kill(2)
     for (const reason of [/broker \d did not respond$/, /broker \d is down$/]) {
@@ -93,8 +87,8 @@ test('an upgrade is not finalized while a broker is down, which may return with 
       })
       await cluster.sleep(30_000)
     }
-    assert.equal(levelOf(cluster), 2)
+    assert.equal(levelOf(cluster), OLD)
     await cluster.admin.setBrokerRole(cluster.broker(2).nodeId, 'removed')
-    assert.equal(levelOf(cluster), 2)
+    assert.equal(levelOf(cluster), OLD)
     assert.equal((await cluster.admin.finalizeUpgrade()).featureLevel, NEWEST)
   }))

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { featureLevel } from '../../../src/core/metadata/features.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { DELETE_RECORDS } from '../../../src/wire/kafka/messages/delete-records.ts'
@@ -14,7 +13,6 @@ import { ConfigClient } from '../../support/kafka/config-client.ts'
 import { batchAt, first, locate, poll, send, withTopic } from '../../support/kafka/partition.ts'
 import { connectKafka } from '../../support/kafka/raw-client.ts'
 import {
-  atLevel,
   KAFKA_CLUSTER,
   kafkaListener,
   secured,
@@ -261,23 +259,6 @@ test('a full disk purges nothing, names what it keeps, and allows a purge', () =
     assert.doesNotMatch((await alertOf(c, 'DiskFull')) ?? assert.fail(), /undo/)
   }))
 
-test('below level 5, a configured window refuses the removals that it cannot keep', () =>
-  simulate(ALONE, WINDOW, { settings: atLevel(4) }, async (c) => {
-    await c.admin.createTopic(topic)
-    const refusal = { code: 'UNSUPPORTED_VERSION', message: /needs feature level 5/ }
-    await assert.rejects(c.admin.deleteTopic(topic), refusal)
-    await assert.rejects(c.admin.alterTopic(topic, { retentionMs: 2160 }), refusal)
-    await assert.rejects(c.admin.alterTopic(topic, { protection: true }), refusal)
-    await assert.rejects(c.admin.alterConfig({ undo_window_ms: '1d' }), refusal)
-    const { responses } = await (await connectKafka(c)).call(DELETE_TOPICS, {
-      topics: [{ name: topic }],
-    })
-    assert.match(first(responses).errorMessage ?? '', /finalize-upgrade/)
-    await c.admin.alterTopic(topic, { retentionMs: -1 })
-    await c.admin.alterConfig({ undo_window_ms: 0 })
-    await c.admin.deleteTopic(topic)
-  }))
-
 test('a restore does not take the name of a deleted topic that is kept', () =>
   simulate(withStore(), WINDOW, { brokers: 1 }, async (c) => {
     await withRecords(c)
@@ -304,52 +285,6 @@ test('a broker with partial views lists more removals than fit in a page [long]'
     )
     await admin.undoRemoval('t1007')
     assert.deepEqual(await admin.listTopics(), ['t1007'])
-  }))
-
-test('the window waits for the last broker of a rolling upgrade [long]', () =>
-  simulate(unsecured(0), async (c) => {
-    await c.startAll(3, { settings: atLevel(4) })
-    for (const broker of [0, 1]) await c.start(broker)
-    const values = await withRecords(c, { replicationFactor: 3 })
-    await assert.rejects(c.admin.alterConfig({ undo_window_ms: '1d' }), {
-      code: 'UNSUPPORTED_VERSION',
-    })
-    assert.deepEqual(await c.admin.listRemovals(), { windowMs: 0, removals: [] })
-    await c.start(2)
-    await c.sleep(10_000)
-    await c.admin.alterConfig({ undo_window_ms: '1d' })
-    await c.admin.deleteTopic(topic)
-    await c.admin.undoRemoval(topic)
-    assert.deepEqual(await valuesOf(c.client, topic), values)
-  }))
-
-test('a broker that has missed the end of an upgrade deletes nothing without the window [long]', () =>
-  // With most seeds, broker 3 learns the level too early from another voter.
-  simulate(unsecured(0), { seed: 5 }, async (c) => {
-    await c.startAll(5, { settings: atLevel(4) })
-    for (const broker of [0, 1, 2, 3]) await c.start(broker)
-    const names = Array.from({ length: 12 }, (_, i) => `t${i}`)
-    for (const name of names) await c.admin.createTopic(name, { policy: { partitions: 1 } })
-    const { host } = c.machine(3)
-    const others = [0, 1, 2, 4]
-    const { network } = c.world
-    for (const other of others) network.cut(c.machine(other).host, host)
-    await c.start(4)
-    await c.sleep(10_000)
-    await c.admin.alterConfig({ undo_window_ms: '1d' })
-    // Broker 3 now reaches the leaders of other shards, but not that of the settings.
-    const leader = c.indexOf(c.broker(1).shards.leaderOf(0)?.node)
-    for (const other of others) if (other !== leader) network.heal(c.machine(other).host, host)
-    const admin = c.connect({ seeds: [host] }).admin()
-    const deletions = Promise.all(names.map((name) => admin.deleteTopic(name)))
-    await c.sleep(3000)
-    assert.equal(featureLevel(c.broker(3).shards.stateMachineOf(0).state), 4)
-    network.calm()
-    await deletions
-    assert.deepEqual(
-      (await pending(c)).map((each) => each.topic),
-      names.toSorted(),
-    )
   }))
 
 test("ten weeks' worth of hourly segments survive both mistakes and a restart [long]", () =>

@@ -1,4 +1,4 @@
-// A rolling upgrade from each earlier feature level, with imagined newer protocol versions, on
+// A rolling upgrade from the previous feature level, with imagined newer protocol versions, on
 // whole brokers under load in virtual time.
 
 import assert from 'node:assert/strict'
@@ -9,7 +9,6 @@ import { CAPABILITIES, type Capabilities } from '../../../src/broker/capabilitie
 import { featureLevel } from '../../../src/core/metadata/features.ts'
 import { OFFSETS_SECTION } from '../../../src/core/offsets/offset-store.ts'
 import { CLUSTER_SHARD } from '../../../src/model/cluster/shards.ts'
-import { FEATURE_LEVEL_3 } from '../../../src/model/cluster/versions.ts'
 import type { Datagrams } from '../../../src/ports/datagrams.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { PLAIN_BYTES_MAX, readPacket } from '../../../src/wire/swim/packet.ts'
@@ -22,6 +21,7 @@ import { shutDown, simulate } from '../../support/simulate.ts'
 import { TOPIC, withCluster } from '../broker/maintenance/support.ts'
 
 const { peerVersions, dataVersions } = CAPABILITIES
+const PREVIOUS_LEVEL = CAPABILITIES.featureLevel - 1
 const NEXT: Capabilities = {
   featureLevel: CAPABILITIES.featureLevel,
   peerVersions: { min: peerVersions.max, max: peerVersions.max + 1 },
@@ -66,11 +66,6 @@ async function restartAs(
   await cluster.sleep(6000)
 }
 
-async function useNewPolicyKey(cluster: Cluster): Promise<void> {
-  await using client = cluster.connect()
-  await client.admin().alterTopic('spare', { retentionScope: 'range' })
-}
-
 function assertLevel({ brokers }: Cluster, expected: Capabilities): void {
   for (const { shards } of brokers)
     assert.equal(featureLevel(shards.stateMachineOf(CLUSTER_SHARD).state), expected.featureLevel)
@@ -91,12 +86,6 @@ function assertNegotiated({ logs }: Cluster, ...releases: Capabilities[]): void 
 async function upgrade(cluster: Cluster, old: Capabilities): Promise<void> {
   await restartAs(cluster, 0, NEXT)
   assertNegotiated(cluster, old)
-  if (old.featureLevel < FEATURE_LEVEL_3) {
-    await assert.rejects(useNewPolicyKey(cluster), {
-      code: 'UNSUPPORTED_VERSION',
-      message: /^retention_scope needs feature level 3; .* back: \d, \d$/,
-    })
-  } else await useNewPolicyKey(cluster)
   await restartAs(cluster, 1, NEXT)
   await restartAs(cluster, 1, old)
   await restartAs(cluster, 2, NEXT)
@@ -104,7 +93,6 @@ async function upgrade(cluster: Cluster, old: Capabilities): Promise<void> {
   await restartAs(cluster, 1, NEXT)
   assertLevel(cluster, NEXT)
   assertNegotiated(cluster, old, NEXT)
-  await useNewPolicyKey(cluster)
   // Neither a rollback nor a new broker of the old release is possible now.
   await assert.rejects(restartAs(cluster, 2, old), { code: 'UNSUPPORTED_VERSION' })
   await restartAs(cluster, 2, NEXT)
@@ -114,7 +102,6 @@ async function upgrade(cluster: Cluster, old: Capabilities): Promise<void> {
 async function upgradeUnderLoad(cluster: Cluster, old: Capabilities): Promise<void> {
   await Promise.all([0, 1, 2].map((index) => restartAs(cluster, index, old)))
   await using client = cluster.connect()
-  await client.admin().createTopic('spare', { policy: { rangeMode: 'fixed' } })
   await client.admin().createTopic('t', {
     policy: {
       partitions: 3,
@@ -147,11 +134,10 @@ async function upgradeUnderLoad(cluster: Cluster, old: Capabilities): Promise<vo
 }
 
 for (let seed = 1; seed <= seedCount(10, 2); seed++) {
-  const level = 1 + (seed % (NEXT.featureLevel - 1))
-  test(`a rolling upgrade with a rollback fails no write and loses no record (from level ${level}, seed ${seed}) [long]`, () => {
+  test(`a rolling upgrade with a rollback fails no write and loses no record (seed ${seed}) [long]`, () => {
     const setup = { seed, deadlineMs: 200_000 }
     return simulate(unsecured(0, { drainTimeoutMs: 3000 }), setup, async (cluster) => {
-      await upgradeUnderLoad(cluster, { ...CAPABILITIES, featureLevel: level })
+      await upgradeUnderLoad(cluster, { ...CAPABILITIES, featureLevel: PREVIOUS_LEVEL })
       await shutDown(cluster)
     })
   })
@@ -163,9 +149,9 @@ test('a membership sync from a newer release is decoded, ignoring its new fields
 })
 
 test('a record of a system topic waits for its feature level', () =>
-  withCluster({ featureLevel: 1 }, async ({ admin }) => {
+  withCluster({ featureLevel: PREVIOUS_LEVEL }, async ({ admin }) => {
     const reset = () => admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })
-    Object.assign(OFFSETS_SECTION, { levelOf: () => 2 })
+    Object.assign(OFFSETS_SECTION, { levelOf: () => CAPABILITIES.featureLevel })
     await assert.rejects(
       reset().finally(() => Reflect.deleteProperty(OFFSETS_SECTION, 'levelOf')),
       { code: 'UNSUPPORTED_VERSION' },

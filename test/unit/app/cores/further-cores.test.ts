@@ -16,7 +16,7 @@ async function warnings(cores: string, seeds: string, servers: number): Promise<
     stored: [],
     countServers: () => servers,
     isRemoved: () => false,
-    refusal: async () => 'this test starts no process',
+    refusal: () => 'this test starts no process',
   }
   await further.startStored(host as CoreHost)
   await further.startNew()
