@@ -5,13 +5,16 @@
 //     ─> survey again ─> rebuild segments ─> clear the damage list
 //
 // Replicated segments are skipped and stay marked as damaged, so that the broker does not trust the
-// local copy and repairs it from another replica.
+// local copy and repairs it from another replica. So are the segments of a topic whose metadata
+// shard is not on this server.
 //
 // An interrupted repair can be run again: unfinished segments remain marked.
 
+import { EastGuardError } from '../base/errors.ts'
 import { catalogOf } from '../broker/metadata/catalog.ts'
 import { freshState, segmentFacts } from '../broker/metadata/segment-facts.ts'
 import { journaledState } from '../broker/metadata/shards/journaled-state.ts'
+import type { MetadataView } from '../core/metadata/types.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Disk } from '../ports/disk.ts'
@@ -48,6 +51,8 @@ export interface RepairOptions {
   readonly withoutWal?: boolean
   /** The other cores of the server, past and present. */
   readonly siblings?: readonly NodeId[]
+  /** The directories of the other cores, whose journals hold the remaining metadata shards. */
+  readonly siblingDisks?: readonly Disk[]
   /** Receives the findings before anything is changed. Resolves to true to proceed. */
   accept(found: DataDirScan): Promise<boolean>
 }
@@ -67,9 +72,13 @@ export async function repairDataDir(options: RepairOptions): Promise<boolean> {
   )
   let dataDir: DataDir | undefined
   try {
-    if (!(await options.accept(await scan(locked.disk)))) return false
+    const journals = await Promise.all(
+      [...(options.siblingDisks ?? []), locked.disk].map(readJournal),
+    )
+    const state = journaledState(new Map(journals.flatMap((shards) => [...shards])))
+    if (!(await options.accept(await scan(locked.disk, state)))) return false
     dataDir = await locked.open()
-    await repair(options, dataDir)
+    await repair(options, dataDir, state)
     return true
   } finally {
     await (dataDir ?? locked).close()
@@ -79,16 +88,34 @@ export async function repairDataDir(options: RepairOptions): Promise<boolean> {
 /** The catalog of an uninitialised data directory. */
 const EMPTY_CATALOG: Catalog = { topicName: () => undefined, segments: () => [] }
 
-async function scan(plain: Disk): Promise<DataDirScan> {
+/** A topic that the journals lack may be in another broker's shard, so its data is kept. */
+function offlineCatalog({ topics }: MetadataView, node: NodeId): Catalog {
+  return {
+    ...catalogOf(topics, node),
+    unavailable: {
+      hasAny: () => true,
+      has: (topicId) => !topics.has(topicId),
+      loadRecovered: () => Promise.resolve(),
+      load: () =>
+        Promise.reject(new EastGuardError('METADATA_UNAVAILABLE', 'the broker is offline')),
+      waitForAll: () => Promise.resolve(),
+    },
+  }
+}
+
+async function scan(plain: Disk, state: MetadataView): Promise<DataDirScan> {
   const disk = await new PackedDisk(plain).load(true)
-  const state = journaledState(await readJournal(disk))
   const node = await readNodeFile(disk)
   if (node === undefined) return scanDataDir(disk, WAL_DIR, EMPTY_CATALOG, [])
   const { nodeId } = node
   return scanDataDir(disk, WAL_DIR, catalogOf(state.topics, nodeId), segmentFacts(state, nodeId))
 }
 
-async function repair(options: RepairOptions, dataDir: DataDir): Promise<void> {
+async function repair(
+  options: RepairOptions,
+  dataDir: DataDir,
+  state: MetadataView,
+): Promise<void> {
   const { settings } = options
   const { disk } = dataDir
   const ports = { ...options.ports, disk }
@@ -100,8 +127,7 @@ async function repair(options: RepairOptions, dataDir: DataDir): Promise<void> {
   const fileBytes = settings.journalFileBytes
   const journal = await openJournal({ ...ports, fileBytes, identity, onFailed: failed })
   try {
-    const state = journaledState(journal.recovered)
-    const catalog = catalogOf(state.topics, dataDir.nodeId)
+    const catalog = offlineCatalog(state, dataDir.nodeId)
     await renameTopicDirs(disk, catalog)
     if (await unreadableDamage(disk)) await renewDamage(disk, catalog)
     const facts = segmentFacts(state, dataDir.nodeId)

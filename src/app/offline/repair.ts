@@ -4,9 +4,8 @@ import { EastGuardError } from '../../base/errors.ts'
 import { systemClock } from '../../io/clock/system-clock.ts'
 import { fileDisk } from '../../io/disk/file-disk.ts'
 import { systemRandom } from '../../io/random/system-random.ts'
-import type { NodeId } from '../../model/ids.ts'
 import type { Log } from '../../ports/log.ts'
-import { repairDataDir } from '../../server/offline-repair.ts'
+import { type RepairOptions, repairDataDir } from '../../server/offline-repair.ts'
 import { coreDirName, presentCores } from '../../storage/datadir/cores.ts'
 import { lockDataDir } from '../../storage/datadir/data-dir.ts'
 import { isWalAvailable } from '../../storage/datadir/lost-wal.ts'
@@ -73,10 +72,14 @@ export async function repairLocal(
   const siblings = id === undefined ? [] : [id, ...listed.map(({ nodeId }) => nodeId), ...former]
   const withWal: unknown[] = []
   let isRepaired = false
-  for (const core of [0, ...others.map((each) => each.core)]) {
+  const cores = [0, ...others.map((each) => each.core)]
+  for (const core of cores) {
+    const siblingDisks = cores
+      .filter((other) => other !== core)
+      .map((other) => fileDisk(coreConfig(config, other).dataDir))
     try {
-      if (await repairCore(coreConfig(config, core), accept, withoutWal, siblings))
-        isRepaired = true
+      const options = { withoutWal, siblings, siblingDisks }
+      if (await repairCore(coreConfig(config, core), accept, options)) isRepaired = true
     } catch (error) {
       if (!isWalAvailable(error)) throw inCore(core, error)
       withWal.push(error)
@@ -120,8 +123,7 @@ export async function listedCores(config: ResolvedConfig): Promise<number[]> {
 function repairCore(
   config: ResolvedConfig,
   accept: Accept,
-  withoutWal: boolean,
-  siblings: readonly NodeId[],
+  options: Pick<RepairOptions, 'withoutWal' | 'siblings' | 'siblingDisks'>,
 ): Promise<boolean> {
   return repairDataDir({
     ports: {
@@ -132,8 +134,7 @@ function repairCore(
       log: QUIET,
     },
     settings: settingsOf(config),
-    withoutWal,
-    siblings,
+    ...options,
     accept: ({ losses, notices, findings }) => {
       const whole = findings
         .filter((finding) => finding.losses.length === 0)
@@ -143,7 +144,7 @@ function repairCore(
   })
 }
 
-type Loss = Parameters<Parameters<typeof repairDataDir>[0]['accept']>[0]['losses'][number]
+type Loss = Parameters<RepairOptions['accept']>[0]['losses'][number]
 
 function reported({ facts, file, position, what, entries, offsets, records }: Loss): ReportedLoss {
   return {

@@ -3,7 +3,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Disk } from '../../ports/disk.ts'
-import { readInventory, writeInventory } from '../inventory/file.ts'
+import { readIntactInventory, writeInventory } from '../inventory/file.ts'
 import type { NodeRecord } from './node-file.ts'
 import { walFiles } from './wal-files.ts'
 import type { WalLocation } from './wal-location.ts'
@@ -43,10 +43,7 @@ export async function checkWalIsLost(
  * Returns the record to write next.
  */
 export async function forgetWal(disk: Disk, record: NodeRecord): Promise<NodeRecord> {
-  const inventory = await readInventory(disk).catch((error: unknown) => {
-    if (error instanceof EastGuardError && error.code === 'DAMAGED') return undefined
-    throw error
-  })
+  const inventory = await readIntactInventory(disk)
   const { releasedLsn = 1, syncedLsn = 0, segments = {} } = inventory ?? {}
   await writeInventory(disk, {
     releasedLsn,

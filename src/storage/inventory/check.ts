@@ -9,7 +9,7 @@ import { END_UNKNOWN, markDamaged, type RecoveryEnv } from '../recovery/recover-
 import type { StoredSegment } from '../segment/types.ts'
 import { recoverLog } from '../wal/recover.ts'
 import { type LogRecovery, WAL_DIR } from '../wal/types.ts'
-import { type Inventory, readInventory } from './file.ts'
+import { type Inventory, readIntactInventory, readInventory } from './file.ts'
 
 export interface LoadedInventory {
   readonly segments: Inventory['segments']
@@ -49,10 +49,7 @@ export async function staleAgainstInventory(
   data: Disk,
   walDisk: Disk,
 ): Promise<LogFault | undefined> {
-  const inventory = await readInventory(data).catch((error: unknown) => {
-    if (hasCode(error, 'DAMAGED')) return undefined
-    throw error
-  })
+  const inventory = await readIntactInventory(data)
   if (inventory === undefined) return undefined
   const { firstLsn, endLsn, lost } = await recoverLog(walDisk, WAL_DIR)
   const { releasedLsn, syncedLsn } = inventory

@@ -9,6 +9,7 @@
 import { fromUtf8, getU32, putU32, utf8 } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { readIfExists, replaceFile } from '../checked-file.ts'
 
@@ -31,6 +32,14 @@ export interface Inventory {
   readonly syncedLsn: number
   /** By segment key text. */
   readonly segments: Readonly<Record<string, InventoryEntry>>
+}
+
+/** Undefined if the file is missing or damaged, which recovery reports. */
+export function readIntactInventory(disk: Disk): Promise<Inventory | undefined> {
+  return readInventory(disk).catch((error: unknown) => {
+    if (hasCode(error, 'DAMAGED')) return undefined
+    throw error
+  })
 }
 
 /** Undefined if there is no file. Rejects with DAMAGED or DATA_DIR_NEWER. */

@@ -10,6 +10,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { keyText, parseKeyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { directoryOf, readChecked, writeChecked } from '../checked-file.ts'
+import { readIntactInventory } from '../inventory/file.ts'
 import type { StoredSegment } from '../segment/types.ts'
 import type { Catalog } from '../types.ts'
 import { markDamaged, type RecoveryEnv } from './recover-segments.ts'
@@ -43,24 +44,26 @@ export async function unreadableDamage(disk: Disk): Promise<boolean> {
 
 /** Durably clears the damage marks of segments that have no other replica. */
 export async function forgetDamage(disk: Disk, catalog: Catalog): Promise<void> {
-  const known = await readDamage(disk)
-  const kept: Record<string, string> = {}
+  const marks = new Map(await readDamage(disk))
   for (const { key, hasOtherReplicas } of catalog.segments()) {
-    const what = known.get(keyText(key))
-    if (hasOtherReplicas === true && what !== undefined) kept[keyText(key)] = what
+    if (hasOtherReplicas !== true) marks.delete(keyText(key))
   }
-  await writeDamage(disk, kept)
+  await writeDamage(disk, Object.fromEntries(marks))
 }
 
-/** Replaces an unreadable list by conservatively marking every open, replicated segment. */
+/** Replaces an unreadable list by marking every open segment that is, or may be, replicated. */
 export async function renewDamage(disk: Disk, catalog: Catalog): Promise<void> {
-  const marked: Record<string, string> = {}
-  for (const { key, endEntry, hasOtherReplicas } of catalog.segments()) {
-    if (hasOtherReplicas !== true || endEntry !== undefined) continue
-    marked[keyText(key)] =
-      'the list of damaged segments could not be read, and it may have been on it'
-  }
-  await writeDamage(disk, marked)
+  const replicated = [...catalog.segments()]
+    .filter(({ endEntry, hasOtherReplicas }) => hasOtherReplicas === true && endEntry === undefined)
+    .map(({ key }) => keyText(key))
+  const unknown = Object.keys((await readIntactInventory(disk))?.segments ?? {}).filter((text) =>
+    catalog.unavailable?.has(parseKeyText(text).topicId),
+  )
+  const what = 'the list of damaged segments could not be read, and it may have been on it'
+  await writeDamage(
+    disk,
+    Object.fromEntries([...replicated, ...unknown].map((text) => [text, what])),
+  )
 }
 
 async function writeDamage(disk: Disk, marks: Readonly<Record<string, string>>): Promise<void> {

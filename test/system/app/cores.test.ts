@@ -428,8 +428,10 @@ test('the logs of all cores move with wal_dir, and repair covers every core [lon
   await refusal(server.spawn(3, `--wal-dir=${walDir}`), 3, /"core":2.*is missing/)
   const repaired = repair(`--wal-dir=${walDir}`, '--without-wal', '--accept-loss')
   assert.equal(repaired.status, 0, repaired.stderr)
+  assert.match(repaired.stdout, /core-2: the following data may be lost[^]*orders/)
   await server.start(3, `--wal-dir=${walDir}`)
-  // Nothing tells how much the missing log held, so its ranges continue after a gap.
+  // Nothing tells how much the missing log held, so its ranges continue after a gap, whichever
+  // core has the topic's metadata.
   await assert.rejects(server.count(), { code: 'RECORDS_LOST' })
   assert.equal(await server.count('skip'), RECORDS)
 })
