@@ -99,6 +99,11 @@ const HTTP_READS = [
   '/v1/groups/kafka',
 ]
 
+/** These commands need --yes without a terminal, which release 0.5.0 recorded them without. */
+function confirmed(command: string): string {
+  return /^(alter-topic|abort-transaction) /.test(command) ? `${command} --yes` : command
+}
+
 async function exportFacts(root: string): Promise<string[]> {
   const sdk = await load<Sdk>(root, 'build/src/index.js')
   const testing = await load<object>(root, 'build/src/testing.js')
@@ -185,8 +190,8 @@ async function brokerFacts(root: string, release: string): Promise<string[]> {
       () => !run(root, cluster).stdout.includes('"stored_bytes":null'),
     )
     for (const command of CLIENT_COMMANDS) {
-      const line = command.startsWith('alter-topic') ? `${command} --yes` : command
-      facts.push(...outputFacts(command, run(root, `eg-cli --json --seeds ${seeds[0]} ${line}`)))
+      const line = `eg-cli --json --seeds ${seeds[0]} ${confirmed(command)}`
+      facts.push(...outputFacts(command, run(root, line)))
     }
     for (const path of ['/healthz', '/readyz', '/metrics']) {
       const response = await fetch(`http://127.0.0.1:${broker.httpPort}${path}`)
@@ -243,7 +248,10 @@ async function level2Facts(root: string, release: string): Promise<string[]> {
   if (!releases(LEVEL_2).includes(release)) return []
   return await withStoreBroker(root, unpackSite(release, 1000), 'SIGKILL', async (broker) => {
     const facts = LEVEL_2_COMMANDS.flatMap((command) =>
-      outputFacts(command, run(root, `eg-cli --json --seeds ${broker.seeds[0]} ${command}`)),
+      outputFacts(
+        command,
+        run(root, `eg-cli --json --seeds ${broker.seeds[0]} ${confirmed(command)}`),
+      ),
     )
     const metrics = await fetch(`http://127.0.0.1:${broker.process.httpPort}/metrics`)
     // Labelled samples appear only after a periodic report.

@@ -7,11 +7,13 @@ import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { showDuration } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
+import { requireConsent } from './consent.ts'
 import { report } from './users.ts'
 
 interface AbortOptions {
   readonly topic?: string
   readonly partition?: number
+  readonly yes?: true
 }
 
 export function addTransactionCommands(program: Command, context: () => CommandContext): void {
@@ -26,6 +28,7 @@ export function addTransactionCommands(program: Command, context: () => CommandC
     .argument('[id]', 'a transactional id from list-transactions')
     .option('--topic <topic>', 'instead of an id, for a transaction that no coordinator knows')
     .option('--partition <P>', 'the partition of --topic in which it hangs', wholeNumber(0))
+    .option('--yes', 'skip the confirmation prompt')
     .action((id: string | undefined, options: AbortOptions) => abort(context(), id, options))
 }
 
@@ -65,16 +68,28 @@ function ageOf({ state, startedAtMs }: TransactionInfo, nowMs: number): number |
 }
 
 async function abort(
-  { out, client, call }: CommandContext,
+  context: CommandContext,
   id: string | undefined,
-  { topic, partition }: AbortOptions,
+  options: AbortOptions,
 ): Promise<void> {
+  const { out, client, call } = context
+  const { topic, partition } = options
   if (id !== undefined && topic === undefined && partition === undefined) {
+    await requireConsent(
+      context,
+      options,
+      `abort the transaction of ${id} and discard its records?`,
+    )
     await client.admin().abortTransaction(id, call)
     return await report(out, { aborted: id }, `aborted the transaction of ${id}`)
   }
   if (id !== undefined || topic === undefined || partition === undefined)
     throw new UsageError('give either a transactional id, or both --topic and --partition')
+  await requireConsent(
+    context,
+    options,
+    `discard the records of the oldest open transaction in partition ${partition} of ${topic}, which other partitions may have committed?`,
+  )
   const { firstOffset } = await client.admin().abortHangingTransaction(topic, partition, call)
   await report(
     out,

@@ -40,7 +40,7 @@ test('an open transaction is listed, and aborting it releases readers and fails 
       .transactions
   await client.admin().createTopic('t', { policy: { partitions: 1 } })
   assert.deepEqual(await listed(' --all'), [])
-  await cli.fails('abort-transaction pay', /UNKNOWN_TRANSACTIONAL_ID/)
+  await cli.fails('abort-transaction pay --yes', /UNKNOWN_TRANSACTIONAL_ID/)
 
   const kafka = new Kafka({
     brokers: broker.kafkaBrokers,
@@ -86,12 +86,16 @@ test('an open transaction is listed, and aborting it releases readers and fails 
       ),
     )
     await cli.fails(
-      'abort-transaction --topic t --partition 0',
+      'abort-transaction --topic t --partition 0 --yes',
       /belongs to transactional id 'pay'/,
+    )
+    await cli.fails(
+      'abort-transaction pay',
+      /add --yes.*transaction of pay and discard its records/,
     )
     assert.ok(isBlocked)
 
-    assert.equal(await cli.ok('abort-transaction pay'), 'aborted the transaction of pay\n')
+    assert.equal(await cli.ok('abort-transaction pay --yes'), 'aborted the transaction of pay\n')
     const next = await first
     assert.ok(next.done !== true)
     assert.deepEqual(
@@ -107,17 +111,20 @@ test('an open transaction is listed, and aborting it releases readers and fails 
     [['CompleteAbort', null]],
   )
   assert.deepEqual(await listed(), [])
-  await cli.fails('abort-transaction pay', /INVALID_TRANSACTION_STATE/)
-  await cli.fails('abort-transaction --topic t --partition 0', /has no open transaction/)
-  await cli.fails('abort-transaction --topic t --partition 1', /UNKNOWN_PARTITION/)
-  await cli.fails('abort-transaction --topic none --partition 0', /UNKNOWN_TOPIC/)
+  await cli.fails('abort-transaction pay --yes', /INVALID_TRANSACTION_STATE/)
+  await cli.fails('abort-transaction --topic t --partition 0 --yes', /has no open transaction/)
+  await cli.fails('abort-transaction --topic t --partition 1 --yes', /UNKNOWN_PARTITION/)
+  await cli.fails('abort-transaction --topic none --partition 0 --yes', /UNKNOWN_TOPIC/)
 })
 
-test('abort-transaction takes an id, or a topic and a partition', async () => {
+test('abort-transaction takes an id, or a topic and a partition, and needs consent', async () => {
   const rig = new Rig()
   await rig.client.admin().createTopic('t')
   const abort = (words: string) => rig.run(`abort-transaction --json ${words}`.trim().split(' '))
-  const { out } = await abort('--topic t --partition 2')
+  const unasked = await abort('--topic t --partition 2')
+  assert.equal(unasked.code, 2)
+  assert.match(unasked.err, /add --yes.*partition 2 of t.*may have committed/)
+  const { out } = await abort('--topic t --partition 2 --yes')
   assert.deepEqual(JSON.parse(out), { topic: 't', partition: 2, first_offset: 42 })
   for (const words of [
     '',
