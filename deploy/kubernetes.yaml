@@ -1,6 +1,6 @@
 # Three brokers on three nodes. Set the image and create the Secret first: docs/reference/chart.md#without-helm.
 # Over a running cluster, first set replicas and the seeds to match it, and check kubectl diff.
-# Generated from deploy/helm/eastguard by `make chart`, digest b0181801d40093d1.
+# Generated from deploy/helm/eastguard by `make chart`, digest 6089db848c1eb6f5.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

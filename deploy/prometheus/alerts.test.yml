@@ -589,13 +589,13 @@ tests:
       - { alertname: EastGuardTooFewBrokersReady, eval_time: 8m, exp_alerts: *few }
       - { alertname: EastGuardTooFewBrokersReady, eval_time: 11m, exp_alerts: *few }
 
-  # A broker of 0.2.0 runs, and then the job has no targets.
+  # A broker runs, and then the job has no targets.
   - interval: 1m
     input_series:
       - series: up{job="eastguard-a",instance="a"}
         values: '1+0x2 stale'
-      - series: eastguard_shards_unavailable{job="eastguard-a",instance="a"}
-        values: '0+0x2 stale'
+      - series: eastguard_ready{job="eastguard-a",instance="a"}
+        values: '1+0x2 stale'
     alert_rule_test:
       - { alertname: EastGuardTooFewBrokersReady, eval_time: 2m }
       - alertname: EastGuardTooFewBrokersReady

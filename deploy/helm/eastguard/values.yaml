@@ -11,8 +11,6 @@ image:
   tag: local
   pullPolicy: IfNotPresent
   pullSecrets: []
-  # Your tag of release 0.2.0, which lacks the caught-up probe. It has no effect on other tags.
-  legacyTag: 0.2.0
 
 # An existing Secret with cluster-key and admin-password. Default: the StatefulSet's name.
 secretName: ""
@@ -103,8 +101,8 @@ update:
   strategy: RollingUpdate
   # With RollingUpdate, pods with a lower number keep the previous revision.
   partition: 0
-  # Refuses updates and rollbacks that would stop a broker while another is down. It needs
-  # Kubernetes 1.30, and the right to create a ValidatingAdmissionPolicy.
+  # Refuses updates and rollbacks that would stop a broker while another is down, or remove one.
+  # It needs Kubernetes 1.30, and the right to create a ValidatingAdmissionPolicy.
   guard: false
   # While no pod is ready, helm upgrade runs a Job that replaces the pods that cannot start.
   # That needs the right to create a Role.

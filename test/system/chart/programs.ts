@@ -10,8 +10,8 @@ import type { Variables } from '../deploy/pod.ts'
 
 export const TOOLS: string = resolve('build/chart-tools')
 export const CHART: string = resolve('deploy/helm/eastguard')
-/** Release 0.2.0. */
-export const PREVIOUS_COMMIT = '8f802ab1'
+/** Release 0.5.0. */
+export const PREVIOUS_COMMIT = '68da5ccf'
 export const WAIT_MS = 300_000
 
 export class Program {

@@ -54,11 +54,8 @@ export class Release {
         )
       )
     })
-    for (const { program, pod } of this.kubelet.running) {
-      const isPrevious = pod.spec.containers[0].image.endsWith(':previous')
-      const unknown = isPrevious ? /variable EASTGUARD_(?!UPGRADE_FINALIZATION)/ : /EASTGUARD_/
-      assert.doesNotMatch(program?.errors ?? '', unknown, 'the broker knows every variable')
-    }
+    for (const { program } of this.kubelet.running)
+      assert.doesNotMatch(program?.errors ?? '', /EASTGUARD_/, 'the broker knows every variable')
     await this.cli('describe-cluster --wait 120')
   }
 

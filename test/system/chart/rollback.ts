@@ -178,3 +178,16 @@ test('a rollback in the middle of a rollout', async (t) => {
     await pods.are('a a b!')
   })
 })
+
+test('the guard refuses a rollback to fewer brokers, even to a revision that removed one', async () => {
+  await using plane = await ControlPlane.start()
+  const namespace = 'scaled'
+  await plane.addNamespace(namespace)
+  const update = { guard: true }
+  // No pod gets a volume here, so helm upgrade may remove any.
+  for (const replicas of [3, 4, 3, 4]) await plane.install(namespace, { replicas, update })
+  for (const revision of [1, 3]) {
+    const rollback = plane.run(`helm rollback eastguard ${revision} -n ${namespace}`)
+    await assert.rejects(rollback, /would remove brokers that may hold data/)
+  }
+})

@@ -1,4 +1,4 @@
-// The procedures of docs/operate/kubernetes.md under load, from the manifest of release 0.2.0 on.
+// The procedures of docs/operate/kubernetes.md under load, from the manifest of release 0.5.0 on.
 // The StatefulSet controller paces the updates by the readiness probe alone.
 
 import assert from 'node:assert/strict'
@@ -17,7 +17,7 @@ import { Release } from './release.ts'
 const GUIDE = 'docs/operate/kubernetes.md'
 const NAMESPACE = 'shop'
 const HOSTS = [0, 1, 2].map((n) => `eastguard-${n}.eastguard-brokers.${NAMESPACE}.svc`)
-const tagged = (tag: string) => ({ image: { tag, legacyTag: 'previous' } })
+const tagged = (tag: string) => ({ image: { tag } })
 const CURRENT = { ...tagged('current'), config: { metadata_shards: 16 } }
 const PREVIOUS = { ...CURRENT, ...tagged('previous') }
 const ZONED = { ...CURRENT, zones: { enabled: true }, update: { guard: true } }
@@ -37,7 +37,6 @@ test('an upgrade, a rollback, a node replacement and scaling keep every record',
   // Fewer shards shorten the many starts.
   const manifest = releasedManifest()
     .replace(':local', ':previous')
-    .replace('minReadySeconds: 60', '')
     .replace(/^( +)env:\n/m, '$&$1  - { name: EASTGUARD_METADATA_SHARDS, value: "16" }\n')
   await release.kubectl('apply -f -', manifest)
   await release.rolledOut()
@@ -65,11 +64,11 @@ test('an upgrade, a rollback, a node replacement and scaling keep every record',
   }
 
   await plane.install(NAMESPACE, CURRENT, '--take-ownership', '--server-side=false')
-  await finish('the upgrade', 2)
+  await finish('the upgrade', 5)
   await plane.install(NAMESPACE, PREVIOUS)
-  await finish('the rollback', 2)
+  await finish('the rollback', 5)
   await plane.install(NAMESPACE, ZONED)
-  await finish('the second upgrade', 2)
+  await finish('the second upgrade', 5)
 
   const { featureLevel } = CAPABILITIES
   const finalized = await release.cli('finalize-upgrade --yes')

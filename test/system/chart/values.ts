@@ -18,7 +18,7 @@ const oidc = { issuer: 'https://login.example.com', audience: ['eastguard'] }
 
 const ACCEPTED: Record<string, object> = {
   trial: { replicas: 1, podSecurityContext: { fsGroup: null }, resources: { limits: null } },
-  previous: { image: { tag: '0.2.0' }, zones: { enabled: true }, tls },
+  zoned: { zones: { enabled: true }, tls },
   subchart: {
     enabled: true,
     config: { host: '::', drain_timeout_ms: '27s500ms' },
@@ -102,7 +102,6 @@ const REFUSED: readonly (readonly [object, RegExp])[] = [
   [{ tls: { ...tls, http: false }, config: { http_api: true } }, /passwords in plain text/],
   [{ oidc }, /oidc needs TLS/],
   [{ tls, oidc: { issuer: oidc.issuer } }, /issuer and audience/],
-  [{ image: { tag: '0.2.0' }, storage: { wal: { enabled: true } } }, /0.2.0 has no/],
   [{ networkPolicy: { enabled: true }, monitoring: { enabled: true } }, /shut out Prometheus/],
 ]
 
@@ -128,15 +127,17 @@ test('kubernetes.yaml is the chart with its defaults, less the update strategy',
   )
 })
 
-test('only the tag of 0.2.0 gets the weak probe, and every tag holds the upgrade', async () => {
-  for (const [tag, probe] of [
-    ['old', '/readyz'],
-    ['new', '/readyz/caught-up'],
-  ]) {
-    const manifest = await render({ image: { tag, legacyTag: 'old' } })
-    assert.ok(manifest.includes(`path: ${probe},`), tag)
-    assert.match(manifest, /EASTGUARD_UPGRADE_FINALIZATION, value: "manual"/)
-  }
+test('the pods have the caught-up probe, and hold an upgrade', async () => {
+  const manifest = await render({})
+  assert.ok(manifest.includes('path: /readyz/caught-up,'))
+  assert.match(manifest, /EASTGUARD_UPGRADE_FINALIZATION, value: "manual"/)
+})
+
+test('where the chart is only rendered, skipDecommission lets the guard pass a lower replicas', async () => {
+  const update = { guard: true }
+  const permit = /may-shrink-generation: "any"/
+  assert.doesNotMatch(await render({ update }), permit)
+  assert.match(await render({ update, skipDecommission: ['eastguard-3'] }), permit)
 })
 
 test('a load balancer gets the annotations of its broker', async () => {
@@ -228,13 +229,13 @@ test('on a control plane', async (t) => {
       await kubelet.until('a pod is admitted', async () => (await podsOf(name)).length > 0)
     })
 
-  await t.test('kubernetes.yaml applies over that of release 0.2.0', async () => {
+  await t.test('kubernetes.yaml applies over that of release 0.5.0', async () => {
     await plane.addNamespace('released')
     await plane.run('kubectl -n released apply -f -', releasedManifest())
     const held = '{"spec":{"updateStrategy":{"rollingUpdate":{"partition":2}}}}'
     await plane.run(`kubectl -n released patch statefulset eastguard -p ${held}`)
     const changes = await plane.run('kubectl -n released apply -f deploy/kubernetes.yaml')
-    assert.deepEqual(changes.match(/.* created/g), ['configmap/eastguard-seeds created'])
+    assert.doesNotMatch(changes, / created/)
     assert.equal(await specOf('released', 'updateStrategy.rollingUpdate.partition'), '2')
   })
 

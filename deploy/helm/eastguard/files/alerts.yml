@@ -3,11 +3,10 @@
 groups:
   - name: eastguard
     rules:
-      # Releases before 0.3.0 lack the ready gauge, but export the other one only once they have started.
       - alert: EastGuardTooFewBrokersReady
         expr: |
           count by (job) (up{job=~"eastguard.*"}) unless (
-            2 * count by (job) (eastguard_ready == 1 or (eastguard_shards_unavailable unless eastguard_ready))
+            2 * count by (job) (eastguard_ready == 1)
             > count by (job) (up{job=~"eastguard.*"})
           )
           or absent(up{job=~"eastguard.*"})

@@ -30,6 +30,21 @@ eastguard/{{ .Release.Namespace }}/{{ include "eastguard.name" . }}
 {{- end }}
 {{- end }}
 
+{{/*
+The generation of the StatefulSet whose replicas the guard lets this revision lower, because checks.yaml
+has examined its pods. A rollback to this revision meets a later generation. Under helm template, lookup
+finds nothing, so skipDecommission permits any.
+*/}}
+{{- define "eastguard.shrinkPermit" -}}
+{{- if .Values.update.guard }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "eastguard.name" .) }}
+{{- if lt (int $.Values.replicas) (int .spec.replicas) }}{{ int .metadata.generation }}{{ end }}
+{{- else }}
+{{- if .Values.skipDecommission }}any{{ end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- define "eastguard.pod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false

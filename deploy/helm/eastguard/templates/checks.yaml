@@ -67,10 +67,6 @@
 {{- fail (printf "with this drain_timeout_ms, terminationGracePeriodSeconds must be at least %d" $stopSeconds) }}
 {{- end }}
 
-{{- if and (eq $values.image.tag $values.image.legacyTag) (or $values.listeners $values.oidc.issuer $values.storage.wal.enabled (not $values.tls.http)) }}
-{{- fail "release 0.2.0 has no listeners, oidc, storage.wal or tls.http" }}
-{{- end }}
-
 {{- if and $values.tls.clientCASecretName (not $values.tls.secretName) }}
 {{- fail "tls.clientCASecretName needs tls.secretName" }}
 {{- end }}

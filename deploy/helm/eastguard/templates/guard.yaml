@@ -1,7 +1,8 @@
 {{- /*
 The StatefulSet controller starts every update at the highest pod, and does not look at the pods
 below. This policy makes the API server refuse a change that would stop a pod while another is down.
-Unlike the check in checks.yaml, it also covers rollbacks and kubectl.
+It also refuses a lower replicas that checks.yaml has not seen. Unlike the checks there, it covers
+rollbacks and kubectl apply.
 */}}
 {{- if .Values.update.guard }}
 {{- $name := include "eastguard.name" . }}
@@ -48,6 +49,13 @@ spec:
       message: >-
         this change could stop a broker while another is down: wait until the rollout has ended and all pods are ready,
         or set update.partition to replicas and repair the broken pod first
+    - expression: >-
+        object.spec.replicas >= oldObject.spec.replicas
+        || (has(object.metadata.annotations) && 'eastguard/may-shrink-generation' in object.metadata.annotations
+        && object.metadata.annotations['eastguard/may-shrink-generation'] in ['any', string(oldObject.metadata.generation)])
+      message: >-
+        this change would remove brokers that may hold data: keep replicas, or decommission them and lower it with
+        helm upgrade; a tool that only renders the chart must name their pods in skipDecommission
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -31,6 +31,9 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: { {{ $label }} }
+  {{- with include "eastguard.shrinkPermit" . }}
+  annotations: { eastguard/may-shrink-generation: {{ quote . }} }
+  {{- end }}
 spec:
   serviceName: {{ $name }}-brokers
   replicas: {{ .Values.replicas }}
@@ -156,7 +159,7 @@ spec:
             failureThreshold: 6
           # Updates and evictions wait until the previous broker has its votes and copies.
           readinessProbe:
-            httpGet: { path: /readyz{{ if ne .Values.image.tag .Values.image.legacyTag }}/caught-up{{ end }}, port: http, scheme: {{ $scheme }} }
+            httpGet: { path: /readyz/caught-up, port: http, scheme: {{ $scheme }} }
             periodSeconds: 5
             timeoutSeconds: 5
           resources: {{- toYaml .Values.resources | nindent 12 }}
