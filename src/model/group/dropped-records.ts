@@ -12,6 +12,8 @@ interface Move {
   readonly offset: number
 }
 
+type Offsets = Omit<UnfinishedSpan, 'kind'>
+
 /** Returns a function that adds `dropped` to a move that passes over unfinished records of `run`. */
 export function withDropped(
   described: DescribedProgress,
@@ -57,16 +59,35 @@ export function droppedLines({
   partition,
   dropped,
 }: Move & { dropped?: DroppedRecords }): string[] {
-  const where = ({ offset, lastOffset }: Omit<UnfinishedSpan, 'kind'>): string =>
+  const { waitingRecords = [], spans = [] } = dropped ?? {}
+  const where = ({ offset, lastOffset }: Offsets): string =>
     `${topic}, partition ${partition}, ${offset === lastOffset ? `offset ${offset}` : `offsets ${offset} to ${lastOffset}`}`
-  const waiting = (dropped?.waitingRecords ?? []).map((record) => {
+  const waiting = waitingRecords.map((record) => {
     const { state, attempts, error } = record
     const failures = `${attempts} failed attempt${attempts === 1 ? '' : 's'}`
     return `${where(record)}: ${state}, ${failures}${error ? `: ${error}` : ''}`
   })
-  const others = (dropped?.spans ?? []).map((span) => {
-    const isWhole = span.kind === 'rest' || span.offset === span.lastOffset
-    return `${where(span)}: unfinished${isWhole ? '' : `, if they have the key of offset ${span.offset}`}`
+  const others = spans.flatMap((span) => {
+    const isRest = span.kind === 'rest'
+    // Only a key's first record can wait. The other waiting records in its span have other keys.
+    const listed = isRest
+      ? waitingRecords
+      : waitingRecords.filter(({ offset }) => offset === span.offset)
+    const isWhole = isRest || span.offset === span.lastOffset
+    const condition = isWhole ? '' : `, if they have the key of offset ${span.offset}`
+    return without(span, listed).map((part) => `${where(part)}: unfinished${condition}`)
   })
   return [...waiting, ...others]
+}
+
+/** The parts of `span` outside the `holes`, which are in offset order. */
+function without(span: Offsets, holes: readonly Offsets[]): Offsets[] {
+  const parts: Offsets[] = []
+  let { offset } = span
+  for (const hole of holes) {
+    parts.push({ offset, lastOffset: Math.min(hole.offset - 1, span.lastOffset) })
+    offset = Math.max(offset, hole.lastOffset + 1)
+  }
+  parts.push({ offset, lastOffset: span.lastOffset })
+  return parts.filter((part) => part.offset <= part.lastOffset)
 }
