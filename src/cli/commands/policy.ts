@@ -5,7 +5,7 @@ import type { PolicyChanges } from '../../client/api.ts'
 import { POLICY_ROWS, type PolicyKey, type TopicPolicy } from '../../model/topic/policy.ts'
 import { choicesText, parseValue, policyKeyName } from '../../model/topic/policy-keys.ts'
 import { LIMIT_KEYS } from '../../model/topic/removal.ts'
-import { checkTypedRetention } from '../../model/topic/typed-window.ts'
+import { checkTypedRetention, exactRetention } from '../../model/topic/typed-window.ts'
 import { UsageError } from '../failure.ts'
 import { showBytesCount, showDuration } from '../output.ts'
 import { isUnlimited, meansUnlimited } from './arguments.ts'
@@ -82,7 +82,9 @@ export function policyOf(settings: readonly string[]): PolicyChanges {
     // The SDK tells a mistaken window by its missing unit.
     const isWindow =
       row.property === 'deduplicationWindowMs' && value !== 0 && parseDuration(text) === value
-    policy[row.property] = isWindow ? text : value
+    // The commands refuse or explain a mistaken retention themselves.
+    const isRetention = row.property === 'retentionMs'
+    policy[row.property] = isWindow ? text : isRetention ? exactRetention(Number(value)) : value
   }
   return policy as PolicyChanges
 }

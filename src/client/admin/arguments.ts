@@ -7,7 +7,7 @@ import { type NodeId, nodeId } from '../../model/ids.ts'
 import { NODE_ROLES, type NodeRole } from '../../model/topic/metadata.ts'
 import { POLICY_ROWS, type TopicPolicy } from '../../model/topic/policy.ts'
 import { POLICY_PROPERTIES } from '../../model/topic/policy-keys.ts'
-import { checkTypedWindow } from '../../model/topic/typed-window.ts'
+import { checkTypedRetention, checkTypedWindow } from '../../model/topic/typed-window.ts'
 import type { IsolationLevel, OffsetAt } from '../api.ts'
 import { ISOLATION_LEVELS } from '../offsets/isolation.ts'
 import {
@@ -38,6 +38,7 @@ export function policyArgument(value: unknown): Partial<TopicPolicy> {
       throw invalidArgument(name, field, `${needed} is needed`)
     }
     checkTypedWindow(row.name, field)
+    checkTypedRetention(row.name, field)
     const isWithUnit = isWord && row.type === 'duration'
     policy[name] = (isWithUnit ? parseDuration(field) : undefined) ?? field
   }

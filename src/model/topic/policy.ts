@@ -399,7 +399,9 @@ export interface TopicPolicy
 
 /** A policy as a caller writes it: `true` and `false` stand for `enabled` and `disabled`. */
 export interface PolicyInput
-  extends WithBooleans<Partial<Omit<TopicPolicy, 'deduplicationWindowMs'>>> {
+  extends WithBooleans<Partial<Omit<TopicPolicy, 'retentionMs' | 'deduplicationWindowMs'>>> {
+  /** In milliseconds, or with a unit, such as '7d'. */
+  readonly retentionMs?: number | string
   /** In milliseconds, or with a unit, such as '1d'. */
   readonly deduplicationWindowMs?: number | string
 }

@@ -16,14 +16,23 @@ export function checkTypedWindow(key: string, typed: unknown): void {
   if (code !== undefined) check(key, typed, code)
 }
 
-/** For a command or request that cannot ask what was meant. */
+/** For a command, call or request that cannot ask what was meant. */
 export function checkTypedRetention(key: string, typed: unknown): void {
   if (key === 'retention_ms') check(key, typed, 'INVALID_POLICY')
 }
 
+/** A retention that is known to be in milliseconds, with that unit where the SDK needs it. */
+export function exactRetention(retentionMs: number): number | string {
+  return faultOf(retentionMs) === undefined ? retentionMs : `${retentionMs}ms`
+}
+
 function check(key: string, typed: unknown, code: 'INVALID_POLICY' | 'INVALID_CONFIG'): void {
-  // A number such as 5000 was evidently counted in milliseconds.
-  if (/^[1-5]?\d000$/.test(String(typed).trim())) return
-  const fault = bareDurationFault(String(typed), USUAL_WINDOW_MS)
+  const fault = faultOf(typed)
   if (fault !== undefined) throw new EastGuardError(code, `${key}: ${fault}`)
+}
+
+function faultOf(typed: unknown): string | undefined {
+  // A number such as 5000 was evidently counted in milliseconds.
+  if (/^[1-5]?\d000$/.test(String(typed).trim())) return undefined
+  return bareDurationFault(String(typed), USUAL_WINDOW_MS)
 }

@@ -266,7 +266,7 @@ test('undo names the Kafka groups that could start at the end of a partition, an
 test('a purge of a policy change spares a topic that is deleted during the question', () =>
   simulate(unsecured(1, WINDOW), async (c) => {
     await filledTopic(c, 't', 5)
-    await c.admin.alterTopic('t', { retentionMs: 2160 })
+    await c.admin.alterTopic('t', { retentionMs: '2160ms' })
     const confirm = () => c.admin.deleteTopic('t').then(() => true)
     assertEnded(await runCli(c, 'purge t', { confirm }), 1, /changed again/)
     assert.equal((await c.admin.undoRemoval('t')).kind, 'deletion')

@@ -32,6 +32,23 @@ test('a retention without a unit is explained, and needs consent although it rem
     assertEnded(await runCli(c, 'create-topic u --config retention_ms=3600ms'), 0, /u/)
   }))
 
+test('the SDK refuses a retention that was meant in seconds, unless it has a unit', () =>
+  simulate(unsecured(1), async (c) => {
+    await filledTopic(c, 't', 5)
+    const refusal = { code: 'INVALID_POLICY', message: /3600 milliseconds.*Write 1h/ }
+    const policy = { retentionMs: 3600 }
+    await assert.rejects(c.admin.alterTopic('t', policy), refusal)
+    await assert.rejects(c.admin.alterTopic('t', policy, { dryRun: true }), refusal)
+    await assert.rejects(c.admin.createTopic('u', { policy }), refusal)
+    await assert.rejects(c.admin.alterTopic('t', { retentionMs: 604_800 }), /Write 7d/)
+    assert.equal((await c.admin.describeTopic('t')).policy.retentionMs, 168 * HOUR_MS)
+    const stored = async (retentionMs: number | string): Promise<number> =>
+      (await c.admin.alterTopic('t', { retentionMs })).policy.retentionMs
+    assert.equal(await stored('3600ms'), 3600)
+    assert.equal(await stored(5000), 5000)
+    assert.equal(await stored(HOUR_MS), HOUR_MS)
+  }))
+
 test("Kafka's retention.bytes is a limit per partition, or is refused", () =>
   simulate(unsecured(1), async (c) => {
     const limit = '--config retention.bytes=2MiB'
@@ -98,7 +115,7 @@ test('reset-offsets names the unfinished records that it would drop', () =>
     await send('fg')
 
     const named =
-      /skip 3 unread records\n.*never run.*\n {2}t, partition 0, offset 1: waiting.*\n.*offsets 1 to 3: unfinished, if they have the key of offset 1\n.*offset 7: unfinished\n/
+      /skip 3 unread records\n.*never run.*\n {2}t, partition 0, offset 1: waiting.*\n.*offsets 2 to 3: unfinished, if they have the key of offset 1\n.*offset 7: unfinished\n/
     assertEnded(await runCli(c, 'reset-offsets g 8 --dry-run'), 0, named)
     assertEnded(await runCli(c, 'reset-offsets g 8'), 2, named)
     const questions: string[] = []

@@ -32,7 +32,7 @@ test('every asynchronous call rejects a wrong or missing argument and changes no
   const calls: [object, string, ...unknown[]][] = [
     [admin, 'createTopic', 'new'],
     [admin, 'deleteTopic', 'o'],
-    [admin, 'alterTopic', 'o', { retentionMs: 1 }],
+    [admin, 'alterTopic', 'o', { retentionMs: 1000 }],
     [admin, 'addPartitions', 'o', 2],
     [admin, 'describeTopic', 'o'],
     [admin, 'describeTopics', ['o']],

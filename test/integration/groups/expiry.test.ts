@@ -58,7 +58,7 @@ async function commitAsKafka(
 }
 
 async function removeRecords(c: Cluster, topic: string): Promise<void> {
-  await c.admin.alterTopic(topic, { retentionMs: 2160 })
+  await c.admin.alterTopic(topic, { retentionMs: '2160ms' })
   while ((await c.admin.describeTopic(topic)).logStartOffsets[0] === 0) await c.sleep(100)
 }
 

@@ -19,7 +19,7 @@ async function missed(c: Cluster): Promise<string[]> {
 }
 
 async function expire(c: Cluster, topic: string): Promise<void> {
-  await c.admin.alterTopic(topic, { retentionMs: 2160 })
+  await c.admin.alterTopic(topic, { retentionMs: '2160ms' })
   while ((await c.admin.describeTopic(topic)).logStartOffsets[0] === 0) await c.sleep(100)
 }
 

@@ -29,7 +29,7 @@ test('no write reaches a wiped first seed that has started its own cluster', asy
     () => w.client.producer({ acks: 0 }).send(RECORD),
     () => w.client.producer().send({ ...RECORD, topic: 'missing' }),
     () => admin.deleteTopic('t'),
-    () => admin.alterTopic('t', { retentionMs: 1 }),
+    () => admin.alterTopic('t', { retentionMs: 1000 }),
     () => admin.addPartitions('t', 2),
     () => admin.setBrokerRole(nodeId('a'.repeat(32)), 'removed'),
     () => admin.forceEnd('t', 0, { segment: 0, end: 0 }),

@@ -2,6 +2,7 @@
 // together while brokers and members fail. The checks use only the topics' policies and the clients' history.
 
 import type { Client } from '../../../client/api.ts'
+import { exactRetention } from '../../../model/topic/typed-window.ts'
 import { GenerationChecker } from '../../checkers/generations.ts'
 import type { GroupPlan } from '../../checkers/group-history.ts'
 import { Ownership } from '../../checkers/ownership.ts'
@@ -87,8 +88,10 @@ export class CombinedRun extends ScenarioRun<CombinedPlan> implements CombinedCo
   private async work(): Promise<string | undefined> {
     const client = this.clientsOn('admin')[0] as Client
     await this.sleep(WARM_UP_MS)
-    for (const { name, policy } of this.plan.topics)
+    for (const { name, policy: planned } of this.plan.topics) {
+      const policy = { ...planned, retentionMs: exactRetention(planned.retentionMs) }
       await retry(this, () => client.admin().createTopic(name, { policy, ifNotExists: true }))
+    }
     const workloads = this.workloads(client)
     for (const workload of workloads) if (workload.prepare) await workload.prepare()
     for (const workload of workloads) workload.start?.()

@@ -2,6 +2,7 @@
 // it is sent. A request that changes what may be removed is repeated until it succeeds.
 
 import type { Admin } from '../../../client/api.ts'
+import { exactRetention } from '../../../model/topic/typed-window.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../wire/kafka/messages/incremental-alter-configs.ts'
 import { exempt } from '../../checkers/exemptions.ts'
@@ -72,7 +73,8 @@ export class TopicAdmin implements Workload {
     const version = { policy, requestedMs: context.nowMs(), replacedMs: Infinity }
     const earlier = [...topic.policies]
     topic.policies.push(version)
-    await retry(context, () => admin.alterTopic(topic.plan.name, to))
+    const changes = { ...to, retentionMs: exactRetention(to.retentionMs) }
+    await retry(context, () => admin.alterTopic(topic.plan.name, changes))
     const nowMs = context.nowMs()
     for (const other of earlier) other.replacedMs = Math.min(other.replacedMs, nowMs)
     context.count('policy changes')
