@@ -15,7 +15,7 @@ import { clientsTable, faultTable, withRecipes } from './clients-reference.ts'
 import { effectiveConfigsTable, ineffectiveConfigsTable } from './kafka-configs-reference.ts'
 import { limitsReference, nativeLimitsTables } from './limits-reference.ts'
 import { metricsTables } from './metrics-reference.ts'
-import { levelsTable, nativeProtocolTable, topicsTable } from './policy-reference.ts'
+import { nativeProtocolTable, topicsTable } from './policy-reference.ts'
 import { timeoutsReference } from './timeouts-reference.ts'
 
 const PAGES: readonly string[] = [
@@ -131,7 +131,6 @@ test('the tables of policy keys match the policy table', () => {
   for (const [path, table] of [
     ['docs/reference/topics.md', topicsTable()],
     ['docs/reference/native-protocol.md', nativeProtocolTable()],
-    ['docs/reference/feature-levels.md', levelsTable()],
   ] as const) {
     const page = readFileSync(path, 'utf8')
     const generated = /(?<=<!-- Made from src\/model\/topic\/policy\.ts .*\n\n)(\|.*\n)+/

@@ -4,7 +4,6 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { relative } from 'node:path/posix'
 import { showPolicyValue } from '../../src/cli/commands/policy.ts'
-import { BASE_FEATURE_LEVEL } from '../../src/model/cluster/versions.ts'
 import { POLICY_ROWS, type PolicyKey } from '../../src/model/topic/policy.ts'
 
 const SOURCE = readFileSync('src/model/topic/policy.ts', 'utf8')
@@ -69,14 +68,4 @@ export function nativeProtocolTable(): string {
     `\`${row.name}\``,
     allowed(row, plain, 'min' in row ? UNITS[row.type] : ''),
   ])
-}
-
-export function levelsTable(): string {
-  const levels = new Set(POLICY_ROWS.map(({ level }) => level))
-  levels.delete(BASE_FEATURE_LEVEL)
-  const lines = [...levels].map((level) => {
-    const names = POLICY_ROWS.filter((row) => row.level === level).map(({ name }) => `\`${name}\``)
-    return `| ${level} | ${names.join(', ')} |\n`
-  })
-  return `| level | policy keys |\n|---|---|\n${lines.join('')}`
 }
