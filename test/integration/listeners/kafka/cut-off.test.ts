@@ -121,8 +121,7 @@ test('a client leaves both of two brokers that are cut off together from three',
 test('a client leaves a minority that has the quorum of other shards than that of its topic', () =>
   simulate(
     KAFKA_CLUSTER,
-    // A client spends 13 s on each broker of the minority. With this seed it tries only one.
-    { brokers: 5, seed: 4, warmUpMs: 20_000, settings: { metadataShards: 16 } },
+    { brokers: 5, warmUpMs: 20_000, settings: { metadataShards: 16 } },
     async (cluster) => {
       const { node } = await withTopic(cluster)
       const topic = await cluster.admin.describeTopic('t')
@@ -142,7 +141,9 @@ test('a client leaves a minority that has the quorum of other shards than that o
         await statusAt(cluster, cluster.machines.indexOf(fellow), '/readyz/connected'),
         200,
       )
-      assert.ok((await timed(cluster, () => untilDone(cluster, node.host, writes))) < 30_000)
+      // At each broker of the minority, a client waits for the 10 s time-out of its request.
+      const fromBoth = () => Promise.all(minority.map((host) => untilDone(cluster, host, writes)))
+      assert.ok((await timed(cluster, fromBoth)) < 30_000)
     },
   ))
 

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { forEachConcurrently } from '../../../../src/base/concurrently.ts'
+import { GROUP_LEADERSHIP_CHECK_MS } from '../../../../src/broker/groups/timings.ts'
 import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
 import { groupPartition, OFFSETS_TOPIC } from '../../../../src/model/topic/system-topics.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
@@ -16,7 +17,7 @@ import type { RawClient } from '../../../support/kafka/raw-client.ts'
 import { coordinatorFor, groupId, RawConsumer } from '../../../support/kafka/raw-consumer.ts'
 import { errorName } from '../../../support/kafka/raw-transaction.ts'
 import { repeating } from '../../../support/repeating.ts'
-import { atLevel, KAFKA_CLUSTER, kafkaListener, SECURED_CROWD } from '../../../support/setups.ts'
+import { KAFKA_CLUSTER, kafkaListener, SECURED_CROWD } from '../../../support/setups.ts'
 import { simulate, type TestSetup, timed } from '../../../support/simulate.ts'
 import { connectAs } from '../../auth/kafka-support.ts'
 import { startApp } from '../../groups/support.ts'
@@ -110,27 +111,25 @@ async function joinAll(cluster: Cluster, groups: readonly string[]): Promise<voi
 
 const namesOf = (count: number): string[] => Array.from({ length: count }, (_, i) => `g${i}`)
 
-// With other seeds, a coordinator moves once more, and the member lasts up to 4 s longer.
-for (const [level, expectedMs, seed] of [
-  [3, 69_000, 1],
-  [4, 50_000, 5],
-] as const) {
-  test(`at level ${level}, a dead member expires ${expectedMs / 1000} s after the crash of a broker that returns [long]`, (t) =>
-    simulate(
-      KAFKA_CLUSTER,
-      REPLICATED,
-      { seed, settings: { ...atLevel(level), autoBalance: true } },
-      async (cluster) => {
-        await joinAll(cluster, namesOf(12))
-        cluster.kill(2)
-        const expiry = untilExpired(cluster, 12)
-        await cluster.sleep(21_000)
-        await cluster.start(2)
-        t.diagnostic(`expired after ${Math.round(await expiry)} ms`)
-        assertNear(await expiry, expectedMs, 1000)
-      },
-    ))
-}
+test('a dead member gets one session after a fail-over, and one grace when the broker returns [long]', (t) =>
+  simulate(KAFKA_CLUSTER, REPLICATED, { settings: { autoBalance: true } }, async (cluster) => {
+    const groups = namesOf(12)
+    await joinAll(cluster, groups)
+    const coordinators = () => Promise.all(groups.map((group) => coordinatorOf(cluster, group)))
+    const crashed = await coordinatorOf(cluster, groups[0])
+    cluster.kill(crashed)
+    const expiry = untilExpired(cluster, groups.length)
+    const failOverMs = await timed(cluster, () =>
+      cluster.until('the fail-over', async () => !(await coordinators()).includes(crashed)),
+    )
+    await cluster.sleep(21_000 - failOverMs)
+    await cluster.start(crashed)
+    await cluster.until('a move back', async () => (await coordinators()).includes(crashed))
+    const ms = await expiry
+    t.diagnostic(`expired after ${Math.round(ms)} ms, with a fail-over of ${Math.round(failOverMs)} ms`)
+    // If the balancer moves a group that has failed over, its session began when it was loaded.
+    assertNear(ms, SESSION_MS + GRACE_MS, failOverMs + GROUP_LEADERSHIP_CHECK_MS + MOVES_MS)
+  }))
 
 for (const kind of KINDS) {
   const long = kind === 'classic' ? '' : ' [long]'
