@@ -2,23 +2,14 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { type Deadline, deadlineIn, sleep } from '../../base/timing.ts'
+import { type Deadline } from '../../base/timing.ts'
 import { FORCE_END_DRY_RUN } from '../../model/cluster/admin.ts'
-import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
-import { type ClusterConfig, checkConfigChanges } from '../../model/cluster/config.ts'
-import type { Margin } from '../../model/cluster/margin.ts'
-import type { Alert, EventLoopTime } from '../../model/cluster/monitoring.ts'
-import type { Moves } from '../../model/cluster/moves.ts'
-import type { RegisteredBroker } from '../../model/cluster/processes.ts'
-import type { RestartClaim, RestartLockHolder } from '../../model/cluster/restart-lock.ts'
-import type { BrokerCore } from '../../model/cluster/servers.ts'
-import type { UpgradeStatus } from '../../model/cluster/upgrade.ts'
 import type { GroupProgress, GroupSummary } from '../../model/group/summary.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import { checkKeysMayMove } from '../../model/topic/added-partitions.ts'
 import type { CompactionProgress } from '../../model/topic/compaction.ts'
-import type { BrokerView, NodeRole, RangeView, TopicView } from '../../model/topic/metadata.ts'
+import type { RangeView, TopicView } from '../../model/topic/metadata.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import type { PendingRemoval, PendingRemovals } from '../../model/topic/removal.ts'
 import type { ResizeRequest } from '../../model/topic/resize.ts'
@@ -27,31 +18,14 @@ import {
   OFFSETS_TOPIC,
   TRANSACTIONS_TOPIC,
 } from '../../model/topic/system-topics.ts'
-import { checkTypedWindow } from '../../model/topic/typed-window.ts'
 import { checkTransactionalId } from '../../model/transaction/types.ts'
-import {
-  describeCores,
-  describeEventLoops,
-  describeMargin,
-  describeMoves,
-  describeProcesses,
-  describeUsage,
-  drainBroker,
-  forceEnd,
-  listAlerts,
-  lockRestarts,
-  setBrokerRole,
-  unlockRestarts,
-} from '../../wire/native/cluster.ts'
-import * as config from '../../wire/native/config.ts'
+import { forceEnd } from '../../wire/native/cluster.ts'
 import {
   DESCRIBE_TOPICS_MAX,
   describeTopics,
   type TopicDescription,
 } from '../../wire/native/describe-topics.ts'
 import { listGroups } from '../../wire/native/groups.ts'
-import type { Message } from '../../wire/native/message.ts'
-import { compactTopic } from '../../wire/native/records.ts'
 import {
   addPartitions,
   alterTopic,
@@ -66,7 +40,6 @@ import type {
   AddPartitionsOptions,
   Admin,
   CallOptions,
-  ClusterInfo,
   CompactOptions,
   CreatedTopic,
   CreateTopicOptions,
@@ -78,13 +51,8 @@ import type {
   TrimmedPartition,
   TrimOptions,
 } from '../api.ts'
-import type { Cluster } from '../network/cluster.ts'
-import { BROKER_ATTEMPT_MS } from '../network/timings.ts'
-import { highWatermarks, offsetsAt, recordEndsOf } from '../offsets/lookup.ts'
 import {
-  type Fields,
   invalidArgument,
-  invalidType,
   objectArgument,
   optionalList,
   optionalObject,
@@ -92,19 +60,10 @@ import {
   topicArgument,
   wholeArgument,
 } from '../validation/arguments.ts'
-import { signalOption, timeoutOption } from '../validation/call-options.ts'
 import { checkNames } from '../validation/names.ts'
-import {
-  checkRole,
-  checkTopicView,
-  claimArgument,
-  flagArgument,
-  isolationArgument,
-  nodeIdArgument,
-  offsetAtArgument,
-  policyArgument,
-} from './arguments.ts'
-import type { ConfigChanges } from './config-api.ts'
+import { checkTopicView, flagArgument, policyArgument } from './arguments.ts'
+import { CALL_OPTIONS, ClusterBrokers } from './brokers.ts'
+import { compactAndWait } from './compaction.ts'
 import { applyTrim, planTrim } from './delete-records.ts'
 import { deleteGroup, describeGroup, readersAmong, resetOffsets } from './groups.ts'
 import type {
@@ -115,19 +74,18 @@ import type {
   ResetTarget,
   TopicReaders,
 } from './groups-api.ts'
+import { listOffsets } from './list-offsets.ts'
 import { type Lookup, lookupsWithin } from './preview/lookup.ts'
 import { previewDeletion, previewPolicy, previewTrim } from './preview/previews.ts'
 import type { ChangeOptions, DryRunOptions, PolicyPreview, RemovalPreview } from './preview-api.ts'
-import { ClusterRecovery } from './recovery.ts'
 import { endRemoval, listRemovals } from './removals.ts'
+import { queryReplicas } from './replicas.ts'
 import { scrubCluster } from './scrub.ts'
 import type { ScrubOptions, ScrubReport } from './scrub-api.ts'
-import { JOB_POLL_MS } from './timings.ts'
 import type { TransactionInfo } from './transactions-api.ts'
 import { addRecordRequest, describeProgress, retryAllRecords } from './waiting-records.ts'
 
 const TOKEN_BYTES = 16
-const CALL_OPTIONS: readonly (keyof CallOptions)[] = ['timeoutMs', 'signal']
 const DRY_RUN_OPTIONS: readonly (keyof DryRunOptions)[] = [...CALL_OPTIONS, 'dryRun']
 const CREATE_OPTIONS: readonly (keyof CreateTopicOptions)[] = [
   'policy',
@@ -136,7 +94,7 @@ const CREATE_OPTIONS: readonly (keyof CreateTopicOptions)[] = [
   'signal',
 ]
 
-export class ClusterAdmin extends ClusterRecovery implements Admin {
+export class ClusterAdmin extends ClusterBrokers implements Admin {
   async createTopic(name: string, options: CreateTopicOptions = {}): Promise<CreatedTopic> {
     checkTopicName(topicArgument(name))
     const input = optionalObject('the options argument of createTopic', options)
@@ -404,138 +362,6 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     return await this.cluster.call(what, transactions.abortHangingTransaction, request, deadline)
   }
 
-  async describeConfig(options: CallOptions = {}): Promise<ClusterConfig> {
-    const deadline = this.deadline('describeConfig', options)
-    return await this.cluster.callForView(
-      'describing the settings',
-      config.describeConfig,
-      {},
-      deadline,
-    )
-  }
-
-  async alterConfig(given: ConfigChanges, options: CallOptions = {}): Promise<void> {
-    const deadline = this.changeDeadline('alterConfig', options)
-    const changes = checkConfigChanges(
-      Object.entries(objectArgument('changes', given))
-        .filter(([, value]) => value !== undefined)
-        .map(([key, value]) => ({ key, value: textOf(key, value) })),
-    )
-    for (const [key, value] of Object.entries(objectArgument('changes', given)))
-      checkTypedWindow(key, value)
-    const what = 'changing the settings'
-    await this.change(what, config.alterConfig, { changes }, deadline)
-  }
-
-  async describeUpgrade(options: CallOptions = {}): Promise<UpgradeStatus> {
-    const deadline = this.deadline('describeUpgrade', options)
-    const what = 'describing the upgrade'
-    return await this.cluster.callForView(what, config.finalizeUpgrade, { dryRun: true }, deadline)
-  }
-
-  async finalizeUpgrade(options: CallOptions = {}): Promise<UpgradeStatus> {
-    const deadline = this.changeDeadline('finalizeUpgrade', options)
-    const what = 'finalizing the upgrade'
-    return await this.change(what, config.finalizeUpgrade, { dryRun: false }, deadline)
-  }
-
-  async describeCluster(options: CallOptions = {}): Promise<ClusterInfo> {
-    const { cluster } = this
-    const deadline = this.deadline('describeCluster', options)
-    const answer = await cluster.describe('describing the cluster', deadline)
-    const hello = cluster.at(undefined).hello
-    return {
-      ...answer,
-      nodeId: hello?.nodeId ?? '',
-      brokerVersion: hello?.brokerVersion ?? '',
-    }
-  }
-
-  async listAlerts(options: CallOptions = {}): Promise<readonly Alert[]> {
-    const deadline = this.deadline('listAlerts', options)
-    return (await this.cluster.callForView('listing alerts', listAlerts, {}, deadline)).alerts
-  }
-
-  async describeUsage(options: CallOptions = {}): Promise<readonly BrokerUsage[]> {
-    const deadline = this.deadline('describeUsage', options)
-    return (await this.cluster.callForView('describing broker usage', describeUsage, {}, deadline))
-      .brokers
-  }
-
-  async describeMoves(options: CallOptions = {}): Promise<Moves> {
-    const deadline = this.deadline('describeMoves', options)
-    return await this.cluster.callForView('describing moves', describeMoves, {}, deadline)
-  }
-
-  async describeCores(options: CallOptions = {}): Promise<readonly BrokerCore[]> {
-    const deadline = this.deadline('describeCores', options)
-    return (await this.cluster.callForView('describing cores', describeCores, {}, deadline)).brokers
-  }
-
-  async describeEventLoops(options: CallOptions = {}): Promise<readonly EventLoopTime[]> {
-    const deadline = this.deadline('describeEventLoops', options)
-    const what = 'describing the event loops'
-    return (await this.cluster.callForView(what, describeEventLoops, {}, deadline)).brokers
-  }
-
-  async describeProcesses(options: CallOptions = {}): Promise<readonly RegisteredBroker[]> {
-    const deadline = this.deadline('describeProcesses', options)
-    const what = 'describing the processes'
-    return (await this.cluster.callForView(what, describeProcesses, {}, deadline)).brokers
-  }
-
-  async describeMargin(nodes: readonly NodeId[] = [], options: CallOptions = {}): Promise<Margin> {
-    const deadline = this.deadline('describeMargin', options)
-    if (!Array.isArray(nodes))
-      throw new EastGuardError('INVALID_ARGUMENT', 'describeMargin takes an array of node ids')
-    const request = { stopping: nodes.map(nodeIdArgument) }
-    return await this.cluster.callForView('measuring the margin', describeMargin, request, deadline)
-  }
-
-  async setBrokerRole(nodeId: NodeId, role: NodeRole, options: CallOptions = {}): Promise<void> {
-    const deadline = this.changeDeadline('setBrokerRole', options)
-    const request = { nodeId: nodeIdArgument(nodeId), role }
-    checkRole(role)
-    const what = `making broker ${nodeId} ${role}`
-    await this.change(what, setBrokerRole, request, deadline)
-  }
-
-  async drainBroker(
-    nodeId: NodeId,
-    staying: readonly NodeId[],
-    options: CallOptions = {},
-  ): Promise<boolean> {
-    const deadline = this.changeDeadline('drainBroker', options)
-    if (!Array.isArray(staying))
-      throw new EastGuardError(
-        'INVALID_ARGUMENT',
-        'drainBroker takes an array of node ids that stay',
-      )
-    const request = { nodeId: nodeIdArgument(nodeId), staying: staying.map(nodeIdArgument) }
-    return (await this.change(`draining broker ${nodeId}`, drainBroker, request, deadline))
-      .isDraining
-  }
-
-  async lockRestarts(
-    claim: RestartClaim,
-    options: CallOptions = {},
-  ): Promise<RestartLockHolder | undefined> {
-    const deadline = this.changeDeadline('lockRestarts', options)
-    const { token, origin } = objectArgument('the claim', claim)
-    const request = {
-      token: claimArgument('token', token),
-      origin: claimArgument('origin', origin),
-    }
-    return (await this.cluster.call('taking the restart lock', lockRestarts, request, deadline))
-      .holder
-  }
-
-  async unlockRestarts(token: string, options: CallOptions = {}): Promise<void> {
-    const deadline = this.changeDeadline('unlockRestarts', options)
-    const request = { token: claimArgument('token', token) }
-    await this.cluster.call('releasing the restart lock', unlockRestarts, request, deadline)
-  }
-
   async splitRange(
     topic: string,
     range: number,
@@ -668,36 +494,8 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     return await previewTrim(this.lookups(deadline), await this.describe(topic, deadline), cuts)
   }
 
-  /** A call that must not reach the wrong cluster. */
-  private async change<Request, Response>(
-    what: string,
-    message: Message<Request, Response>,
-    request: Request,
-    deadline: Deadline,
-  ): Promise<Response> {
-    await this.cluster.checkSeeds(what, deadline)
-    return await this.cluster.call(what, message, request, deadline)
-  }
-
-  private deadline(call: keyof Admin, options: unknown): Deadline {
-    return this.deadlineOf(this.cluster.callOptions.read(call, options, CALL_OPTIONS))
-  }
-
-  private changeDeadline(call: keyof Admin, options: unknown): Deadline {
-    return this.deadlineOf(this.cluster.callOptions.check(call, options, CALL_OPTIONS))
-  }
-
   private lookups({ atMs, signal }: Deadline): Lookup {
     return lookupsWithin(this, () => atMs - this.cluster.ports.clock.monotonic(), signal)
-  }
-
-  protected deadlineOf(options: Fields): Deadline {
-    const { ports, settings } = this.cluster
-    return deadlineIn(
-      ports.clock,
-      timeoutOption(options) ?? settings.requestTimeoutMs,
-      signalOption(options),
-    )
   }
 
   private async describe(name: string, deadline: Deadline): Promise<TopicView> {
@@ -724,126 +522,5 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
       for (const topic of page.topics) names.push(topic.name)
       if (!page.more || page.topics.length === 0) return names
     }
-  }
-}
-
-async function listOffsets(
-  cluster: Cluster,
-  topic: string,
-  at: OffsetAt,
-  input: Fields,
-  deadline: Deadline,
-): Promise<PartitionOffset[]> {
-  const chosen = partitionsArgument(input['partitions'])
-  const position = offsetAtArgument(at)
-  const beforeMarkers = flagArgument('beforeMarkers', input['beforeMarkers'])
-  const isolation = isolationArgument(input['isolation'])
-  const route = await cluster.freshRoute(topicArgument(topic), deadline)
-  const count = route.view.policy.partitions
-  const partitions = chosen ?? Array.from({ length: count }, (_, i) => i)
-  if (!beforeMarkers || position !== 'latest')
-    return offsetsAt(cluster, route, partitions, position, deadline, isolation)
-  if (isolation === 'read-uncommitted') {
-    const ends = await highWatermarks(cluster, route, partitions, deadline, true)
-    return ends.map(({ recordsEnd, ...end }) => ({ ...end, offset: recordsEnd ?? end.offset }))
-  }
-  const found = await offsetsAt(cluster, route, partitions, position, deadline)
-  const { topicId } = route.view
-  const all = partitions.map((partition) => ({ topicId, partition }))
-  const ends = await recordEndsOf(cluster, all, deadline)
-  return found.map((each) => ({ ...each, offset: ends.get(each.partition) ?? each.offset }))
-}
-
-/** The time-out applies to each poll, and to a stretch without work. */
-async function compactAndWait(
-  cluster: Cluster,
-  topic: string,
-  { onProgress }: CompactOptions,
-  newDeadline: () => Deadline,
-): Promise<CompactionProgress> {
-  if (onProgress !== undefined && typeof onProgress !== 'function') {
-    throw invalidArgument('onProgress', onProgress, 'a function is needed')
-  }
-  const { clock } = cluster.ports
-  const what = `compacting '${topic}'`
-  let idle = newDeadline()
-  await cluster.checkSeeds(what, idle)
-  const { topicId } = (await cluster.freshRoute(topic, idle)).view
-  const request = { topicId, endOffsets: [] as readonly number[] }
-  for (;;) {
-    const { endOffsets, ...progress } = await cluster.call(
-      what,
-      compactTopic,
-      request,
-      newDeadline(),
-    )
-    request.endOffsets = endOffsets
-    onProgress?.(progress)
-    if (progress.phase === 'done' || progress.phase === 'deferred') return progress
-    if (progress.phase === 'compacting') idle = newDeadline()
-    if (clock.monotonic() >= idle.atMs) {
-      throw new EastGuardError(
-        'TIMEOUT',
-        `${what} has not started: it may be waiting for an open transaction, a replica, a restarted broker or another topic's compaction`,
-        {
-          hint: 'it continues in the background; list-transactions shows open transactions, and describe-cluster brokers that are down',
-        },
-      )
-    }
-    await sleep(clock, JOB_POLL_MS, idle.signal)
-  }
-}
-
-function textOf(key: string, value: unknown): string | undefined {
-  if (value === null) return undefined
-  if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean')
-    return String(value)
-  throw invalidType(key, value, 'a string, a number, a boolean or null is needed')
-}
-
-/**
- * `describeReplicas`: queries each replica's broker directly, once. Only that broker knows what its
- * copy contains.
- */
-async function queryReplicas(
-  cluster: Cluster,
-  topic: TopicView,
-  deadline: Deadline,
-): Promise<ReadonlyMap<NodeId, TopicView>> {
-  const { brokers } = await cluster.describe('describing the cluster', deadline)
-  const segments = topic.ranges.flatMap((range) => range.segments)
-  const holders = new Set(segments.flatMap(({ replicas }) => replicas))
-  const targets = brokers.filter(
-    ({ nodeId, state, host }) =>
-      holders.has(nodeId) && host !== '' && (state === 'alive' || state === 'suspect'),
-  )
-  const views = new Map<NodeId, TopicView>()
-  await Promise.all(
-    targets.map(async (broker) => {
-      const view = await viewAt(cluster, broker, topic.name, deadline)
-      if (view?.topicId === topic.topicId) views.set(broker.nodeId, view)
-    }),
-  )
-  return views
-}
-
-async function viewAt(
-  cluster: Cluster,
-  { nodeId, host, clientPort: port }: BrokerView,
-  name: string,
-  { atMs, signal }: Deadline,
-): Promise<TopicView | undefined> {
-  const withinMs = Math.max(1, Math.min(BROKER_ATTEMPT_MS, atMs - cluster.ports.clock.monotonic()))
-  const connection = cluster.at({ host, port })
-  const request = { names: [name], brief: false }
-  try {
-    const [item] = (await connection.request(describeTopics, request, withinMs, signal)).topics
-    // Another broker may have the address by now.
-    if (item === undefined || 'error' in item || connection.hello?.nodeId !== nodeId)
-      return undefined
-    return item.topic
-  } catch (error) {
-    if (error instanceof EastGuardError && error.retriable) return undefined
-    throw error
   }
 }
