@@ -121,6 +121,7 @@ function orderedDeps(deps: Dependencies): OrderedDeps {
           (state === 'alive' || state === 'suspect') && kafka ? [nodeId] : [],
         ),
     hasBrokenLink: () => links.isExcludedForLink(options.nodeId),
+    isStale: (topicId) => options.isShardStale(deps.metadata.shardOf(topicId)),
     isUnreachable: (peer) =>
       links.isExcludedForLink(peer) && links.unreachableFrom(options.nodeId).has(peer),
     scope: deps.scope,

@@ -423,9 +423,12 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     if (this.retries === undefined || this.retries.segment !== segment)
       this.retries = { count: 0, sinceMs: clock.monotonic(), segment }
     const retriedMs = clock.monotonic() - this.retries.sinceMs
-    // With a broken link, this broker may never learn of a move or reach the new leader, so it
-    // stops retrying.
-    const isHopeless = this.deps.hasBrokenLink() && retriedMs >= FORWARD_RETRY_FOR_MS
+    // With a broken link, or without the topic's shard, this broker may never learn of a move or
+    // reach the new leader, so it stops retrying. A shard may also be down everywhere, and then the
+    // client's retry of a batch without a sequence could repeat it for nothing.
+    const isCutOff =
+      this.deps.hasBrokenLink() || (isSequenced(oldest) && this.deps.isStale(runtime.topic.topicId))
+    const isHopeless = isCutOff && retriedMs >= FORWARD_RETRY_FOR_MS
     const isLate = this.isLate(oldest, retriedMs)
     // A client that has disconnected sends its unacknowledged batches again itself.
     const isAbandoned = oldest.writes.connection.isClosed && oldest.request.acks !== ACKS_NONE

@@ -1,5 +1,5 @@
 import type { Scope } from '../../../base/scope.ts'
-import type { NodeId } from '../../../model/ids.ts'
+import type { NodeId, TopicId } from '../../../model/ids.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { ClientInput } from '../../api/records.ts'
 import type { ProduceRequest } from '../../common/sinks.ts'
@@ -18,6 +18,8 @@ export interface OrderedDeps {
   kafkaPeers(): readonly NodeId[]
   /** Whether writes go on without this broker because it has a broken link. */
   hasBrokenLink(): boolean
+  /** Whether this broker's last read of the topic's metadata shard has timed out. */
+  isStale(topicId: TopicId): boolean
   /** Whether writes go on without the peer, and its link to this broker is broken. */
   isUnreachable(peer: NodeId): boolean
   /** Appends to a local leader, or refuses the batch with a redirect. */

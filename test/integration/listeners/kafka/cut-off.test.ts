@@ -141,7 +141,6 @@ test('a client leaves a minority that has the quorum of other shards than that o
         await statusAt(cluster, cluster.machines.indexOf(fellow), '/readyz/connected'),
         200,
       )
-      // At each broker of the minority, a client waits for the 10 s time-out of its request.
       const fromBoth = () => Promise.all(minority.map((host) => untilDone(cluster, host, writes)))
       assert.ok((await timed(cluster, fromBoth)) < 30_000)
     },

@@ -126,7 +126,9 @@ test('a dead member gets one session after a fail-over, and one grace when the b
     await cluster.start(crashed)
     await cluster.until('a move back', async () => (await coordinators()).includes(crashed))
     const ms = await expiry
-    t.diagnostic(`expired after ${Math.round(ms)} ms, with a fail-over of ${Math.round(failOverMs)} ms`)
+    t.diagnostic(
+      `expired after ${Math.round(ms)} ms, with a fail-over of ${Math.round(failOverMs)} ms`,
+    )
     // If the balancer moves a group that has failed over, its session began when it was loaded.
     assertNear(ms, SESSION_MS + GRACE_MS, failOverMs + GROUP_LEADERSHIP_CHECK_MS + MOVES_MS)
   }))
