@@ -157,7 +157,7 @@ export class Broker {
     this.systemMaintenance = new SystemMaintenance({ ...base, systemTopics, offsets })
     this.lifecycle.start()
     const router = new Router(calls, clock, options.contact)
-    const outcomes = new TransactionOutcomes(router, runtimes, metadata)
+    const outcomes = new TransactionOutcomes(router, runtimes)
     const compaction = { ...parts, scope, control: this.control, outcomes, offloaded }
     this.compactor = new Compactor(options, compaction, context, runtimes, calls)
     scope.onStop(metadata.onChange((changed) => this.onTopicsChanged(changed)))

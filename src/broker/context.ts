@@ -7,7 +7,6 @@ import type { BrokerOptions } from './common/options.ts'
 import { RangeLog } from './common/range-log.ts'
 import { timeoutCounter, type WaitingState } from './common/timeouts.ts'
 import { TrafficMeter } from './common/traffic.ts'
-import { clusterLevel } from './metadata/feature-level.ts'
 import { reachable } from './monitoring/describe-cluster.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
@@ -58,12 +57,7 @@ export function makeContext(
     blockedLeaders: new BlockedLeaders(),
     transactionalLeaders: new Set(),
     idMeter: new IdMeter(ports),
-    ticker: new LeaderTicker(
-      scope,
-      detector,
-      () => store.oldestSyncAgeMs(),
-      () => clusterLevel(metadata),
-    ),
+    ticker: new LeaderTicker(scope, detector, () => store.oldestSyncAgeMs()),
     staged: new StagedSnapshots(),
     replicaIndex: new ReplicaIndex((topicId) => metadata.shardOf(topicId)),
     seals: new SegmentSealer(scope, log),

@@ -38,7 +38,7 @@ export interface ApiBrokerDetails extends ApiBroker {
   readonly rangesHeld: number
   readonly shards: number
   readonly shardsLed: number
-  /** Null if the broker is down, does not respond or runs release 0.1.0. */
+  /** Null if the broker is down or does not respond. */
   readonly resources: Omit<BrokerResources, 'nodeId'> | null
 }
 

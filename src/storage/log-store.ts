@@ -11,7 +11,6 @@
 import { assert } from '../base/assert.ts'
 import { EastGuardError } from '../base/errors.ts'
 import { deadlineIn, nextTurn, within } from '../base/timing.ts'
-import { FEATURE_LEVEL_2 } from '../model/cluster/versions.ts'
 import type { TopicId } from '../model/ids.ts'
 import type { Entry } from '../model/segment/entry.ts'
 import { keyText, type SegmentKey } from '../model/segment/key.ts'
@@ -91,8 +90,6 @@ export interface LogStoreEnv {
   readonly catalog: Catalog
   readonly options: LogStoreOptions
   readonly listener: LogStoreListener
-  /** The cluster's feature level, which decides the formats that are written. Default: 1. */
-  readonly featureLevel?: () => number
   /** For `repair`: mark unreadable segments as damaged and recover the rest. */
   readonly unreadableIsDamage?: boolean
 }
@@ -137,9 +134,8 @@ class Store implements LogStore {
     this.space = new FreeSpace(env.options.reserveBytes, env.log)
     this.durableDirs = new DurableDirs(env.disk)
     this.stagedFiles = new StagedFiles(env.disk, env.catalog, this.durableDirs)
-    const hasLevel2 = (): boolean => (env.featureLevel?.() ?? 1) >= FEATURE_LEVEL_2
     const failed = (error: Error): void => this.fail(error)
-    this.stagedLog = new StagedLog({ ...env, isEnabled: hasLevel2, failed })
+    this.stagedLog = new StagedLog({ ...env, failed })
     this.states = new StagedStates(this.stagedFiles, this.stagedLog)
     this.tails = new StagedTails(this.stagedFiles, this.stagedLog)
     this.trash = new Trash(env.disk)
@@ -147,7 +143,6 @@ class Store implements LogStore {
     this.inventory = new InventoryWriter({ disk: env.disk, wal: () => this.openWal, failed })
     this.engine = openSegmentEngine({
       ...env,
-      mayPack: hasLevel2,
       durableDirs: this.durableDirs,
       unreadableIsDamage: env.unreadableIsDamage ?? false,
       wal: () => this.openWal,

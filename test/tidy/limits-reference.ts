@@ -409,7 +409,7 @@ const NATIVE: readonly Row[] = [
   ['its response with full topics', size(DESCRIBE_BYTES_MAX), 'topics are given in the brief form'],
   ['topics in one LIST_TOPICS', LIST_TOPICS_MAX, 'fewer are given, `more` is set'],
   ['brokers in one DESCRIBE_MARGIN', STOPPING_MAX, MALFORMED],
-  ['brokers in one RECOVER_METADATA', LOST_BROKERS_MAX, MALFORMED],
+  ['brokers in one RECOVER_AND_REPORT', LOST_BROKERS_MAX, MALFORMED],
   ['changes in one ALTER_CONFIG', CONFIG_ENTRIES_MAX, MALFORMED],
   ['names in one START_RESTORE_JOB', RESTORED_NAMES_MAX, MALFORMED],
   [

@@ -11,7 +11,7 @@ import type { RequestContext } from './request-context.ts'
 /**
  * A job runs on the broker that starts it, whether or not its client stays. `token` is chosen by the
  * client, and a repeated start with it returns the job's status. Calls reject with
- * OBJECT_STORE_MISCONFIGURED, OBJECT_STORE_UNAVAILABLE, or UNSUPPORTED_VERSION below feature level 2.
+ * OBJECT_STORE_MISCONFIGURED or OBJECT_STORE_UNAVAILABLE.
  */
 export interface BackupsApi {
   start(context: RequestContext, token: string): Promise<BackupJobResult>

@@ -64,7 +64,7 @@ export interface ClusterApi {
   finalizeUpgrade(context: RequestContext): Promise<UpgradeStatus>
   /** Asks all brokers for the values of the dynamic keys. */
   describeConfig(context: RequestContext): Promise<ClusterConfig>
-  /** Rejects with INVALID_CONFIG, AUTH_DISABLED, or UNSUPPORTED_VERSION below feature level 3. */
+  /** Rejects with INVALID_CONFIG or AUTH_DISABLED. */
   alterConfig(
     context: RequestContext,
     changes: readonly ConfigChange[],
@@ -76,9 +76,9 @@ export interface ClusterApi {
   describe(context: RequestContext): Promise<DescribeClusterResponse>
   /** Ranges led, replicas and bytes of each broker that has not been removed. */
   usage(context: RequestContext): Promise<readonly BrokerUsage[]>
-  /** Asks all brokers. Rejects with UNKNOWN_BROKER, or UNSUPPORTED_VERSION below feature level 3. */
+  /** Asks all brokers. Rejects with UNKNOWN_BROKER. */
   margin(context: RequestContext, stopping: readonly NodeId[]): Promise<Margin>
-  /** Asks all brokers. Rejects with UNSUPPORTED_VERSION below feature level 5. */
+  /** Asks all brokers. */
   moves(context: RequestContext): Promise<Moves>
   /** The alerts of all brokers, firing ones first. */
   alerts(context: RequestContext): Promise<readonly Alert[]>
@@ -88,7 +88,7 @@ export interface ClusterApi {
   eventLoops(context: RequestContext): Promise<readonly EventLoopTime[]>
   /** Every broker that has ever registered. Asks the live ones about their processes. */
   processes(context: RequestContext): Promise<readonly RegisteredBroker[]>
-  /** The version, disk and memory of each broker that responds and is newer than release 0.1.0. */
+  /** The version, disk and memory of each broker that responds. */
   resources(context: RequestContext): Promise<readonly BrokerResources[]>
   /** Drains, reinstates or removes a broker. Rejects with UNKNOWN_BROKER or METADATA_CONFLICT. */
   setRole(context: RequestContext, nodeId: NodeId, role: NodeRole): Promise<NodeRole>

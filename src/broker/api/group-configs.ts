@@ -10,7 +10,7 @@ export interface GroupConfigsApi {
   describe(context: RequestContext, group: string): Promise<GroupConfig>
   /** The groups that have a config. */
   list(context: RequestContext): Promise<readonly string[]>
-  /** The caller has checked the values. Rejects with UNSUPPORTED_VERSION below feature level 5. */
+  /** The caller has checked the values. */
   alter(
     context: RequestContext,
     request: {

@@ -49,7 +49,7 @@ export interface KafkaGroupsApi {
   ): Promise<readonly GroupStatus[]>
   /** A negative generation commits from outside the group, which must then have no members. */
   commit(context: RequestContext, request: MemberCommit): Promise<GroupStatus>
-  /** An empty member id joins under a new one. Rejects with UNSUPPORTED_VERSION below feature level 2. */
+  /** An empty member id joins under a new one. */
   consumerHeartbeat(context: RequestContext, request: ViewedHeartbeat): Promise<HeartbeatResult>
   /** Whether a member may fetch offsets with this epoch. Only a consumer group checks it. */
   checkFetch(

@@ -46,7 +46,7 @@ export interface OffsetsApi extends ProgressApi {
   fetchForKafka(context: RequestContext, group: string): Promise<KafkaGroupOffsets | undefined>
   /** Like `fetch`, with a native group's live members. Rejects with UNKNOWN_GROUP. */
   describe(context: RequestContext, group: string): Promise<GroupOffsets>
-  /** The user that last wrote to the group. Recorded from feature level 2 on. */
+  /** The user that last wrote to the group. */
   lastWriter(context: RequestContext, group: string): Promise<string | undefined>
   /** Rejects with UNKNOWN_GROUP or GROUP_ACTIVE. */
   delete(context: RequestContext, group: string): Promise<void>
@@ -60,13 +60,13 @@ export interface OffsetsApi extends ProgressApi {
   findOutputs(context: RequestContext, query: OutputsQuery): Promise<readonly StoredOutput[]>
   /** All groups of the cluster, sorted by name. */
   list(context: RequestContext): Promise<readonly GroupSummary[]>
-  /** The groups with an offset or a member in the topic, by name. Needs feature level 2. */
+  /** The groups with an offset or a member in the topic, by name. */
   listReaders(context: RequestContext, topicId: TopicId): Promise<readonly GroupSummary[]>
 }
 
-/** The progress of `run`, which is stored from feature level 4 on. */
+/** The progress of `run`. */
 export interface ProgressApi {
-  /** Like `claim` and then `fetchProgress`. Does nothing below feature level 5. */
+  /** Like `claim` and then `fetchProgress`. */
   claimProgress(context: RequestContext, request: ClaimRequest): Promise<ClaimedProgress>
   /** Like `commit`. It never rejects because of the progress. */
   commitProgress(context: RequestContext, request: ProgressCommit): Promise<ProgressCommitResult>

@@ -50,7 +50,7 @@ export interface TopicsApi {
   /**
    * Rejects with INVALID_POLICY if `changes` has `partitions`, `rangeMode` or `ranges`, and with
    * METADATA_CONFLICT if `seen` is given and is no longer the topic's policy. `separatesPartitions`
-   * needs feature level 4, and also sets `retention_scope=range` and starts the splits into a range
+   * also sets `retention_scope=range` and starts the splits into a range
    * per partition.
    */
   alter(

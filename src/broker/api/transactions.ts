@@ -15,7 +15,7 @@ import type { RequestContext } from './request-context.ts'
 
 /**
  * A transactional id's coordinator is the leader of its partition of the transaction log. Calls are
- * forwarded to it, and may be repeated. Below feature level 2 they reject with UNSUPPORTED_VERSION.
+ * forwarded to it, and may be repeated.
  */
 export interface TransactionsApi {
   findCoordinator(context: RequestContext, transactionalId: string): Promise<RedirectBroker>

@@ -6,11 +6,9 @@ import { ADMINISTER, explain, showGrant } from '../../model/access/grants.ts'
 import { isRole, prefixOf } from '../../model/access/oidc.ts'
 import type { Token, TokenInfo, User, UserInfo } from '../../model/access/types.ts'
 import { changeFault, TOKEN_DAYS_MAX } from '../../model/access/validate.ts'
-import { FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
 import type { AccessApi } from '../api/access.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
-import { clusterLevel } from '../metadata/feature-level.ts'
 import { IN_CLUSTER_SHARD } from '../metadata/topic-lookup.ts'
 import { unrecordedUser } from './account.ts'
 import { audited } from './change-rules.ts'
@@ -31,12 +29,7 @@ export function accessApi(deps: AuthDependencies, wallClocks: WallClocks): Acces
       const refusal = unknownIssuer(auth, change)
       if (refusal !== undefined) {
         await metadata.readBarrier(IN_CLUSTER_SHARD)
-        // Below level 4, `propose` refuses the change and names the level.
-        if (
-          !metadata.state.access.users.has(change.user) &&
-          clusterLevel(metadata) >= FEATURE_LEVEL_4
-        )
-          throw refusal
+        if (!metadata.state.access.users.has(change.user)) throw refusal
       }
       // A new token removes the user's expired ones, so take the earliest time at which it is valid.
       const validFromMs =

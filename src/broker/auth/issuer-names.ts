@@ -19,7 +19,7 @@ export function unknownIssuer(auth: AuthOptions, change: AccessChange): EastGuar
   const kind = isRole(user) ? 'role' : 'oidc'
   if (issuers.some(({ name }) => user.startsWith(prefixOf(kind, name)))) return undefined
   const isUnnamed = user.startsWith(prefixOf(kind, undefined))
-  // Release 0.3.0 lets an administrator prepare users before `oidc_issuer` is set.
+  // An administrator may prepare users before `oidc_issuer` is set.
   if (isUnnamed && (issuers.length === 0 || (kind === 'oidc' && change.kind !== 'lockUser')))
     return undefined
   const setUp = isUnnamed ? 'set oidc_issuer' : 'add the issuer to oidc_issuers'

@@ -47,7 +47,7 @@ async function checkWrite(
     throw deny('is reserved for a named producer; use another group name')
   if ((await firstMissing(guard, context, registered)) === undefined) return
   // The owner keeps its name after it has lost the grant for a topic that it wrote earlier. If no
-  // user is recorded, as before feature level 2, only the topics of the latest producer count.
+  // user is recorded, only the topics of the latest producer count.
   const user = context.principal?.name
   const owner = await guard.offsets.lastWriter(context, group)
   if (user !== undefined && owner === user) return

@@ -22,7 +22,7 @@ import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
 import { isAlone } from '../maintenance/maintenance-scheduler.ts'
-import { PAUSE_COMPACTION, PAUSE_ONE_COMPACTION, TopicPauses } from '../maintenance/topic-pauses.ts'
+import { PAUSE_COMPACTION, TopicPauses } from '../maintenance/topic-pauses.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
@@ -150,9 +150,6 @@ export class Compactor {
     calls.register(REQUEST, (request) => this.onRequest(request))
     this.pauses = new TopicPauses(clock)
     calls.register(PAUSE_COMPACTION, (request) => this.pauses.renew(request))
-    calls.register(PAUSE_ONE_COMPACTION, (topicId) =>
-      this.pauses.renew({ backupId: '', topicIds: [topicId] }),
-    )
     for (const topicId of parts.metadata.localTopics().keys()) this.onTopicChanged(topicId)
   }
 

@@ -10,7 +10,6 @@ import {
   firstDirtyOffset,
   replicasNeeded,
 } from '../../core/metadata/compaction.ts'
-import { featureLevel } from '../../core/metadata/features.ts'
 import { isOffloaded, type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
 import { policyInEffect } from '../../core/metadata/pending-removals.ts'
 import { serverOf } from '../../core/metadata/servers.ts'
@@ -18,7 +17,6 @@ import type { Range, Topic } from '../../core/metadata/types.ts'
 import { placeBatch } from '../../model/batch/header.ts'
 import { holeBatch } from '../../model/batch/hole.ts'
 import { isRun, runEndOffset } from '../../model/batch/run.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { storageNumber } from '../../model/segment/key.ts'
@@ -144,7 +142,7 @@ export class Job {
       generation: this.generation,
       replacements,
       checkpoints: partitionsOf(plan).map((partition) => this.checkpoint(partition, nowMs)),
-      ...(featureLevel(metadata.state) >= FEATURE_LEVEL_2 && { checkReplicas: true as const }),
+      checkReplicas: true,
     })
     if (!result.ok) throw new EastGuardError(result.code, result.message)
   }

@@ -5,7 +5,7 @@ import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import type { Scope } from '../../base/scope.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
-import { FEATURE_LEVEL_3, FEATURE_LEVEL_6 } from '../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_6 } from '../../model/cluster/versions.ts'
 import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
 import type { EndReason, FenceAnswer, InspectAnswer } from '../../model/segment/ends.ts'
 import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
@@ -163,13 +163,12 @@ export class LocalReplicas implements Replicas {
   /**
    * Whether an inspection may be answered without reading the file. That is safe only if the
    * coordinator merely records the digest: an answer that may let it drop another copy must come
-   * from the disk. Current coordinators inspect again before a drop, but those of earlier releases
-   * do not.
+   * from the disk. A coordinator inspects again before a drop.
    */
   private mayAnswerFromMemory(log: SegmentLog): boolean {
     const { context } = this.options
     // The local metadata may lag, so a repeated request always reads the file.
-    if (this.answered.has(log) || clusterLevel(context.metadata) < FEATURE_LEVEL_3) return false
+    if (this.answered.has(log)) return false
     const { topic, segment } = this.assigned(log.key)
     const { replicas, digest } = segment
     if (digest !== '' || replicas.length > topic.policy.replicationFactor) return false

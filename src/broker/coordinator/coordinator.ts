@@ -8,14 +8,12 @@
 // Periodic work covers only lease holders and running reconcilers, never all topics.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { featureLevel } from '../../core/metadata/features.ts'
 import { openOf, rangeByNumber } from '../../core/metadata/lookup.ts'
 import { gapLength } from '../../core/metadata/recovery/gaps.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
 import type { Candidates } from '../../core/segment/reconciler-types.ts'
 import { shardOfTopic } from '../../model/cluster/shards.ts'
-import { FEATURE_LEVEL_2, FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { SMALL_SNAPSHOT_BYTES_MAX } from '../../model/limits.ts'
 import type { Forceable } from '../../model/segment/ends.ts'
@@ -120,8 +118,7 @@ export class Coordinator {
     this.placer = new Placer(options, this.brokers, this.load, (to, message) => {
       send(to, message)
       // The two reports share a frame.
-      const storage = message.kind === 'broker-load' ? this.moves.report() : undefined
-      if (storage !== undefined) send(to, storage)
+      if (message.kind === 'broker-load') send(to, this.moves.report())
     })
     this.moves = new SegmentMoves(options, this.brokers, this.placer, effects)
     this.sealed = this.moves.queue
@@ -135,10 +132,8 @@ export class Coordinator {
       isWritten: (key) => this.isWritten(key),
       // The limit is doubled, because `bytes` counts a snapshot once when it is built and once for
       // each copy that is sent.
-      sharesSyncs: (bytes) =>
-        featureLevel(metadata.state) >= FEATURE_LEVEL_2 && bytes <= 2 * SMALL_SNAPSHOT_BYTES_MAX,
+      sharesSyncs: (bytes) => bytes <= 2 * SMALL_SNAPSHOT_BYTES_MAX,
       isOverloaded: () => this.isOverloaded,
-      canCountIntact: () => featureLevel(metadata.state) >= FEATURE_LEVEL_5,
       random: ports.random,
       perform: (task, effect) => effects.range(task, effect),
     })

@@ -11,7 +11,6 @@ import type {
   RollEffect,
 } from '../../core/segment/reconciler-types.ts'
 import type { SealedEffect } from '../../core/segment/sealed-segment-reconciler.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import { successorOf } from '../../model/segment/lost.ts'
@@ -19,7 +18,6 @@ import type { Counter, Metrics } from '../../ports/metrics.ts'
 import type { SegmentMessage } from '../../wire/peer/segments.ts'
 import { RangeLog } from '../common/range-log.ts'
 import { timeoutCounter } from '../common/timeouts.ts'
-import { clusterLevel } from '../metadata/feature-level.ts'
 import type { LedShard } from './led-shard.ts'
 import type { RangeTask } from './range-reconcile-queue.ts'
 import type { SealedTask } from './sealed-reconcile-queue.ts'
@@ -152,9 +150,7 @@ export class EffectExecutor {
     }
     const given = { attempt, endEntry, tailFrom, nextOffsets }
     const roll = { kind: 'RollSegment', ...key, ...given, placement, timeMs } as const
-    // The holder may have learned of the level before this broker.
-    const settles = contents !== undefined && clusterLevel(this.options.metadata) >= FEATURE_LEVEL_2
-    return settles ? { contents, ...roll } : roll
+    return contents === undefined ? roll : { contents, ...roll }
   }
 
   private propose(

@@ -93,7 +93,6 @@ export interface RangeReconcileQueueOptions {
   sharesSyncs(bytes: number): boolean
   /** Whether this broker's event loop has stalled recently. */
   isOverloaded(): boolean
-  canCountIntact(): boolean
   perform(task: RangeTask, effect: ReconcilerEffect): void
 }
 
@@ -358,7 +357,6 @@ export class RangeReconcileQueue {
       token: () => toHex(random.bytes(TOKEN_BYTES)),
       mayAsk: (reason) => this.mayAsk(task, reason),
       mayStage: () => this.mayStage(),
-      canCountIntact: () => this.options.canCountIntact(),
       onStagingEnd: (ms, bytes) => this.onStagingEnd(ms, bytes),
     })
     const task: RangeTask = {

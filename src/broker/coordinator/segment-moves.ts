@@ -1,5 +1,5 @@
 // Assembles what moves sealed segments: repairs and drains, the zone spreader and the disk balancer.
-// From feature level 5, brokers report their disks and their progress to each other.
+// Brokers report their disks and their progress to each other.
 
 import {
   excessBytes,
@@ -123,9 +123,7 @@ export class SegmentMoves implements MoveStatus {
     return Math.round((1000 * moved.bytes) / moved.ms)
   }
 
-  /** Undefined below feature level 5. */
-  report(): BrokerStorage | undefined {
-    if (!this.disks.hasReports) return undefined
+  report(): BrokerStorage {
     const { freeBytes, storedBytes } = this.options.diskUsage()
     const { totalBytes, reserveBytes } = this.options.diskSize()
     const aboveReserve = (bytes: number): number =>

@@ -52,8 +52,8 @@ export interface DegradationMonitorOptions {
   readonly degraded: DegradedBrokers
   readonly logs: readonly LogSyncs[]
   readonly calls: Pick<PeerCalls, 'call' | 'register'>
-  /** Whether every broker understands the messages. */
-  isSupported(): boolean
+  /** Whether the cluster has other brokers. */
+  hasOthers(): boolean
   /** The other live brokers. */
   peers(): readonly Peer[]
   /** Whether the broker is neither draining, stopping nor replaying its WAL. */
@@ -158,7 +158,7 @@ export class DegradationMonitor {
 
   private tick(lateMs: number): boolean {
     const { now, options } = this
-    if (options.floorMs === 0 || !options.isSupported()) {
+    if (options.floorMs === 0 || !options.hasOthers()) {
       this.expireReports(now)
       return false
     }

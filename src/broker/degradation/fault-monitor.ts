@@ -48,8 +48,6 @@ export interface FaultMonitorOptions {
   readonly degraded: DegradedBrokers
   readonly logs: readonly LogSyncs[]
   readonly calls: Pick<PeerCalls, 'call' | 'register'>
-  /** Whether every broker understands the messages. */
-  isSupported(): boolean
   /** The other live brokers that are not stopping. */
   peers(): readonly PeerInfo[]
   /** Whether this broker has yet to hear that the peer serves in its current boot. */
@@ -185,7 +183,6 @@ export class FaultMonitor {
 
   private tick(lateMs: number): boolean {
     const { now, own } = this
-    if (!this.options.isSupported()) return false
     if (lateMs >= PROCESS_STALL_MS) this.resumedAtMs = now
     this.refreshPeers(now)
     if (lateMs >= DISCONNECTING_STALL_MS)

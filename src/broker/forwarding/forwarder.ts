@@ -31,13 +31,12 @@ const QUEUED_BYTES_MAX = 64 * MIB
 const OVERHEAD_BYTES = 512
 /** Batches share a call only if they are this small and their deadlines are this close. */
 const GROUPED_BYTES_MAX = MIB
-/** The refusals of a batch for its ids, which use up no sequence. Release 0.3.0 gives the last. */
+/** The refusals of a batch for its ids, which use up no sequence. */
 const ID_REFUSALS: ReadonlySet<ErrorCode> = new Set([
   'DUPLICATE_IDS',
   'DEDUPLICATION_CONFLICT',
   'DEDUPLICATION_DISABLED',
   'DEDUPLICATION_FULL',
-  'UNSUPPORTED_BATCH',
 ])
 
 /** Batches that are sent and retried together. */

@@ -35,7 +35,6 @@ const ENTRY: s.Schema<Entry> = {
 }
 
 const PARTITION = z.object({ topicId: JSON_TOPIC_ID, partition: z.number() })
-/** Release 0.1.0 neither sends nor reads it. */
 const ISOLATION = { isolation: z.enum(ISOLATIONS).optional() }
 const POSITION = PARTITION.extend({ offset: z.number(), ...ISOLATION })
 
@@ -69,7 +68,7 @@ export const FIND_OFFSET = {
   ),
 }
 
-/** From a replica of the open segment: where to find the aborts of [from, to). Needs feature level 2. */
+/** From a replica of the open segment: where to find the aborts of [from, to). */
 export const ABORT_INDEX = {
   name: 'records.abortIndex',
   request: json(PARTITION.extend({ from: z.number(), to: z.number() })),
@@ -82,7 +81,7 @@ export const ABORT_INDEX = {
   }),
 }
 
-/** From a replica of the open segment: the last stable offsets of a range. Needs feature level 2. */
+/** From a replica of the open segment: the last stable offsets of a range. */
 export const STABLE_OFFSETS = {
   name: 'records.stableOffsets',
   request: json(PARTITION),
@@ -122,7 +121,7 @@ export const PRODUCE_EACH = {
 }
 export type ProduceOutcome = s.ValueOf<typeof PRODUCE_EACH.response>[number]
 
-/** PRODUCE_EACH for batches with a producer id. Release 0.2.0 answers UNKNOWN_OPERATION. */
+/** PRODUCE_EACH for batches with a producer id. */
 export const PRODUCE_SEQUENCED = {
   name: 'records.produceSequenced',
   request: s.struct({
@@ -137,30 +136,21 @@ export const PRODUCE_SEQUENCED = {
 /**
  * Returns when the batches that a Kafka client has sent for these partitions are answered. `epoch`
  * is that of the caller's leadership term, and `movedAtMs` the start of the latest of those terms.
+ * Reports whether the client has lately sent this broker a batch for one of those partitions.
  */
 export const DRAIN = {
-  name: 'records.drain',
+  name: 'records.drainAndReport',
   request: s.struct({
     client: s.u32,
     movedAtMs: s.i64,
     partitions: s.list(s.struct({ topicId: TOPIC_ID, partition: s.u32, epoch: s.u32 })),
   }),
-  response: s.struct({}),
-}
-
-/**
- * DRAIN, which also reports whether the client has lately sent this broker a batch for one of those
- * partitions. Release 0.2.0 answers UNKNOWN_OPERATION.
- */
-export const DRAIN_AND_REPORT = {
-  name: 'records.drainAndReport',
-  request: DRAIN.request,
   response: s.struct({ hasRecentWrite: s.bool }),
 }
 
 /**
- * DRAIN_AND_REPORT for a further connection of a pool that the caller has drained before. It reports
- * only batches that have come from `host` since then. Release 0.3.0 answers UNKNOWN_OPERATION.
+ * DRAIN for a further connection of a pool that the caller has drained before. It reports
+ * only batches that have come from `host` since then.
  */
 export const DRAIN_AGAIN = {
   name: 'records.drainAgain',
@@ -170,14 +160,14 @@ export const DRAIN_AGAIN = {
     /** For each partition of `drain`. */
     drainedAgoMs: s.list(s.u53),
   }),
-  response: DRAIN_AND_REPORT.response,
+  response: DRAIN.response,
 }
 export type DrainRequest = s.ValueOf<typeof DRAIN.request>
 export type DrainedPartition = s.ValueOf<typeof DRAIN.request>['partitions'][number]
 
 /**
  * For each position, the response of this broker that may be delivering its record to that Kafka
- * client. Release 0.2.0 answers UNKNOWN_OPERATION.
+ * client.
  */
 export const DELIVERING = {
   name: 'records.delivering',

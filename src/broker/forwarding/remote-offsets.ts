@@ -6,7 +6,6 @@ import { redirectIn } from '../../model/topic/redirect.ts'
 import type { OffsetQuery } from '../api/records.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { Cursor } from '../read/cursor.ts'
-import { upToStableOffset } from '../read/offsets.ts'
 import type { FoundOffset } from '../read/time-search.ts'
 import { openReplicas, type PartitionRef, partitionName, readersOf } from './locations.ts'
 import { FIND_OFFSET } from './record-methods.ts'
@@ -35,9 +34,7 @@ export async function findRemoteOffset(
   })
   if (typeof outcome === 'number')
     return findRemoteOffset(router, ref, { ...query, fromSegment: outcome })
-  if (typeof at !== 'number' || ref.isolation !== 'stable') return outcome
-  // A broker of release 0.4.0 that has only sealed segments searches past the last stable offset.
-  return upToStableOffset(ref, await ref.highWatermark(), outcome)
+  return outcome
 }
 
 function replicasFrom(ref: PartitionRef, fromSegment: number): readonly NodeId[] {

@@ -5,9 +5,9 @@ import { sleep } from '../../base/timing.ts'
 import type { Isolation } from '../../model/transaction/types.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import { openReplicas, type PartitionRef } from './locations.ts'
-import { READ, WAIT } from './record-methods.ts'
+import { WAIT } from './record-methods.ts'
 import type { Router } from './router.ts'
-import { LEADER_END_TIMEOUT_MS, TAIL_POLL_MS_MIN, TAIL_POLL_TIMEOUT_MS } from './timings.ts'
+import { TAIL_POLL_MS_MIN, TAIL_POLL_TIMEOUT_MS } from './timings.ts'
 
 type Tail = PartitionRef & { readonly isolation: Isolation }
 type TailListener = (end: number) => void
@@ -69,13 +69,7 @@ export class RemoteTails {
         : openReplicas(ref).find((other) => !router.isSkipped(other))
     if (node !== undefined) {
       try {
-        let end = await router.calls.call(node, WAIT, position, TAIL_POLL_TIMEOUT_MS)
-        if (end > offset && isolation === 'stable') {
-          // A broker of release 0.4.0 that has lost the range state answers with the end of the
-          // sealed segments, but refuses this read.
-          const request = { maxBytes: 0, ...position, offset: end }
-          end = (await router.calls.call(node, READ, request, LEADER_END_TIMEOUT_MS)).end
-        }
+        const end = await router.calls.call(node, WAIT, position, TAIL_POLL_TIMEOUT_MS)
         if (end > offset) return end
       } catch (error) {
         router.onFailure(node, toEastGuardError(error))

@@ -226,7 +226,7 @@ export class RoutedReader implements PartitionReader {
   }
 
   private async isBlocked(): Promise<boolean> {
-    // A broker of release 0.1.0 cannot be asked.
+    // A failure counts as a replica that is behind, so that the next one is tried.
     return await this.cursor.isBlocked().catch(() => false)
   }
 
@@ -235,8 +235,8 @@ export class RoutedReader implements PartitionReader {
     const request = { topicId: runtime.topic.topicId, partition, offset, isolation, maxBytes }
     const { calls } = this.remote.router
     if (isolation === 'stable' && maxBytes > 0) {
-      // A broker without the range state would have to ask for the last stable offset, and one of
-      // release 0.4.0 would read past it, so this broker applies it.
+      // A broker without the range state would have to ask for the last stable offset, so this
+      // broker applies it.
       const stableOffset = this.committedEnd()
       const all = await calls.call(node, READ, { ...request, isolation: 'uncommitted' }, timeoutMs)
       return all.entries.filter(({ baseOffset }) => baseOffset < stableOffset)

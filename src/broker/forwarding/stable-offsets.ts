@@ -3,9 +3,6 @@
 
 import { getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
-import { clusterLevel } from '../metadata/feature-level.ts'
-import type { MetadataLog } from '../metadata/types.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { StableOffsetSource } from '../read/committed.ts'
 import { openReplicas, type PartitionRef, partitionName } from './locations.ts'
@@ -15,7 +12,6 @@ import { OUTCOME_LOOKUP_TIMEOUT_MS, READ_FAIL_FAST_MS } from './timings.ts'
 
 export class StableOffsets implements StableOffsetSource {
   private readonly router: Router
-  private readonly metadata: MetadataLog
   private readonly offsets = new WeakMap<TopicRuntime, Map<number, number>>()
   /**
    * When the latest lookup failed, on the monotonic clock, for each set of replicas. Ranges on the
@@ -23,9 +19,8 @@ export class StableOffsets implements StableOffsetSource {
    */
   private readonly failedAt = new WeakMap<TopicRuntime, Map<string, number>>()
 
-  constructor(router: Router, metadata: MetadataLog) {
+  constructor(router: Router) {
     this.router = router
-    this.metadata = metadata
   }
 
   known(ref: PartitionRef): number {
@@ -33,7 +28,7 @@ export class StableOffsets implements StableOffsetSource {
     // lookup of aborts then refuses their transactional batches.
     const isSoleReplica = openReplicas(ref).every((node) => node === this.router.calls.nodeId)
     const isLost = isSoleReplica && ref.runtime.replicaOf(ref.partition)?.status === 'broken'
-    if (isLost || clusterLevel(this.metadata) < FEATURE_LEVEL_2) return Infinity
+    if (isLost) return Infinity
     return this.offsets.get(ref.runtime)?.get(ref.partition) ?? 0
   }
 

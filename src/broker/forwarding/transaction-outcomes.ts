@@ -11,7 +11,6 @@ import type { RangeState } from '../../core/producers/range-state.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { type Abort, decodeMarker, isMarker } from '../../model/transaction/marker.ts'
 import { toEastGuardError } from '../common/errors.ts'
-import type { MetadataLog } from '../metadata/types.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { OutcomeSource, Outcomes } from '../read/committed.ts'
 import { isStale } from '../read/staleness.ts'
@@ -33,8 +32,8 @@ export class TransactionOutcomes implements OutcomeSource {
   /** Least recently used first. */
   private readonly pages = new LruMap<string, readonly Abort[]>(CACHED_PAGES_MAX)
 
-  constructor(router: Router, runtimes: TopicRuntimes, metadata: MetadataLog) {
-    this.stable = new StableOffsets(router, metadata)
+  constructor(router: Router, runtimes: TopicRuntimes) {
+    this.stable = new StableOffsets(router)
     this.router = router
     this.runtimes = runtimes
     router.calls.register(ABORT_INDEX, async ({ topicId, partition, from, to }) =>

@@ -23,7 +23,6 @@ import { GROUP_KINDS } from '../../model/group/summary.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 
 const GROUP = z.object({ group: z.string() })
-/** Release 0.1.0 neither sends nor reads `user`. */
 const WRITE = GROUP.extend({ user: z.string().optional() })
 const KIND = { kind: z.enum(GROUP_KINDS) }
 const PARTITION = z.object({ topicId: JSON_TOPIC_ID, partition: z.number() })
@@ -68,7 +67,7 @@ export const FETCH = {
   response: s.optional(GROUP_OFFSETS),
 }
 
-/** FETCH with leader epochs and unstable partitions. Needs feature level 2. */
+/** FETCH with leader epochs and unstable partitions. */
 export const FETCH_WITH_EPOCHS = {
   name: 'offsets.fetchWithEpochs',
   request: json(GROUP),
@@ -97,7 +96,6 @@ export const FETCH_WITH_EPOCHS = {
   ),
 }
 
-/** Needs feature level 2. */
 export const LAST_WRITER = {
   name: 'offsets.lastWriter',
   request: json(GROUP),
@@ -119,7 +117,7 @@ export const LIST = {
   response: json(z.array(GROUP.extend(KIND))),
 }
 
-/** The groups of LIST that read a topic. Needs feature level 2. */
+/** The groups of LIST that read a topic. */
 export const LIST_READERS = {
   name: 'offsets.listReaders',
   request: json(PARTITION),
@@ -140,8 +138,6 @@ export const NATIVE_MEMBERS = {
   request: json(z.string()),
   response: json(z.array(MEMBER).readonly()),
 }
-
-// Release 0.3.0 answers the calls below with UNKNOWN_OPERATION.
 
 export const COMMIT_PROGRESS = {
   name: 'offsets.commitProgress',
@@ -174,7 +170,6 @@ export const DESCRIBE_PROGRESS = {
   response: DESCRIBED_PROGRESS,
 }
 
-/** Release 0.4.0 answers it with UNKNOWN_OPERATION. */
 export const CLAIM_PROGRESS = {
   name: 'offsets.claimProgress',
   request: CLAIM.request,

@@ -3,7 +3,6 @@
 // that it differs from NO_OFFSET. Only Kafka clients get it back.
 
 import type { Topic } from '../../core/metadata/types.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import {
   KAFKA_EARLIEST,
   NO_OFFSET,
@@ -12,15 +11,9 @@ import {
 } from '../../model/group/offsets.ts'
 import { type TopicId } from '../../model/ids.ts'
 
-/** Below feature level 2, a broker of release 0.1.0 could hand the value to a native member. */
-export function fromKafka<T extends OffsetCommit>(
-  commit: T,
-  topics: ReadonlyMap<TopicId, Topic>,
-  featureLevel: number,
-): T {
+export function fromKafka<T extends OffsetCommit>(commit: T): T {
   if (commit.offset >= 0) return commit
-  const stored = { ...commit, offset: Math.max(commit.offset - 1, Number.MIN_SAFE_INTEGER) }
-  return featureLevel >= FEATURE_LEVEL_2 ? stored : forNative(stored, topics)
+  return { ...commit, offset: Math.max(commit.offset - 1, Number.MIN_SAFE_INTEGER) }
 }
 
 export function forKafka<T extends OffsetCommit>(stored: T): T {

@@ -24,7 +24,7 @@ import {
   positionOf,
   unknownGroup,
 } from '../../core/offsets/rules.ts'
-import { FEATURE_LEVEL_2, FEATURE_LEVEL_6 } from '../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_6 } from '../../model/cluster/versions.ts'
 import { hasBacklog } from '../../model/group/lag.ts'
 import { GROUP_PARTITIONS_MAX } from '../../model/group/membership.ts'
 import { checkGroupName, isProducerGroup } from '../../model/group/name.ts'
@@ -485,12 +485,8 @@ export class OffsetCoordinator {
     offsets: readonly T[],
     sender: Sender,
   ): Promise<readonly T[]> {
-    const topics = await this.checkOffsets(offsets, sender === 'kafka' ? -Infinity : NO_OFFSET)
-    if (sender === 'native') return offsets
-    const level = featureLevel(this.deps.metadata.state)
-    return offsets.map((commit) =>
-      fromKafka(level >= FEATURE_LEVEL_2 ? commit : withoutLeaderEpoch(commit), topics, level),
-    )
+    await this.checkOffsets(offsets, sender === 'kafka' ? -Infinity : NO_OFFSET)
+    return sender === 'kafka' ? offsets.map(fromKafka) : offsets
   }
 
   async checkOffsets(

@@ -1,9 +1,6 @@
 // Implements OffsetsApi by calling the group's coordinator, which may be this broker.
 
-import { EastGuardError } from '../../base/errors.ts'
-import { hasCode } from '../../base/has-code.ts'
 import { type GroupState, unknownGroup } from '../../core/offsets/rules.ts'
-import { FEATURE_LEVEL_4, FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import type { GroupMember, GroupSummary } from '../../model/group/summary.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
@@ -15,7 +12,6 @@ import {
 import type { Clock } from '../../ports/clock.ts'
 import type { OffsetsApi, ProgressApi } from '../api/offsets.ts'
 import type { RequestContext } from '../api/request-context.ts'
-import { clusterLevel, requireFeatureLevel } from '../metadata/feature-level.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { PeerMethod } from '../rpc/method.ts'
 import {
@@ -47,7 +43,6 @@ import {
 import { forKafka } from './negative-offsets.ts'
 import type { OffsetCoordinator } from './offset-coordinator.ts'
 import { ProgressCoordinator } from './progress-coordinator.ts'
-import { RecentClaims } from './recent-claims.ts'
 import type { RecordAges } from './record-ages.ts'
 
 export function offsetsApi(
@@ -56,7 +51,7 @@ export function offsetsApi(
   ages: RecordAges,
 ): OffsetsApi {
   const { systemTopics } = deps
-  const progress = new ProgressCoordinator(local, deps.metadata, ages)
+  const progress = new ProgressCoordinator(local, ages)
   const change: typeof forwarded = (...args) => {
     const call = forwarded(...args)
     return async (context, request) => {
@@ -64,7 +59,6 @@ export function offsetsApi(
       return await call(context, request)
     }
   }
-  const commit = forwarded(deps, COMMIT, (request) => local.commit(request))
   const remove = change(deps, DELETE, ({ group }) => local.delete(group))
   const removeOffsets = change(deps, DELETE_OFFSETS, ({ group, partitions }) =>
     local.deleteOffsets(group, partitions),
@@ -87,15 +81,15 @@ export function offsetsApi(
       checkGroupName(group)
       return await findLeader(systemTopics, OFFSETS_TOPIC, groupPartition(group))
     },
-    commit,
+    commit: forwarded(deps, COMMIT, (request) => local.commit(request)),
     reset: change(deps, RESET, (request) => local.reset(request)),
     advance: forwarded(deps, ADVANCE, (request) => local.advance(request)),
     fetch: (context, group) => fetch(context, group, false),
     async fetchForKafka(context, group) {
       if (!(await mayExist(group))) return undefined
-      const found = systemTopics.hasLevel2
-        ? await withHiddenRetries(deps.clock, context, () => readWithEpochs(context, { group }))
-        : await read(context, { group, isQuery: true })
+      const found = await withHiddenRetries(deps.clock, context, () =>
+        readWithEpochs(context, { group }),
+      )
       return found && { ...found, offsets: found.offsets.map(forKafka) }
     },
     async describe(context, group) {
@@ -105,72 +99,38 @@ export function offsetsApi(
       const offsets = found.offsets.filter(({ topicId }) => topics.has(topicId))
       return { ...found, offsets, members: await local.membersOf(found) }
     },
-    lastWriter: async (context, group) =>
-      systemTopics.hasLevel2 ? await lastWriter(context, { group }) : undefined,
+    lastWriter: (context, group) => lastWriter(context, { group }),
     delete: (context, group) => remove(context, { group }),
     deleteOffsets: (context, group, partitions) => removeOffsets(context, { group, partitions }),
     findOutputs: (_context, query) => local.outputs.find(query),
     ...groupListers(deps, local),
-    ...progressApi(deps, progress, commit),
+    ...progressApi(deps, progress),
   }
 }
 
-/** The coordinator decides whether progress is supported, because this broker may lag behind it. */
 function progressApi(
   deps: LeaderCallDeps & { readonly metadata: MetadataLog },
   local: ProgressCoordinator,
-  commitOffsets: OffsetsApi['commit'],
 ): ProgressApi & Pick<OffsetsApi, 'claim'> {
-  const recent = new RecentClaims()
-  const claimOffsets = forwarded(deps, CLAIM, (request) => local.claim(request))
-  const claim = forwarded(deps, CLAIM_PROGRESS, (request) => local.claimProgress(request))
-  const commit = forwarded(deps, COMMIT_PROGRESS, (request) => local.commit(request))
-  const fetch = forwarded(deps, FETCH_PROGRESS, (query) => local.fetch(query))
   const describe = forwarded(deps, DESCRIBE_PROGRESS, ({ group }) => local.describe(group))
   const requests = forwarded(deps, FETCH_RECORD_REQUESTS, ({ group }) => local.requests(group))
   const addRequest = forwarded(deps, ADD_RECORD_REQUEST, (request) => local.addRequest(request))
   return {
-    async claim(context, request) {
-      const result = await claimOffsets(context, request)
-      recent.add(context, request)
-      return result
-    },
-    claimProgress: (context, request) => claim(context, request).catch(ignoreUnknownOperation),
-    async commitProgress(context, request) {
-      const result = await commit(context, request).catch(ignoreUnknownOperation)
-      if (result !== undefined) return result
-      const { progress: _progress, ...plain } = request
-      await commitOffsets(context, plain)
-      return { isSupported: false, refused: [] }
-    },
-    async fetchProgress(context, query) {
-      const claimed = recent.take(context, query)
-      // If this fails, the owner's first commit still shows that it uses the progress.
-      if (claimed !== undefined && clusterLevel(deps.metadata) >= FEATURE_LEVEL_5)
-        await claim(context, claimed).catch((error: unknown) => {
-          if (!(error instanceof EastGuardError)) throw error
-        })
-      const found = await fetch(context, query).catch(ignoreUnknownOperation)
-      return found ?? { isSupported: false, partitions: [] }
-    },
+    claim: forwarded(deps, CLAIM, (request) => local.claim(request)),
+    claimProgress: forwarded(deps, CLAIM_PROGRESS, (request) => local.claimProgress(request)),
+    commitProgress: forwarded(deps, COMMIT_PROGRESS, (request) => local.commit(request)),
+    fetchProgress: forwarded(deps, FETCH_PROGRESS, (query) => local.fetch(query)),
     async describeProgress(context, group) {
       checkGroupName(group)
       if ((await deps.systemTopics.find(OFFSETS_TOPIC)) === undefined) throw unknownGroup(group)
-      return (await describe(context, { group }).catch(ignoreUnknownOperation)) ?? []
+      return await describe(context, { group })
     },
-    fetchRecordRequests: async (context, group) =>
-      (await requests(context, { group }).catch(ignoreUnknownOperation)) ?? [],
+    fetchRecordRequests: (context, group) => requests(context, { group }),
     async addRecordRequest(context, request) {
-      const feature = 'retrying or giving up a record'
-      requireFeatureLevel(deps.metadata, { feature, level: FEATURE_LEVEL_4 })
       deps.metadata.refuseAfterStall()
       await addRequest(context, request)
     },
   }
-}
-
-function ignoreUnknownOperation(error: unknown): undefined {
-  if (!hasCode(error, 'UNKNOWN_OPERATION')) throw error
 }
 
 function forwarded<Q extends { readonly group: string }, R>(
@@ -203,10 +163,8 @@ function groupListers(
   }
   return {
     list: () => gather((partition) => list(partition, partition)),
-    async listReaders(_context, topicId) {
-      deps.systemTopics.requireLevel2('listing the groups of a topic')
-      return await gather((partition) => readers(partition, { partition, topicId }))
-    },
+    listReaders: (_context, topicId) =>
+      gather((partition) => readers(partition, { partition, topicId })),
   }
 }
 

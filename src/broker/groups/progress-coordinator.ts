@@ -2,9 +2,8 @@
 
 import { EMPTY } from '../../base/bytes.ts'
 import { positionOf, unknownGroup } from '../../core/offsets/rules.ts'
-import { FEATURE_LEVEL_4, FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
 import type { ClaimRequest, ClaimResult } from '../../model/group/offsets.ts'
-import { decodeProgress, isDetailed, withoutDetails } from '../../model/group/progress-codec.ts'
+import { decodeProgress, isDetailed } from '../../model/group/progress-codec.ts'
 import type {
   ClaimedProgress,
   DescribedProgress,
@@ -16,8 +15,6 @@ import type {
   ProgressQuery,
 } from '../../model/group/progress-messages.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import { clusterLevel } from '../metadata/feature-level.ts'
-import type { MetadataLog } from '../metadata/types.ts'
 import type { ByUser, OffsetCoordinator } from './offset-coordinator.ts'
 import type { RecordAges } from './record-ages.ts'
 
@@ -26,31 +23,20 @@ const COMMIT_PROGRESS_BYTES_MAX = 4 * MIB
 
 export class ProgressCoordinator {
   private readonly offsets: OffsetCoordinator
-  private readonly metadata: MetadataLog
   private readonly ages: RecordAges
 
-  constructor(offsets: OffsetCoordinator, metadata: MetadataLog, ages: RecordAges) {
+  constructor(offsets: OffsetCoordinator, ages: RecordAges) {
     this.ages = ages
     this.offsets = offsets
-    this.metadata = metadata
   }
 
-  private get isSupported(): boolean {
-    return clusterLevel(this.metadata) >= FEATURE_LEVEL_4
-  }
-
-  private get storesDetails(): boolean {
-    return clusterLevel(this.metadata) >= FEATURE_LEVEL_5
-  }
-
-  /** The claim of a member that may or may not use progress. Below level 5, every worker claims so. */
+  /** The claim of a member that does not use progress. */
   async claim(request: ByUser<ClaimRequest>): Promise<ClaimResult> {
-    if (this.storesDetails) await this.discardBypassed(request)
+    await this.discardBypassed(request)
     return this.offsets.claim(request)
   }
 
   async claimProgress(request: ByUser<ClaimRequest>): Promise<ClaimedProgress> {
-    if (!this.storesDetails) return undefined
     await this.discardBypassed(request)
     const claim = await this.offsets.claim(request, 'claimProgress')
     return { claim, partitions: (await this.fetch(request)).partitions }
@@ -76,15 +62,11 @@ export class ProgressCoordinator {
   async commit(request: ByUser<ProgressCommit>): Promise<ProgressCommitResult> {
     const { progress: sent, ...commit } = request
     const { group, offsets } = commit
-    if (!this.isSupported) {
-      await this.offsets.commit(commit)
-      return { isSupported: false, refused: [] }
-    }
     let room = COMMIT_PROGRESS_BYTES_MAX
     const progress = sent.slice(0, offsets.length).map((bytes) => {
       if (bytes.length > room) return EMPTY
       room -= bytes.length
-      return this.storesDetails ? bytes : withoutDetails(bytes)
+      return bytes
     })
     await this.offsets.checkOffsets(offsets)
     await this.offsets.append({ type: 'commitProgress', progress, ...commit })
@@ -103,8 +85,6 @@ export class ProgressCoordinator {
 
   fetch({ group, partitions }: ProgressQuery): Promise<FetchedProgress> {
     return this.offsets.read(group, (_state, store) => {
-      // Stored progress proves the level, which this broker may not have learned yet.
-      if (!this.isSupported && store.progress.isEmpty) return { isSupported: false, partitions: [] }
       const none = { progress: EMPTY, requests: [] }
       return {
         isSupported: true,

@@ -1,4 +1,4 @@
-// The calls for one page of a listing, and the side that answers them. They need feature level 2.
+// The calls for one page of a listing, and the side that answers them.
 // A page covers many shards and continues after a name, so any broker can serve the next one.
 
 import * as s from '../../base/schema.ts'
@@ -97,7 +97,6 @@ export const HELD: PeerMethod<PageRequest & { readonly node: NodeId }, Page<Held
   ),
 }
 
-/** Needs feature level 5. */
 export const WITH_REMOVALS: PeerMethod<PageRequest, Page<NamedTopic>> = {
   name: 'topics.withRemovals',
   bulk: true,

@@ -1,8 +1,6 @@
 // Which brokers to ask about the topics of a shard.
 
 import { groupBy } from '../../base/collections/maps.ts'
-import { featureLevel } from '../../core/metadata/features.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { BrokerOptions, PeerInfo } from '../common/options.ts'
@@ -37,14 +35,12 @@ export function shardCount({ state }: Pick<MetadataLog, 'state'>): number {
  * suspected broker last. Items with no source left to ask are under undefined.
  */
 export function bySource<T>(
-  { options, metadata }: ListingDeps,
+  { options }: ListingDeps,
   items: readonly T[],
   shardOf: (item: T) => number,
   mayAsk: (node: NodeId) => boolean,
 ): Map<NodeId | undefined, T[]> {
-  // Release 0.1.0 lacks the calls.
-  const peers = featureLevel(metadata.state) >= FEATURE_LEVEL_2 ? options.others() : []
-  const states = new Map(peers.map(({ nodeId, state }) => [nodeId, state]))
+  const states = new Map(options.others().map(({ nodeId, state }) => [nodeId, state]))
   const sources = options.shards().map(({ leader, members }) => {
     const nodes = (leader === undefined ? members : [leader, ...members]).filter(mayAsk)
     const first = (state: PeerInfo['state']) => nodes.find((node) => states.get(node) === state)

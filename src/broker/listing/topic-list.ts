@@ -93,7 +93,7 @@ export class TopicList {
     )
   }
 
-  /** The topics with a pending removal, including deleted ones. Needs feature level 5. */
+  /** The topics with a pending removal, including deleted ones. */
   withRemovals(): Promise<readonly NamedTopic[]> {
     return this.collect<NamedTopic>(
       this.removals,

@@ -15,7 +15,6 @@ import { USAGE_TIMEOUT_MS } from './timings.ts'
 const TOPICS_PER_CALL = 500
 
 const FIGURE = z.number().nullable()
-/** Needs feature level 2. */
 const USAGE = {
   name: 'topics.usage',
   request: s.struct({ topicIds: s.list(TOPIC_ID), total: s.u32 }),

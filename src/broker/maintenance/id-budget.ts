@@ -25,7 +25,6 @@ const REMEDY = 'raise its memory_bytes, or shorten deduplication_window_ms for l
 const HELD_RANGE = s.struct({ topicId: TOPIC_ID, partition: s.u32, refusesIds: s.bool })
 type HeldRange = s.ValueOf<typeof HELD_RANGE>
 
-/** Release 0.4.0 answers UNKNOWN_OPERATION. */
 const RELIEVE_IDS = {
   name: 'ranges.relieveIds',
   request: s.list(HELD_RANGE),

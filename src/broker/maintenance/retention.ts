@@ -5,17 +5,14 @@
 
 import { getOrAdd } from '../../base/collections/maps.ts'
 import type { CommandOf, DropBasis } from '../../core/metadata/commands.ts'
-import { featureLevel } from '../../core/metadata/features.ts'
 import { activeRange, endOffsetsOf, rangeByNumber } from '../../core/metadata/lookup.ts'
 import { sizeScopeOf } from '../../core/metadata/own-ranges.ts'
 import { policyInEffect } from '../../core/metadata/pending-removals.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
-import { FEATURE_LEVEL_2, FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { isBoundary } from '../../model/segment/boundary.ts'
 import { ENVELOPE_BYTES } from '../../model/segment/entry.ts'
 import { storageNumber } from '../../model/segment/key.ts'
-import { overlap } from '../../model/topic/compaction.ts'
 import {
   type RetentionLimits,
   rangeLimitBytes,
@@ -24,7 +21,6 @@ import {
   type TopicPolicy,
 } from '../../model/topic/policy.ts'
 import { ageOf, type ClusterTime } from '../common/wall-clocks.ts'
-import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import { relatives, type SegmentTimes, segmentTimes } from './segment-times.ts'
@@ -175,10 +171,9 @@ export async function applyRetention(
   for (const drop of dropsOf(topic, now, localBytes)) {
     const range = rangeByNumber(topic, drop.range) as Range
     if (!leadsRange(topic, range, nodeId) || waitsForParent(after, drop)) continue
-    const command = await guardedDrop(deps, topic, range, drop.belowSegment)
-    const result = command && (await metadata.propose(command))
+    const result = await metadata.propose(guardedDrop(topic, range, drop.belowSegment))
     // After a change of the topic, the next pass uses the new metadata.
-    if (result?.ok !== true) continue
+    if (!result.ok) continue
     dropped += result.answer.dropped.length
     after = result.answer.topic
   }
@@ -187,32 +182,13 @@ export async function applyRetention(
 
 /**
  * A compaction output takes the number of its first input, so a number alone may name other records
- * by the time that the drop is applied. Returns undefined if the drop is already out of date.
+ * by the time that the drop is applied.
  */
-async function guardedDrop(
-  { metadata }: RetentionDeps,
-  topic: Topic,
-  range: Range,
-  belowSegment: number,
-): Promise<CommandOf<'DropSegments'> | undefined> {
+function guardedDrop(topic: Topic, range: Range, belowSegment: number): CommandOf<'DropSegments'> {
   const { topicId } = topic
   const command = { kind: 'DropSegments', topicId, range: range.range, belowSegment } as const
   const seen = basisOf(policyInEffect(topic), range, belowSegment)
-  if (featureLevel(metadata.state) >= FEATURE_LEVEL_4)
-    return { ...command, seen, scope: sizeScopeOf(topic, range) }
-  if (featureLevel(metadata.state) >= FEATURE_LEVEL_2) return { ...command, seen }
-  // Older brokers cannot apply that condition. Instead, end the jobs that could commit before the
-  // drop, and check the condition here.
-  await metadata.readBarrier({ topicId })
-  for (const job of ifPresent(metadata.topic(topicId))?.compaction?.jobs ?? []) {
-    if (!overlap(job, range)) continue
-    await metadata.propose({ kind: 'AbortCompaction', topicId, generation: job.generation })
-  }
-  const fresh = ifPresent(metadata.topic(topicId))
-  if (fresh === undefined || fresh.compaction?.jobs.some((job) => overlap(job, range)))
-    return undefined
-  const current = basisOf(fresh.policy, rangeByNumber(fresh, range.range), belowSegment)
-  return JSON.stringify(current) === JSON.stringify(seen) ? command : undefined
+  return { ...command, seen, scope: sizeScopeOf(topic, range) }
 }
 
 function basisOf(policy: TopicPolicy, range: Range | undefined, belowSegment: number): DropBasis {

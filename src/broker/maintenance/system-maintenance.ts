@@ -3,13 +3,11 @@
 
 import { repeat } from '../../base/periodic-task.ts'
 import { nextTurn } from '../../base/timing.ts'
-import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import { systemPolicyRepair } from '../../model/topic/system-policy.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
 import { CLOCK_RECORD_MS } from '../common/timings.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
 import { expireOffsets, expiryCheckMs } from '../groups/offset-expiry.ts'
-import { clusterLevel } from '../metadata/feature-level.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { Uses } from '../rpc/service-parts.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
@@ -55,7 +53,7 @@ export class SystemMaintenance {
   private async recordClock(): Promise<void> {
     const { metadata, options, wallClocks } = this.deps
     const { cluster } = metadata.state
-    if (clusterLevel(metadata) < FEATURE_LEVEL_3 || !isAlone(metadata, options)) return
+    if (!isAlone(metadata, options)) return
     const clock = wallClocks.record()
     const recordedMs = cluster?.clock?.timeMs ?? Number.NEGATIVE_INFINITY
     const hasHoldEnded = clock.heldMs < (cluster?.clock?.heldMs ?? 0)
@@ -63,7 +61,7 @@ export class SystemMaintenance {
       await metadata.propose({ kind: 'RecordClock', clock })
   }
 
-  /** Every broker does this, because the topic's leader may still run an earlier release. */
+  /** Undoes changes to the system topics' policies that early releases accepted. */
   private async repairSystemTopics(): Promise<void> {
     const { metadata, ports } = this.deps
     for (const name of [OFFSETS_TOPIC, ASSIGNMENTS_TOPIC]) {

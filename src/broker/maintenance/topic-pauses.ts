@@ -21,15 +21,9 @@ const PAUSE = {
   request: json(z.object({ backupId: z.string(), topicIds: z.array(JSON_TOPIC_ID).readonly() })),
   response,
 }
-/** The topics are compacted only on request or for `max_compaction_lag_ms`. Needs feature level 3. */
+/** The topics are compacted only on request or for `max_compaction_lag_ms`. */
 export const PAUSE_COMPACTION: PauseMethod = { name: 'compaction.pauseTopics', ...PAUSE }
-/** The same for one topic, as release 0.2.0 sends and reads it. */
-export const PAUSE_ONE_COMPACTION: PeerMethod<TopicId, null> = {
-  name: 'compaction.pause',
-  request: json(JSON_TOPIC_ID),
-  response,
-}
-/** Their segments are dropped only if the disk is full. Needs feature level 3. */
+/** Their segments are dropped only if the disk is full. */
 export const PAUSE_RETENTION: PauseMethod = { name: 'retention.pause', ...PAUSE }
 
 /** Times are monotonic. */

@@ -13,25 +13,16 @@ import { catchUpObstacle } from '../../core/margin/catch-up.ts'
 import { isLive } from '../../core/margin/survey.ts'
 import type { NodeRecord } from '../../core/metadata/types.ts'
 import { isCounted } from '../../core/metadata/voters.ts'
-import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import { NODE_ID } from '../../model/id-bytes.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { clusterLevel } from '../metadata/feature-level.ts'
 import type { VoterPlacement } from '../metadata/types.ts'
 import type { ClusterState } from '../monitoring/cluster-state.ts'
 import { livenessOf } from '../monitoring/describe-cluster.ts'
 import type { CoordinatorClient } from '../range/types.ts'
-import type { SegmentRepairer } from '../repair/segment-repairer.ts'
 import { REPAIRS_STALLED_MS } from '../repair/timings.ts'
 import type { Uses } from '../rpc/service-parts.ts'
 import type { Surveyor } from './surveyor.ts'
 import { ARRIVAL_ANSWER_MS, ARRIVAL_CHECK_MS, ARRIVAL_NO_ROOM_MS } from './timings.ts'
-
-/**
- * Below feature level 3, this many checks in a row must find no obstacle, because the totals of
- * other shards arrive late.
- */
-const CONFIRMATIONS = 4
 
 /** Served by the leader of shard 0, so that brokers that start together share its surveys. */
 const PROGRESS = {
@@ -43,7 +34,6 @@ const PROGRESS = {
 interface Dependencies extends Uses<'scope' | 'options' | 'ports' | 'metadata' | 'calls'> {
   readonly placement: VoterPlacement
   readonly surveyor: Surveyor
-  readonly repairs: SegmentRepairer
   readonly control: Pick<CoordinatorClient, 'moves'>
   cluster(): ClusterState
 }
@@ -57,7 +47,6 @@ export class Arrival {
   private readonly startedMs: number
   /** By the broker that asks, since when every remaining copy has been waiting for disk space. */
   private readonly noRoomSinceMs = new Map<NodeId, number>()
-  private confirmations = 0
 
   constructor(deps: Dependencies) {
     this.deps = deps
@@ -104,14 +93,12 @@ export class Arrival {
   }
 
   private async check(): Promise<void> {
-    const { metadata, ports } = this.deps
-    const hasLevel3 = clusterLevel(metadata) >= FEATURE_LEVEL_3
     try {
-      if (hasLevel3) await this.recordProfile()
+      await this.recordProfile()
       if (this.obstacle !== undefined) {
-        this.obstacle = await (hasLevel3 ? this.askLeader() : this.judgeByTotals())
-        if (this.obstacle === undefined) ports.log.debug('this broker has caught up')
-        if (hasLevel3) await this.recordProfile()
+        this.obstacle = await this.askLeader()
+        if (this.obstacle === undefined) this.deps.ports.log.debug('this broker has caught up')
+        await this.recordProfile()
       }
     } catch (error) {
       if (!(error instanceof EastGuardError || error instanceof Truncated)) throw error
@@ -179,32 +166,5 @@ export class Arrival {
     return brokers.flatMap(({ nodeId, nodeNumber }) =>
       degraded.has(nodeId) ? `broker ${nodeNumber} is degraded: ${degraded.get(nodeId)}` : [],
     )
-  }
-
-  private async judgeByTotals(): Promise<string | undefined> {
-    const obstacle = this.obstacleInTotals(await this.deps.surveyor.responders())
-    this.confirmations = obstacle === undefined ? this.confirmations + 1 : 0
-    return this.confirmations >= CONFIRMATIONS ? undefined : (obstacle ?? this.obstacle)
-  }
-
-  /**
-   * Why this broker has not caught up, judged from the cluster's totals. Brokers below feature
-   * level 3 answer no survey, and do not report the segments that they are copying.
-   */
-  private obstacleInTotals(alive: ReadonlySet<NodeId>): string | undefined {
-    const { options, repairs } = this.deps
-    const { shards, shardsLed, underReplicated, brokers } = this.deps.cluster()
-    if (shardsLed < shards && !(options.boot > 1 && this.hasWaitedForShards))
-      return `metadata shards without a leader: ${shards - shardsLed}`
-    if (repairs.pendingCount > 0 && repairs.stalledMs < REPAIRS_STALLED_MS)
-      return `segments that this broker is copying: ${repairs.pendingCount}`
-    const weak = options.shards().filter(({ members }) => members.some((node) => !alive.has(node)))
-    const hasVotes = options.shards().some(({ members }) => members.includes(options.nodeId))
-    const isOtherDown = brokers.some(({ nodeId, role }) => role === 'member' && !alive.has(nodeId))
-    // The totals do not say which broker a range lacks. If another broker is down, a restarted
-    // voter therefore does not wait for the missing replicas.
-    if (options.boot > 1 && hasVotes && isOtherDown) return undefined
-    if (weak.length > 0) return `metadata shards with a voter that is down: ${weak.length}`
-    return underReplicated > 0 ? `ranges with too few replicas: ${underReplicated}` : undefined
   }
 }

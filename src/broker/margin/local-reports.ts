@@ -33,7 +33,6 @@ export const LED_SHARDS = {
   }),
 }
 
-/** From feature level 5. */
 export const LED_BYTES = {
   name: 'margin.bytes',
   request: s.empty,

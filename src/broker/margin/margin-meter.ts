@@ -7,9 +7,7 @@ import { shortfallsOf } from '../../core/margin/shortfalls.ts'
 import { unitOf } from '../../core/metadata/servers.ts'
 import type { Margin } from '../../model/cluster/margin.ts'
 import type { Shortfall } from '../../model/cluster/moves.ts'
-import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { clusterLevel, requireFeatureLevel } from '../metadata/feature-level.ts'
 import type { VoterPlacement } from '../metadata/types.ts'
 import type { MarginState } from '../monitoring/rules.ts'
 import type { Uses } from '../rpc/service-parts.ts'
@@ -49,9 +47,7 @@ export class MarginMeter {
   }
 
   async describe(stopping: readonly NodeId[]): Promise<Margin> {
-    const { metadata, surveyor } = this.deps
-    requireFeatureLevel(metadata, { feature: 'measuring the margin', level: FEATURE_LEVEL_3 })
-    const survey = await surveyor.surveyWithFaults()
+    const survey = await this.deps.surveyor.surveyWithFaults()
     const unknown = stopping.find((node) => !survey.brokers.has(node))
     if (unknown === undefined) return marginOf(survey, stopping)
     throw new EastGuardError('UNKNOWN_BROKER', `there is no broker with the node id ${unknown}`)
@@ -63,8 +59,7 @@ export class MarginMeter {
 
   async measure(): Promise<void> {
     const { options, metadata, placement, ports } = this.deps
-    const isDue =
-      placement.registryLeader() === options.nodeId && clusterLevel(metadata) >= FEATURE_LEVEL_3
+    const isDue = placement.registryLeader() === options.nodeId
     const margin = isDue ? await this.describe([]) : undefined
     const now = ports.clock.monotonic()
     this.reducedSinceMs = margin?.isReduced === true ? (this.reducedSinceMs ?? now) : undefined

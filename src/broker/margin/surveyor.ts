@@ -9,11 +9,9 @@ import type { Survey, SurveyedBroker } from '../../core/margin/survey.ts'
 import { serverOf } from '../../core/metadata/servers.ts'
 import { isCounted } from '../../core/metadata/voters.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
-import { FEATURE_LEVEL_4, FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
 import { CHECK_FAULTS } from '../degradation/fault-monitor.ts'
-import { clusterLevel } from '../metadata/feature-level.ts'
 import type { VoterPlacement } from '../metadata/types.ts'
 import { livenessOf } from '../monitoring/describe-cluster.ts'
 import { SAMPLE } from '../monitoring/reports.ts'
@@ -37,7 +35,6 @@ export class Surveyor {
 
   /** Also has each broker test its disk and its links. */
   async surveyWithFaults(): Promise<Survey> {
-    if (clusterLevel(this.deps.metadata) < FEATURE_LEVEL_4) return await this.survey()
     const [survey, reports] = await Promise.all([this.survey(), this.checkFaults()])
     return withFaults(survey, reports)
   }
@@ -52,7 +49,7 @@ export class Surveyor {
     })
   }
 
-  /** The brokers that answer, of any release. Gossip takes seconds to notice a dead one. */
+  /** The brokers that answer. Gossip takes seconds to notice a dead one. */
   async responders(): Promise<ReadonlySet<NodeId>> {
     return new Set((await this.ask(this.alive, SAMPLE, null)).keys())
   }
@@ -64,7 +61,6 @@ export class Surveyor {
   private async gather(): Promise<Survey> {
     const { metadata, placement } = this.deps
     const isCurrent = await ifAnswered(placement.reach(CLUSTER_SHARD).then(() => true))
-    const showsAdded = clusterLevel(metadata) >= FEATURE_LEVEL_5
     const led = await this.ask(this.alive, LED_SHARDS, isCurrent ? metadata.state.appliedIndex : 0)
     const leaders = [...led.values()].filter(({ shards }) => shards.length > 0)
     const reported = leaders.flatMap(({ shards }) => shards).sort((a, b) => a.index - b.index)
@@ -92,7 +88,6 @@ export class Surveyor {
       shards,
       silentShards: metadata.shardCount - shards.length,
       sets: leaders.flatMap(({ sets }) => sets),
-      showsAdded,
     }
   }
 

@@ -3,11 +3,9 @@
 //
 // A planned roll reserves its replicas, so that concurrent rolls do not all choose one broker.
 
-import { featureLevel } from '../../core/metadata/features.ts'
 import { openOf } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import { LoadTable, LoadTotals, type RangeLoad } from '../../core/placement/load-table.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
@@ -34,7 +32,6 @@ export function rangeId({ topicId, range }: Pick<SegmentKey, 'topicId' | 'range'
 
 /** Whether the broker has every topic, so that its own counts of other brokers are exact. */
 export function hasAllTopics(metadata: MetadataLog, shards: number): boolean {
-  if (featureLevel(metadata.state) < FEATURE_LEVEL_2) return true
   for (let shard = 0; shard < shards; shard++) if (!metadata.isComplete(shard)) return false
   return true
 }

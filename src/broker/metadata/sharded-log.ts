@@ -333,10 +333,7 @@ export class ShardedLog implements MetadataLog {
   private async tryCatchUp(shard: number): Promise<EastGuardError | undefined> {
     try {
       await this.shards.readBarrier(shard)
-      if (shard === CLUSTER_SHARD) {
-        this.unconfirmed = undefined
-        this.shards.copies.onLevelKnown()
-      }
+      if (shard === CLUSTER_SHARD) this.unconfirmed = undefined
       await this.whenRecoveredAreCovered(shard)
       return undefined
     } catch (error) {

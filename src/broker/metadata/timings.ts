@@ -48,8 +48,6 @@ assert(
   SUBSCRIPTION_RENEW_MS + VIEW_LOST_MS < SHARD_TOTALS_TTL_MS,
   "a shard's totals stay valid while its follower changes to another source",
 )
-/** How long a starting broker waits for the feature level before it follows full feeds. */
-export const FEATURE_LEVEL_WAIT_MS = 3000
 
 // Members and leaders
 

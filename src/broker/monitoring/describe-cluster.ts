@@ -1,11 +1,9 @@
 // Builds this broker's view of the cluster: brokers, metadata shards and range health.
 
-import { featureLevel } from '../../core/metadata/features.ts'
 import type { ClusterView } from '../../core/metadata/types.ts'
 import { keptVotes } from '../../core/metadata/voters.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import { coreOf, countServers, serverId, serverOfPeer } from '../../model/cluster/servers.ts'
-import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { RedirectBroker } from '../../model/topic/redirect.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
@@ -75,7 +73,6 @@ export function livenessOf(options: BrokerOptions, state: ClusterView): Liveness
     alive,
     serverOf: hasCores ? (node) => servers.get(node) ?? node : undefined,
     usable,
-    downloadsRestored: featureLevel(state) >= FEATURE_LEVEL_3,
   }
 }
 

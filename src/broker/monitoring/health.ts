@@ -20,8 +20,6 @@ export interface Liveness {
   readonly serverOf?: ServerOf | undefined
   /** The number of servers that can take a new segment, including draining ones. */
   readonly usable: number
-  /** From feature level 3. Before it, an issue would hold up the upgrade that resolves it. */
-  readonly downloadsRestored?: boolean
 }
 
 const NO_LIVE_REPLICA = 'no broker that holds it is alive'
@@ -69,9 +67,7 @@ function issueOf(
     const why = `${aliveCount(short, liveness)} of ${topic.policy.replicationFactor} replicas are alive`
     return issue(short.segment, 'under-replicated', why)
   }
-  const restored = liveness.downloadsRestored
-    ? range.segments.find((segment) => awaitsReplicas(topic, segment))
-    : undefined
+  const restored = range.segments.find((segment) => awaitsReplicas(topic, segment))
   if (restored !== undefined) {
     const why = 'it was restored, and is only in the object store until brokers have downloaded it'
     return issue(restored.segment, 'under-replicated', why)

@@ -13,7 +13,6 @@ const REPLICA = z.object({
   matchIndex: z.number().optional(),
   ackAgoMs: z.number().optional(),
 })
-/** Needs feature level 2. */
 const PROGRESS = {
   name: 'monitor.quorum',
   request: json(z.null()),
@@ -28,16 +27,14 @@ const PROGRESS = {
   ),
 }
 
-/** While the leader cannot be asked, the result is this broker's view, without the others' positions. */
 export function quorumProgress(
   calls: PeerCalls,
   status: () => RaftStatus,
-  canAskLeader: () => boolean,
 ): () => Promise<QuorumProgress> {
   calls.register(PROGRESS, () => progressOf(status()))
   return async () => {
     const local = progressOf(status())
-    if (local.leader === calls.nodeId || !canAskLeader()) return local
+    if (local.leader === calls.nodeId) return local
     return await calls.call(local.leader, PROGRESS, null, PEER_REPORT_TIMEOUT_MS)
   }
 }

@@ -9,7 +9,6 @@ import {
   ALERT_STATES,
   type Alert,
 } from '../../model/cluster/monitoring.ts'
-import type { NodeId } from '../../model/ids.ts'
 import type { BrokerEndpoint, ClusterApi } from '../api/cluster.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import { PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
@@ -47,7 +46,7 @@ const ALERTS = {
   response: json<readonly Alert[]>(z.array(ALERT)),
 }
 export const SAMPLE = { name: 'monitor.sample', request: NO_REQUEST, response: json(BROKER_SAMPLE) }
-export const RESOURCES = {
+const RESOURCES = {
   name: 'monitor.resources',
   request: NO_REQUEST,
   response: json(
@@ -75,7 +74,6 @@ export function clusterReports(
   calls: PeerCalls,
   monitor: Monitor,
   brokers: ClusterApi['brokers'],
-  hasLevel2: (node: NodeId) => boolean,
 ): Pick<ClusterApi, 'alerts' | 'sample' | 'eventLoops' | 'resources'> {
   calls.register(RESOURCES, () => monitor.resources())
   calls.register(ALERTS, () => monitor.alerts())
@@ -120,8 +118,7 @@ export function clusterReports(
       return [own, ...remote]
     },
     async resources(context) {
-      const upgraded = brokers(context).filter(({ nodeId }) => hasLevel2(nodeId))
-      const replies = await askPeers(upgraded, RESOURCES)
+      const replies = await askPeers(brokers(context), RESOURCES)
       const remote = replies.flatMap(({ reply }) => (reply instanceof EastGuardError ? [] : reply))
       return [monitor.resources(), ...remote]
     },

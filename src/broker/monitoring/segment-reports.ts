@@ -5,11 +5,9 @@ import * as z from 'zod'
 import { nextTurn } from '../../base/timing.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment } from '../../core/metadata/types.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import { PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
-import { recordedLevel } from '../metadata/feature-level.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
@@ -21,7 +19,7 @@ const REPORT = z.object({
   bytes: z.number(),
   /** Of an open segment: each partition's end offset, or their sum as the only item. */
   ends: z.array(z.number()).readonly().optional(),
-  /** Its partitions that have an open transaction. Release 0.2.0 does not report them. */
+  /** Its partitions that have an open transaction. */
   unstable: z
     .array(z.object({ partition: z.number(), stableOffset: z.number(), highWatermark: z.number() }))
     .optional(),
@@ -97,14 +95,10 @@ export class SegmentReports {
     return reports
   }
 
-  /** Release 0.1.0 lacks the call. */
   private reporters(): NodeId[] {
-    const { options, context } = this.deps
+    const { options } = this.deps
     const peers = options.others().filter(({ state }) => state === 'alive' || state === 'suspect')
-    const upgraded = peers
-      .map(({ nodeId }) => nodeId)
-      .filter((node) => recordedLevel(context.metadata, node) >= FEATURE_LEVEL_2)
-    return [options.nodeId, ...upgraded]
+    return [options.nodeId, ...peers.map(({ nodeId }) => nodeId)]
   }
 
   private localReport(key: SegmentKey, wanted: EndsWanted): SegmentReport | undefined {

@@ -111,11 +111,7 @@ export class TopicTotals {
     const { stale } = this
     const topics = this.metadata.localTopics()
     if (liveness !== this.liveness) {
-      const livenessKey = [
-        liveness.usable,
-        liveness.downloadsRestored,
-        ...[...liveness.alive].sort(),
-      ].join()
+      const livenessKey = [liveness.usable, ...[...liveness.alive].sort()].join()
       if (livenessKey !== this.livenessKey) for (const id of topics.keys()) stale.add(id)
       this.liveness = liveness
       this.livenessKey = livenessKey

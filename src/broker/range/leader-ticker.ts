@@ -6,9 +6,8 @@ import { RoundRobin } from '../../base/collections/round-robin.ts'
 import { PeriodicTask } from '../../base/periodic-task.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { FollowerFailureDetector } from '../../core/segment/follower-failure-detector.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
-import { LEADER_TICK_MS_MAX, LEADER_TICK_MS_MIN, LEVEL_1_ROUND_MS } from './timings.ts'
+import { LEADER_TICK_MS_MAX, LEADER_TICK_MS_MIN } from './timings.ts'
 
 /** The interval grows by LEADER_TICK_MS_MIN for this many waiting leaders, up to LEADER_TICK_MS_MAX. */
 const LEADERS_PER_TICK = 250
@@ -28,19 +27,11 @@ export class LeaderTicker {
   readonly detector: FollowerFailureDetector
   private readonly scope: Scope
   private readonly syncAgeMs: () => number
-  private readonly featureLevel: () => number
   private readonly replicating = new Set<Tickable>()
   private readonly frozen = new RoundRobin<Tickable>()
   private readonly task: PeriodicTask
-  private intervalMs = LEADER_TICK_MS_MIN
 
-  constructor(
-    scope: Scope,
-    detector: FollowerFailureDetector,
-    syncAgeMs: () => number,
-    featureLevel: () => number,
-  ) {
-    this.featureLevel = featureLevel
+  constructor(scope: Scope, detector: FollowerFailureDetector, syncAgeMs: () => number) {
     this.detector = detector
     this.syncAgeMs = syncAgeMs
     this.scope = scope
@@ -77,17 +68,14 @@ export class LeaderTicker {
 
   private nextIntervalMs(): number {
     const ticks = Math.max(1, Math.ceil(this.replicating.size / LEADERS_PER_TICK))
-    this.intervalMs = Math.min(LEADER_TICK_MS_MAX, LEADER_TICK_MS_MIN * ticks)
-    return this.intervalMs
+    return Math.min(LEADER_TICK_MS_MAX, LEADER_TICK_MS_MIN * ticks)
   }
 
   private tick(lateMs: number): void {
     const now = this.scope.clock.monotonic()
     const stalledMs = lateMs >= LEADER_TICK_MS_MIN ? lateMs : 0
     this.detector.onLocalSample(now, stalledMs, this.syncAgeMs(), this.replicating.size)
-    const share =
-      this.featureLevel() < FEATURE_LEVEL_2 ? (this.intervalMs + lateMs) / LEVEL_1_ROUND_MS : 0
-    const frozen = this.frozen.next(Math.max(FROZEN_PER_TICK, Math.ceil(share * this.frozen.size)))
+    const frozen = this.frozen.next(FROZEN_PER_TICK)
     for (const tickable of [...this.replicating, ...frozen])
       if (!tickable.tick(now, stalledMs)) this.delete(tickable)
   }

@@ -12,10 +12,6 @@ import { SEGMENT_TIMING } from '../../core/segment/types.ts'
  */
 export const LEADER_TICK_MS_MIN = 25
 export const LEADER_TICK_MS_MAX = 100
-/**
- * A coordinator of release 0.1.0 needs a report about every 500 ms, whatever else the leader sends.
- */
-export const LEVEL_1_ROUND_MS = 500
 
 // Waiting for a lease
 

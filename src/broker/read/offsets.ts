@@ -84,7 +84,7 @@ export async function offsetByTime(
 }
 
 /** A search finds nothing past an open transaction. `known` is an earlier `highWatermark` of the cursor. */
-export function upToStableOffset(cursor: Cursor, known: number, found: FoundOffset): FoundOffset {
+function upToStableOffset(cursor: Cursor, known: number, found: FoundOffset): FoundOffset {
   const end = Math.max(known, cursor.committedEnd())
   return found.offset >= end && end < cursor.logEnd() ? { offset: end, timestamp: -1 } : found
 }

@@ -10,7 +10,7 @@ import { serverOf as registeredServerOf } from '../../core/metadata/servers.ts'
 import { RECOVERY_RUNBOOK, type RecoveryReport } from '../../model/cluster/recovery.ts'
 import { type ServerOf, serverOfPeer } from '../../model/cluster/servers.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
-import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
+import { OLDEST_SERVED_LEVEL } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Dependencies } from './dependencies.ts'
 import { callInParts, SURVEY, type Survey } from './methods.ts'
@@ -103,12 +103,12 @@ function knownBrokers(surveys: Census['surveys'], shards: readonly ShardPlan[]):
       'start all surviving brokers; if none has a copy, restore a backup into a new cluster: docs/operate/backup.md',
     )
   }
-  if (registry.level < FEATURE_LEVEL_3) {
+  if (registry.level < OLDEST_SERVED_LEVEL) {
     throw new EastGuardError(
       'UNSUPPORTED_VERSION',
-      `a recovery needs feature level ${FEATURE_LEVEL_3}, but the cluster is at level ${registry.level}`,
+      `a recovery needs feature level ${OLDEST_SERVED_LEVEL}, but the cluster is at level ${registry.level}`,
       {
-        hint: 'bring the missing brokers back, or restore a backup into a new cluster: docs/operate/backup.md',
+        hint: 'bring the missing brokers back, or recover with release 0.5.0 on all survivors',
       },
     )
   }

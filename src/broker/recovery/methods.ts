@@ -81,8 +81,6 @@ export const EXTENT = {
   response: s.optional(s.struct({ lowest: s.u32, highest: s.u32, offset: s.u53 })),
 }
 
-// Release 0.3.0 lacks the next three methods.
-
 export const CONTACT = s.struct({
   timeMs: s.u53,
   applied: s.list(s.struct({ term: s.u53, index: s.u53 })),

@@ -3,8 +3,6 @@
 import { assert } from '../../base/assert.ts'
 import { appendTo } from '../../base/collections/maps.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
-import { EastGuardError } from '../../base/errors.ts'
-import { hasCode } from '../../base/has-code.ts'
 import { nextTurn } from '../../base/timing.ts'
 import type { CommandOf } from '../../core/metadata/commands.ts'
 import { rangeByNumber } from '../../core/metadata/lookup.ts'
@@ -166,22 +164,11 @@ async function loadState({ calls }: Dependencies, plan: ShardPlan): Promise<Meta
   return state
 }
 
-/** Refuses if a survivor runs release 0.3.0 and would have to end open segments, which it cannot. */
 async function loadContacts({ calls }: Dependencies, census: Census): Promise<readonly Contact[]> {
   const contacts: Contact[] = []
   for (const node of census.survivors) {
-    try {
-      const contact = await calls.call(node, LAST_CONTACT, {}, SURVIVOR_CALL_MS)
-      if (contact !== undefined) contacts.push(contact)
-    } catch (cause) {
-      if (!hasCode(cause, 'UNKNOWN_OPERATION')) throw cause
-      if (census.shards.every(({ hasQuorum }) => hasQuorum)) continue
-      throw new EastGuardError(
-        'UNSUPPORTED_VERSION',
-        `the surviving broker ${node} runs release 0.3.0, whose recovery can use offsets twice`,
-        { cause, hint: 'restart it with this release and --metadata-recovery=on, and try again' },
-      )
-    }
+    const contact = await calls.call(node, LAST_CONTACT, {}, SURVIVOR_CALL_MS)
+    if (contact !== undefined) contacts.push(contact)
   }
   return contacts
 }

@@ -6,13 +6,11 @@ import type { Scope } from '../../base/scope.ts'
 import { deadlineIn, within } from '../../base/timing.ts'
 import type { Segment } from '../../core/metadata/types.ts'
 import { DIGEST_PROOF_MS } from '../../core/segment/timings.ts'
-import { FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import { HEADER_PAGE_BYTES } from '../../storage/segment/format.ts'
 import type { SegmentLog } from '../../storage/types.ts'
-import { clusterLevel } from '../metadata/feature-level.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { CHECK_FILE, FILE_CHUNK_BYTES, FILE_SIZE, READ_FILE } from './file-transfer.ts'
@@ -86,12 +84,12 @@ export class FileCopier {
     { key, transfers }: FileCopy,
     { digest, bytes = Infinity, endEntry = 0 }: Segment,
   ): boolean {
-    const { store, metadata } = this.context
+    const { store } = this.context
     if (digest === '' || bytes <= TINY_SEGMENT_BYTES_MAX || transfers >= TRANSFERS_MAX) return false
     const log = store.find(key)
     const missing = endEntry - (log === undefined || log.damage !== undefined ? 0 : log.end)
     if (missing <= MISSING_SHARE_MIN * endEntry) return false
-    return clusterLevel(metadata) >= FEATURE_LEVEL_5 && store.canReceiveFile(key, endEntry)
+    return store.canReceiveFile(key, endEntry)
   }
 
   /** Tries each source once. Rejects with STORAGE_FULL or a disk error. */

@@ -1,4 +1,4 @@
-// The calls with which a broker reads another's segment file, from feature level 5. The source
+// The calls with which a broker reads another's segment file. The source
 // keeps no state and decodes nothing: the receiver verifies every byte.
 
 import { EastGuardError } from '../../base/errors.ts'

@@ -6,7 +6,6 @@ import { featureLevel } from '../../core/metadata/features.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import type { QuorumStatus } from '../../model/cluster/raft-status.ts'
 import { countServers, serverOfPeer } from '../../model/cluster/servers.ts'
-import { FEATURE_LEVEL_2, FEATURE_LEVEL_5 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { RedirectBroker } from '../../model/topic/redirect.ts'
 import { RESIZE_REQUEST, type ResizeRequest } from '../../model/topic/resize.ts'
@@ -17,7 +16,6 @@ import type { PeerInfo } from '../common/options.ts'
 import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
 import { RESIZE_TIMEOUT_MS } from '../coordinator/timings.ts'
 import { Router } from '../forwarding/router.ts'
-import { recordedLevel, requireFeatureLevel } from '../metadata/feature-level.ts'
 import { refused } from '../metadata/refused.ts'
 import {
   countShards,
@@ -38,11 +36,6 @@ import { upgradeApi } from './upgrade-service.ts'
 
 const SPACE_AGE_MS_MAX = 1000
 const STATUS_AGE_MS_MAX = 100
-
-const RESIZE_LEVEL = {
-  feature: 'splitting or merging this topic over HTTP',
-  level: FEATURE_LEVEL_2,
-}
 
 const RESIZE = {
   name: 'ranges.resize',
@@ -75,7 +68,6 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
       }
     })
   }
-  const hasLevel2 = (node: NodeId): boolean => recordedLevel(metadata, node) >= FEATURE_LEVEL_2
   const resize = async (name: string, request: ResizeRequest): Promise<readonly number[]> => {
     const topic = await findFresh(metadata, { name })
     const earlier = resultOf(topic, request)
@@ -92,17 +84,13 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
     brokers,
     isCutOff: () => options.contact.isCutOff,
     isStale: (topicId) => options.isShardStale(metadata.shardOf(topicId)),
-    ...clusterReports(deps.calls, deps.monitor, brokers, hasLevel2),
+    ...clusterReports(deps.calls, deps.monitor, brokers),
     ...configApi(deps, brokers),
     ...upgradeApi(deps, brokers),
     ...processApi(deps),
     ...procedureApi(deps),
     quorum,
-    quorumProgress: quorumProgress(
-      deps.calls,
-      () => quorum().raft,
-      () => featureLevel(metadata.state) >= FEATURE_LEVEL_2,
-    ),
+    quorumProgress: quorumProgress(deps.calls, () => quorum().raft),
     describe: async ({ listener }) => withAddresses(await describe(), listener?.addressOf),
     featureLevels: () => ({
       current: featureLevel(metadata.state),
@@ -110,7 +98,6 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
     }),
     margin: (_context, stopping) => deps.margin.describe(stopping),
     async moves() {
-      requireFeatureLevel(metadata, { feature: 'describing moves', level: FEATURE_LEVEL_5 })
       const shortfalls = await deps.margin.shortfalls(control.moves.roomByServer())
       return { ...control.moves.progress(), shortfalls }
     },
@@ -150,7 +137,7 @@ function isGossipReliable({ options, metadata }: ServiceDeps, peers: readonly Pe
   return contact.hasLeader && !isContradicted && 2 * countServers(silent, serverOfPeer) <= servers
 }
 
-/** An SDK of release 0.1.0 asks for this with every topic lookup, so each call must be cheap. */
+/** Clients ask for this with their topic lookups, so each call must be cheap. */
 function sharedDescription(deps: ServiceDeps): () => Promise<DescribeClusterResponse> {
   const { options, metadata, store, control, ports, totals } = deps
   const space = cachedFor(ports.clock, SPACE_AGE_MS_MAX, () => deps.space())
@@ -214,11 +201,7 @@ function forwardedResize({ calls, metadata, ports }: ServiceDeps, resize: Resize
       what: `the ${request.kind} in topic ${topic}`,
       timeoutMs: RESIZE_TIMEOUT_MS,
       candidates: () => [calls.nodeId],
-      attempt(node, timeoutMs) {
-        if (recordedLevel(metadata, node) < FEATURE_LEVEL_2)
-          requireFeatureLevel(metadata, RESIZE_LEVEL)
-        return calls.call(node, RESIZE, { topic, request }, timeoutMs)
-      },
+      attempt: (node, timeoutMs) => calls.call(node, RESIZE, { topic, request }, timeoutMs),
     })
   }
 }

@@ -10,15 +10,12 @@ import {
   type ConfigEntry,
   checkConfigChanges,
 } from '../../model/cluster/config.ts'
-import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import { PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
-import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import { refused } from '../metadata/refused.ts'
 import { IN_CLUSTER_SHARD } from '../metadata/topic-lookup.ts'
 import { json } from '../rpc/json.ts'
 import type { ServiceDeps } from './dependencies.ts'
-import { UNDO_WINDOW_LEVEL } from './removal-service.ts'
 
 const VALUES = {
   name: 'config.values',
@@ -85,7 +82,6 @@ export function configApi(
     async alterConfig({ principal }, given, validateOnly = false) {
       const changes = checkConfigChanges(given)
       for (const change of changes) checkHasEffect(deps, change)
-      requireFeatureLevel(metadata, { feature: 'changing a setting', level: FEATURE_LEVEL_3 })
       if (validateOnly || changes.length === 0) return
       const result = await metadata.propose({
         kind: 'AlterConfig',
@@ -102,12 +98,8 @@ export function configApi(
   }
 }
 
-function checkHasEffect(
-  { auth, options, metadata }: ServiceDeps,
-  { key, value }: ConfigChange,
-): void {
+function checkHasEffect({ auth, options }: ServiceDeps, { key, value }: ConfigChange): void {
   if (value === undefined) return
-  if (key === 'undo_window_ms' && value !== '0') requireFeatureLevel(metadata, UNDO_WINDOW_LEVEL)
   if (key.startsWith('default_quota_') && auth === undefined)
     throw new EastGuardError('AUTH_DISABLED', `${key} applies to users, and auth is off`)
   if (key === 'object_store_scrub_bytes_per_second' && options.objectStore?.scrub?.intervalMs === 0)

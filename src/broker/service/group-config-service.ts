@@ -1,9 +1,8 @@
 // Implements GroupConfigsApi.
 
-import { GROUP_CONFIG_REQUIREMENT, type GroupConfig } from '../../model/group/config.ts'
+import { type GroupConfig } from '../../model/group/config.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import type { GroupConfigsApi } from '../api/group-configs.ts'
-import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import { refused } from '../metadata/refused.ts'
 import { IN_CLUSTER_SHARD } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
@@ -23,7 +22,6 @@ export function groupConfigsApi(metadata: MetadataLog): GroupConfigsApi {
     },
     async alter(_context, { group, changes, validateOnly }) {
       checkGroupName(group)
-      requireFeatureLevel(metadata, GROUP_CONFIG_REQUIREMENT)
       if (validateOnly || changes.length === 0) return
       const result = await metadata.propose({ kind: 'AlterGroupConfig', group, changes })
       if (!result.ok) throw refused(result)

@@ -1,5 +1,5 @@
 // The advertised addresses of every broker's named listeners. They do not fit in a gossip packet,
-// and brokers of earlier releases would not pass them on, so brokers exchange them in calls:
+// so brokers exchange them in calls:
 //
 //   a broker starts            it calls every live peer before it serves clients
 //   gossip shows a new boot    the peers that have not heard from that boot call it
@@ -10,7 +10,6 @@
 
 import * as z from 'zod'
 import type { Address } from '../../base/address.ts'
-import { hasCode } from '../../base/has-code.ts'
 import { repeat } from '../../base/periodic-task.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -120,9 +119,8 @@ export class ListenerDirectory {
       const request = { own: this.own, wanted }
       const entries = await this.deps.calls.call(nodeId, EXCHANGE, request, CALL_MS)
       for (const entry of entries) this.learn(entry)
-    } catch (error) {
-      // After any other error the peer stays unheard, and the next round calls it again.
-      if (hasCode(error, 'UNKNOWN_OPERATION')) this.learn({ nodeId, boot, listeners: [] })
+    } catch {
+      // The peer stays unheard, and the next round calls it again.
     }
   }
 

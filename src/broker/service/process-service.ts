@@ -1,14 +1,11 @@
 // Asks the live brokers about their processes: when they started, and which cluster keys they have.
 
 import * as z from 'zod'
-import { EastGuardError } from '../../base/errors.ts'
 import { KEY_FILE_STATES, type ProcessReport } from '../../model/cluster/processes.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { ClusterApi } from '../api/cluster.ts'
-import { toEastGuardError } from '../common/errors.ts'
 import { PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
 import { livenessOf } from '../monitoring/describe-cluster.ts'
-import { RESOURCES, SAMPLE } from '../monitoring/reports.ts'
 import { json } from '../rpc/json.ts'
 import { identitiesOf } from '../transport/encryption/cluster-keys.ts'
 import type { ServiceDeps } from './dependencies.ts'
@@ -44,20 +41,8 @@ export function processApi(deps: ServiceDeps): Pick<ClusterApi, 'processes'> {
       keyFile: keyReloader?.state ?? 'none',
     },
   }))
-  const ask = async (node: NodeId): Promise<ProcessReport | undefined> => {
-    const reply = await calls
-      .call(node, PROCESS, null, PEER_REPORT_TIMEOUT_MS)
-      .catch(toEastGuardError)
-    if (!(reply instanceof EastGuardError)) return reply
-    if (reply.code !== 'UNKNOWN_OPERATION') return undefined
-    return await Promise.all([
-      calls.call(node, SAMPLE, null, PEER_REPORT_TIMEOUT_MS),
-      calls.call(node, RESOURCES, null, PEER_REPORT_TIMEOUT_MS),
-    ]).then(
-      ([{ boot }, { version, uptimeMs }]) => ({ boot, version, uptimeMs, status: undefined }),
-      () => undefined,
-    )
-  }
+  const ask = (node: NodeId): Promise<ProcessReport | undefined> =>
+    calls.call(node, PROCESS, null, PEER_REPORT_TIMEOUT_MS).catch(() => undefined)
   const withFingerprints = (report: ProcessReport | undefined): ProcessReport | undefined => {
     if (report?.status === undefined) return report
     const clusterKeys = report.status.clusterKeys.flatMap((key) => keys?.fingerprint(key) ?? [])
@@ -69,9 +54,7 @@ export function processApi(deps: ServiceDeps): Pick<ClusterApi, 'processes'> {
       const reports = await Promise.all(
         [...alive].filter((node) => node !== options.nodeId).map(ask),
       )
-      // An earlier release does not report its keys. Its answer proves only the key in use.
-      const inUse = [keys.first.psk.identity]
-      return reports.map((report) => report && (report.status?.clusterKeys ?? inUse))
+      return reports.map((report) => report?.status?.clusterKeys)
     }
   }
   return {

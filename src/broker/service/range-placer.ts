@@ -1,12 +1,10 @@
 // Places the replicas of the ranges of a new topic, or of added partitions.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { featureLevel } from '../../core/metadata/features.ts'
 import type { Placement } from '../../core/metadata/types.ts'
 import { RecentPlacements } from '../../core/placement/recent-placements.ts'
 import { spreadsAsWidely } from '../../core/placement/zone-spread.ts'
 import { countServers, serverId } from '../../model/cluster/servers.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { CHANGE_PREPARATION_MS } from '../../model/limits.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
@@ -165,9 +163,8 @@ export class RangePlacer {
   /** The leaders of a system topic coordinate groups, so each broker leads a range, whatever its load. */
   private systemPlacements(topicId: TopicId, policy: TopicPolicy): readonly Placement[] {
     const locations = this.healthyLocations(policy.minInsyncReplicas)
-    const maySpread = featureLevel(this.parts.metadata.state) >= FEATURE_LEVEL_2
     const leaders = locations.filter(({ isSubstitute }) => isSubstitute !== true).length
-    const ranges = maySpread ? Math.min(policy.partitions, Math.max(1, leaders)) : 1
+    const ranges = Math.min(policy.partitions, Math.max(1, leaders))
     const nodes = placeWithDistinctLeaders(ranges, policy.replicationFactor, locations, topicId)
     return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))
   }

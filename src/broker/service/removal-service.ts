@@ -1,13 +1,11 @@
 // Opens undo windows, and lists, undoes and purges the removals that wait in them.
 
-import { featureLevel } from '../../core/metadata/features.ts'
 import {
   noPendingRemoval,
   pendingRemovalOf,
   undonePolicy,
 } from '../../core/metadata/pending-removals.ts'
 import type { Topic, UndoWindow } from '../../core/metadata/types.ts'
-import { FEATURE_LEVEL_5, type Requirement } from '../../model/cluster/versions.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import {
   REMOVAL_KEYS,
@@ -16,16 +14,13 @@ import {
   valueOf,
 } from '../../model/topic/removal.ts'
 import type { TopicsApi } from '../api/topics.ts'
-import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import { refused } from '../metadata/refused.ts'
 import { IN_CLUSTER_SHARD } from '../metadata/topic-lookup.ts'
 import type { ServiceDeps } from './dependencies.ts'
 
-export const UNDO_WINDOW_LEVEL: Requirement = { feature: 'undo_window_ms', level: FEATURE_LEVEL_5 }
-
 /**
- * The window for a removal that begins now, if the cluster has one. Rejects with UNSUPPORTED_VERSION
- * or METADATA_UNAVAILABLE, so that no removal goes without a window that was set.
+ * The window for a removal that begins now, if the cluster has one. Rejects with
+ * METADATA_UNAVAILABLE, so that no removal goes without a window that was set.
  */
 export async function openWindow({
   metadata,
@@ -35,7 +30,6 @@ export async function openWindow({
   await metadata.readBarrier(IN_CLUSTER_SHARD)
   const windowMs = config.undoWindowMs
   if (windowMs === 0) return undefined
-  requireFeatureLevel(metadata, UNDO_WINDOW_LEVEL)
   const sinceMs = Math.max(0, Math.floor(wallClocks.latest()))
   return { sinceMs, deadlineMs: sinceMs + windowMs }
 }
@@ -47,9 +41,7 @@ export function removalCalls(
   return {
     async listWithRemovals() {
       await metadata.readBarrierOnAll()
-      return featureLevel(metadata.state) < FEATURE_LEVEL_5
-        ? []
-        : await deps.topicList.withRemovals()
+      return await deps.topicList.withRemovals()
     },
     async describeRemovals(_context, names) {
       const topics = await Promise.all(names.map((name) => metadata.readBarrier({ name })))

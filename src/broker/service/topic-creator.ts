@@ -7,18 +7,12 @@ import { unitOf } from '../../core/metadata/servers.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { serverId } from '../../model/cluster/servers.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/cluster/shards.ts'
-import {
-  BASE_FEATURE_LEVEL,
-  FEATURE_LEVEL_2,
-  FEATURE_LEVEL_3,
-} from '../../model/cluster/versions.ts'
 import { defaultMode } from '../../model/topic/deduplication-mode.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import {
   hasRemoteStorage,
   minInsyncDefault,
   OWN_RANGE_PARTITIONS_MAX,
-  POLICY_ROWS,
   RANGES_MAX,
   type TopicPolicy,
 } from '../../model/topic/policy.ts'
@@ -147,9 +141,7 @@ export class TopicCreator {
     )
     const ranges = overrides.ranges ?? (isPerRange ? ownRanges : 1)
     const isAdaptive =
-      segmentMsMode === 'adaptive' &&
-      (overrides.segmentMs ?? overrides.segmentMsMode) === undefined &&
-      featureLevel(this.parts.metadata.state) >= FEATURE_LEVEL_2
+      segmentMsMode === 'adaptive' && (overrides.segmentMs ?? overrides.segmentMsMode) === undefined
     // With fewer replicas than the default, lower min ISR so that one failure need not stop writes.
     const fewer = replicationFactor < this.options.defaultReplicationFactor
     const minInsyncMax = fewer ? minInsyncDefault(replicationFactor) : replicationFactor
@@ -179,23 +171,12 @@ export class TopicCreator {
     return policy
   }
 
-  /**
-   * Leaves out what has no effect and would need a feature level: the defaults that tools write
-   * back, and until level 2 the texts of Kafka configs. Adds the mode of a new deduplication window.
-   * Throws if remote storage cannot be enabled.
-   */
+  /** Adds the mode of a new deduplication window. Throws if remote storage cannot be enabled. */
   storable(changes: StoredChanges, current: StoredPolicy | undefined): StoredChanges {
     if (hasRemoteStorage(changes) && !hasRemoteStorage(current ?? {})) this.checkObjectStore()
-    const clusterLevel = featureLevel(this.parts.metadata.state)
-    const storesTexts = clusterLevel >= FEATURE_LEVEL_2 || current?.kafkaConfigs !== undefined
-    const kept = { ...(storesTexts ? changes : withoutKafkaConfigs(changes)) }
-    for (const { property, level, default: value } of POLICY_ROWS) {
-      const isUnchanged = changes[property] === value && current?.[property] === undefined
-      if (level > BASE_FEATURE_LEVEL && isUnchanged && property !== 'deduplicationMode')
-        delete kept[property]
-    }
-    if (changes.deduplicationWindowMs === undefined) return kept
-    return { ...kept, ...defaultMode(current ?? {}, { ...current, ...changes }, clusterLevel) }
+    if (changes.deduplicationWindowMs === undefined) return changes
+    const level = featureLevel(this.parts.metadata.state)
+    return { ...changes, ...defaultMode(current ?? {}, { ...current, ...changes }, level) }
   }
 
   /** Notes which keys of a topic with too few replicas its creator left to the defaults. */
@@ -213,7 +194,6 @@ export class TopicCreator {
     }
     if (loweredDefaults !== undefined || replicationFactor > 0 || replicationMode === 'auto')
       return {}
-    if (featureLevel(this.parts.metadata.state) < FEATURE_LEVEL_3) return {}
     return { loweredDefaults: minInsyncReplicas === undefined ? 'all' : 'replicas' }
   }
 

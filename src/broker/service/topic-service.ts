@@ -5,24 +5,17 @@ import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { requirementOf } from '../../core/metadata/command-codec.ts'
 import type { CommandOf } from '../../core/metadata/commands.ts'
-import { featureLevel } from '../../core/metadata/features.ts'
 import { policyInEffect, unlessDeleted } from '../../core/metadata/pending-removals.ts'
 import { offsetAboveGaps } from '../../core/metadata/recovery/gaps.ts'
 import { alterTopic, policyConflict } from '../../core/metadata/topics.ts'
 import type { Topic } from '../../core/metadata/types.ts'
-import {
-  FEATURE_LEVEL_2,
-  FEATURE_LEVEL_3,
-  FEATURE_LEVEL_4,
-  FEATURE_LEVEL_5,
-} from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { storageNumber } from '../../model/segment/key.ts'
 import { checkLimitStaysPerPartition } from '../../model/topic/added-partitions.ts'
 import { COMPACTION_PHASES } from '../../model/topic/compaction.ts'
 import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
-import { isCompacted, RANGES_MAX, scaledRetentionBytes } from '../../model/topic/policy.ts'
+import { isCompacted, RANGES_MAX } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
 import { checkAlterable } from '../../model/topic/policy-keys.ts'
 import { idleLocalRetention } from '../../model/topic/remote-storage.ts'
@@ -68,7 +61,7 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
       const result = await metadata.propose({
         kind: 'DeleteTopic',
         topicId,
-        ...(featureLevel(metadata.state) >= FEATURE_LEVEL_3 && { reserveEpochs: true }),
+        reserveEpochs: true,
         ...(undoWindow && { undoWindow }),
       })
       if (!result.ok) throw refused(result)
@@ -131,15 +124,13 @@ async function alter(
   const mayRemove = deps.config.undoWindowMs > 0 && REMOVAL_KEYS.some((key) => key in changes)
   // A default must not overwrite a mode that a user chooses meanwhile.
   const addsMode = plain.changes.deduplicationMode !== changes.deduplicationMode
-  const isGuarded =
-    (seen !== undefined || undoWindow !== undefined || mayRemove || addsMode) &&
-    featureLevel(metadata.state) >= FEATURE_LEVEL_2
+  const isGuarded = seen !== undefined || undoWindow !== undefined || mayRemove || addsMode
   const result = await (separatesPartitions
     ? metadata.propose({
         ...command,
         kind: 'SeparatePartitions',
         seen: topic.policy,
-        ...(featureLevel(metadata.state) >= FEATURE_LEVEL_5 && { isIdempotent: true }),
+        isIdempotent: true,
       })
     : metadata.propose(isGuarded ? { ...command, seen: topic.policy } : command))
   if (!result.ok) throw refused(result)
@@ -194,59 +185,22 @@ async function addPartitions(
     assert(placement !== undefined, 'there is a placement for each range')
     const timeMs = wallClocks.latest()
     const command = { kind: 'AddPartitions', topicId, partitions, placement, timeMs } as const
-    return grow(deps, topic, command, scaleRetention)
+    return grow(metadata, topic, command, scaleRetention)
   })
 }
 
 async function grow(
-  deps: ServiceDeps,
+  metadata: MetadataLog,
   topic: Topic,
   command: CommandOf<'AddPartitions'>,
   scaleRetention: boolean,
 ): Promise<Topic> {
-  const { metadata } = deps
   const firstOffset = metadata.state.cluster?.recovery === undefined ? 0 : offsetAboveGaps(topic)
-  if (firstOffset > 0 && featureLevel(metadata.state) >= FEATURE_LEVEL_4) {
-    const kind = 'AddPartitionsAt'
-    return await proposeGrowth(metadata, { ...command, kind, scaleRetention, firstOffset })
-  }
-  if (!scaleRetention) return await proposeGrowth(metadata, command)
-  if (featureLevel(metadata.state) >= FEATURE_LEVEL_2)
-    return await proposeGrowth(metadata, { ...command, scaleRetention })
-  return await growInTwoSteps(deps, topic, command)
-}
-
-async function proposeGrowth(
-  metadata: MetadataLog,
-  command: CommandOf<'AddPartitions' | 'AddPartitionsAt'>,
-): Promise<Topic> {
-  const result = await metadata.propose(command)
+  const result = await (firstOffset > 0
+    ? metadata.propose({ ...command, kind: 'AddPartitionsAt', scaleRetention, firstOffset })
+    : metadata.propose(scaleRetention ? { ...command, scaleRetention } : command))
   if (!result.ok) throw refused(result)
   return result.answer.topic
-}
-
-/**
- * For feature level 1. The limit grows first, so that nothing is deleted early, and is restored
- * after a failure, so that a retry does not multiply it again.
- */
-async function growInTwoSteps(
-  deps: ServiceDeps,
-  { topicId, policy }: Topic,
-  command: CommandOf<'AddPartitions'>,
-): Promise<Topic> {
-  const { metadata } = deps
-  const retentionBytes = scaledRetentionBytes(policy, command.partitions)
-  if (retentionBytes < 0 || command.partitions <= policy.partitions)
-    return await proposeGrowth(metadata, command)
-  try {
-    await alter(deps, { topicId }, { retentionBytes })
-    return await proposeGrowth(metadata, command)
-  } catch (error) {
-    const { policy: left } = await findFresh(metadata, { topicId })
-    if (left.partitions === policy.partitions && left.retentionBytes === retentionBytes)
-      await alter(deps, { topicId }, { retentionBytes: policy.retentionBytes })
-    throw error
-  }
 }
 
 /**

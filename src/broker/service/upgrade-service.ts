@@ -52,8 +52,7 @@ export function upgradeApi(
       .call(nodeId, RELEASE, null, PEER_REPORT_TIMEOUT_MS)
       .catch(toEastGuardError)
     if (!(reply instanceof EastGuardError)) return { nodeId, nodeNumber, ...reply }
-    const isOld = reply.code === 'UNKNOWN_OPERATION'
-    return { ...unknown, fault: isOld ? 'runs an earlier release' : 'did not respond' }
+    return { ...unknown, fault: 'did not respond' }
   }
   const survey = async (context: Parameters<typeof brokers>[0]): Promise<Member[]> => {
     await metadata.readBarrier(IN_CLUSTER_SHARD)

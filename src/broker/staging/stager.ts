@@ -18,7 +18,6 @@ import { runStepsSync, runStepsYielding } from '../../base/steps.ts'
 import { RangeState } from '../../core/producers/range-state.ts'
 import type { StateSnapshot } from '../../core/producers/state-snapshot.ts'
 import { transferAllowanceMs } from '../../core/segment/staging.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
 import type { FailedReplica, SegmentContents, StageOutcome } from '../../model/segment/ends.ts'
@@ -32,7 +31,6 @@ import { contentsOf } from '../../storage/segment/digest.ts'
 import type { StateDraft } from '../../storage/types.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
 import type { StageOrder as StageOrderMessage } from '../../wire/peer/segments.ts'
-import { clusterLevel } from '../metadata/feature-level.ts'
 import type { RangeContext } from '../range/context.ts'
 import { hashId, pacedByIds } from '../range/deduplication.ts'
 import { RangeLeader } from '../range/leader.ts'
@@ -201,10 +199,8 @@ export class Stager {
 
   /** Lets the roll settle a tiny segment. Undefined if that would take a disk read. */
   private contentsOf({ key, end, tailFrom, child }: StageOrder): SegmentContents | undefined {
-    const { store, metadata } = this.context
-    if (tailFrom < end || child !== undefined || clusterLevel(metadata) < FEATURE_LEVEL_2) {
-      return undefined
-    }
+    const { store } = this.context
+    if (tailFrom < end || child !== undefined) return undefined
     const log = store.find(key)
     if (log !== undefined && log.bytes > TINY_SEGMENT_BYTES_MAX) return undefined
     const entries = end === 0 ? [] : log?.readEntries(0, Number.POSITIVE_INFINITY)?.slice(0, end)

@@ -5,12 +5,10 @@ import { fromHex, utf8 } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { sleep } from '../../base/timing.ts'
-import { featureLevel } from '../../core/metadata/features.ts'
 import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { BatchBuilder, type BatchFinish, recordBytesMax } from '../../model/batch/encode.ts'
 import { BATCH_HEADER_BYTES, TRANSACTIONAL } from '../../model/batch/header.ts'
-import { FEATURE_LEVEL_2, FEATURE_LEVEL_3, FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
 import { USER_HEADER } from '../../model/group/shares.ts'
 import {
   batchLevel,
@@ -63,23 +61,6 @@ export class SystemTopics {
     this.context = context
     this.runtimes = runtimes
     this.topics = topics
-  }
-
-  get hasLevel2(): boolean {
-    return featureLevel(this.context.metadata.state) >= FEATURE_LEVEL_2
-  }
-
-  get hasLevel3(): boolean {
-    return featureLevel(this.context.metadata.state) >= FEATURE_LEVEL_3
-  }
-
-  get hasLevel4(): boolean {
-    return featureLevel(this.context.metadata.state) >= FEATURE_LEVEL_4
-  }
-
-  /** Throws UNSUPPORTED_VERSION. */
-  requireLevel2(feature: string): void {
-    requireFeatureLevel(this.context.metadata, { feature, level: FEATURE_LEVEL_2 })
   }
 
   /** Undefined if the topic has never been needed. */
@@ -157,8 +138,7 @@ export class SystemTopics {
     if (transaction !== undefined)
       await transaction.verify(this.localLeader(topic, partition), partition)
     const leader = this.localLeader(topic, partition)
-    const headers =
-      user !== undefined && this.hasLevel2 ? [{ key: USER_KEY, value: utf8(user) }] : []
+    const headers = user === undefined ? [] : [{ key: USER_KEY, value: utf8(user) }]
     const builder = new BatchBuilder(BATCH_HEADER_BYTES + recordBytesMax(key, value, headers))
     builder.append(key, value, headers, timeMs)
     const batch = builder.finish(transaction && transactionalHeader(transaction.producer))

@@ -34,7 +34,6 @@ export function coordinatorCalls(
     const call = leaderCall(deps, TRANSACTIONS_TOPIC, method, handler)
     return async (request) => {
       checkTransactionalId(request.transactionalId)
-      deps.systemTopics.requireLevel2('a transaction')
       const isFirstUse = method.name === INIT.name
       if (!isFirstUse && (await deps.systemTopics.find(TRANSACTIONS_TOPIC)) === undefined)
         throw unknownTransactionalId(request.transactionalId)

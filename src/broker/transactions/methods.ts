@@ -1,4 +1,4 @@
-// The calls between brokers that transactions use. All need feature level 2.
+// The calls between brokers that transactions use.
 
 import * as s from '../../base/schema.ts'
 import { COMMIT_REQUEST, TOPIC_PARTITION } from '../../model/group/offsets.ts'

@@ -109,7 +109,6 @@ export class Transactions {
     return {
       async findCoordinator(_context, transactionalId) {
         checkTransactionalId(transactionalId)
-        systemTopics.requireLevel2('a transaction')
         return await findLeader(systemTopics, TRANSACTIONS_TOPIC, groupPartition(transactionalId))
       },
       init: (context, request) =>
@@ -150,7 +149,6 @@ export class Transactions {
     const check = ({ transactionalId }: TransactionalProducer, group: string): void => {
       checkTransactionalId(transactionalId)
       checkGroupName(group)
-      systemTopics.requireLevel2('a transaction')
     }
     return {
       addGroup: async (context, producer, group) => {
@@ -195,7 +193,6 @@ export class Transactions {
         await coordinators.abort({ transactionalId })
       },
       async abortHanging(_context, target) {
-        systemTopics.requireLevel2('aborting a transaction')
         await offsets.checkPartitions([target])
         const runtime = runtimes.get(target.topicId)
         const [leader] = runtime ? openReplicas({ runtime, partition: target.partition }) : []

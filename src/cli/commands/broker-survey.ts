@@ -4,7 +4,6 @@
 import { formatAddress } from '../../base/address.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { hasCode } from '../../base/has-code.ts'
 import type { Admin, BrokerInfo, CallOptions, ClusterInfo } from '../../client/api.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
@@ -37,21 +36,6 @@ export async function ifAvailable<T>(call: Promise<T>): Promise<T | undefined> {
     if (error instanceof EastGuardError && error.code !== 'ABORTED') return undefined
     throw error
   }
-}
-
-/** Empty if the broker's release lacks the operation. */
-export async function ifSupported<T>(list: Promise<readonly T[]>): Promise<readonly T[]> {
-  try {
-    return await list
-  } catch (error) {
-    if (error instanceof EastGuardError && error.code === 'UNKNOWN_OPERATION') return []
-    throw error
-  }
-}
-
-/** Whether the broker's release or the cluster's feature level lacks the operation. */
-export function needsUpgrade(error: unknown): boolean {
-  return hasCode(error, 'UNKNOWN_OPERATION') || hasCode(error, 'UNSUPPORTED_VERSION')
 }
 
 /** Leaves out topics that cannot be described. Returns the live brokers that did not finish. */

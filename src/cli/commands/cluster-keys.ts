@@ -8,7 +8,7 @@ import { ifAvailable } from './broker-survey.ts'
 
 type KeysByBroker = ReadonlyMap<NodeId, NonNullable<ProcessReport['status']>>
 
-/** Leaves out the brokers that are down, run an earlier release or have no key. */
+/** Leaves out the brokers that are down or have no key. */
 export async function keysByBroker({ client, call }: CommandContext): Promise<KeysByBroker> {
   const brokers = (await ifAvailable(client.admin().describeProcesses(call))) ?? []
   return new Map(
@@ -24,7 +24,7 @@ export function keyWarnings(keys: KeysByBroker, brokers: readonly BrokerInfo[]):
     if (state === 'refused')
       return `broker ${nodeNumber} refuses its cluster key file and keeps its previous keys; its log says why. Correct the file before the broker restarts`
     if (state === 'waiting')
-      return `broker ${nodeNumber} waits for the other brokers to get the same cluster key file, and to run 0.4.0 or later`
+      return `broker ${nodeNumber} waits for the other brokers to get the same cluster key file`
     return []
   })
 }

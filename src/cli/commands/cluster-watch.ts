@@ -7,7 +7,7 @@ import type { ProcessReport } from '../../model/cluster/processes.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { CommandContext } from '../context.ts'
 import { CLUSTER_STABLE_MS, PROCEDURE_POLL_MS, WAIT_PROGRESS_MS } from '../timings.ts'
-import { ifAvailable, ifSupported, isLive } from './broker-survey.ts'
+import { isLive } from './broker-survey.ts'
 import { movesIfAvailable, withProgress } from './moves.ts'
 import { type Core, withServers } from './servers.ts'
 
@@ -18,8 +18,8 @@ export interface View {
   readonly brokers: readonly Core[]
 }
 
-/** Has the brokers that responded. Undefined if all run a release that cannot report this. */
-export type Processes = ReadonlyMap<NodeId, ProcessReport> | undefined
+/** Has the brokers that responded. */
+export type Processes = ReadonlyMap<NodeId, ProcessReport>
 
 export interface Wait {
   /** Follows "waiting until" in the progress lines. */
@@ -60,7 +60,7 @@ export class ClusterWatch {
     this.latest = await viewOf({ ...this.context, client: this.client })
   }
 
-  clientOf({ host, clientPort: port }: BrokerInfo): Client {
+  private clientOf({ host, clientPort: port }: BrokerInfo): Client {
     return this.context.clientAt(formatAddress({ host, port }))
   }
 
@@ -71,15 +71,8 @@ export class ClusterWatch {
     if (other !== undefined && ids.has(this.latest.info.nodeId)) this.client = this.clientOf(other)
   }
 
-  /** During an upgrade, only the upgraded brokers can answer this, but they do so for all. */
   async processes(): Promise<Processes> {
-    const { call } = this.context
-    let listed = await ifSupported(this.admin.describeProcesses(call))
-    for (const broker of this.addressable()) {
-      if (listed.length > 0) break
-      listed = (await ifAvailable(this.clientOf(broker).admin().describeProcesses(call))) ?? []
-    }
-    if (listed.length === 0) return undefined
+    const listed = await this.admin.describeProcesses(this.context.call)
     return new Map(listed.flatMap(({ nodeId, process }) => (process ? [[nodeId, process]] : [])))
   }
 

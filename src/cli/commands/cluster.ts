@@ -12,14 +12,14 @@ import { sleepUnlessInterrupted } from '../failure.ts'
 import { plural, showBytesCount } from '../output.ts'
 import { CLUSTER_STABLE_MS, CLUSTER_WAIT_POLL_MS, WAIT_PROGRESS_MS } from '../timings.ts'
 import { wholeNumber } from './arguments.ts'
-import { ifAvailable, ifSupported } from './broker-survey.ts'
+import { ifAvailable } from './broker-survey.ts'
 import { keysByBroker, keyWarnings } from './cluster-keys.ts'
 import { addDecommissionCommand } from './decommission.ts'
 import {
   addCanStopCommand,
   afterDrainsLine,
   marginFields,
-  marginIfSupported,
+  marginIfAvailable,
   marginLine,
 } from './margin.ts'
 import { moveFields, movesIfAvailable, progressLine, withProgress } from './moves.ts'
@@ -78,7 +78,7 @@ async function describeCluster(context: CommandContext, waitS: number = 0): Prom
 /** Adds the plan of the shards, the progress of drains and degraded brokers, which ClusterInfo does not show. */
 async function statusOf(context: CommandContext, info: ClusterInfo): Promise<Status> {
   const { client, call } = context
-  const margin = await ifAvailable(marginIfSupported(context))
+  const margin = await marginIfAvailable(context)
   const brokers = groupedByServer(
     (await ifAvailable(withServers(context, info.brokers))) ?? info.brokers,
   )
@@ -90,7 +90,7 @@ async function statusOf(context: CommandContext, info: ClusterInfo): Promise<Sta
     .map(({ nodeNumber }) => String(nodeNumber))
   const lacksReplicas = info.underReplicated > 0
   let alerts: readonly Alert[] = []
-  if (leaving.length > 0) alerts = await ifSupported(client.admin().listAlerts(call))
+  if (leaving.length > 0) alerts = await client.admin().listAlerts(call)
   else if (lacksReplicas) alerts = (await ifAvailable(client.admin().listAlerts(call))) ?? []
   const causes = alerts.filter(({ name, subject }) =>
     name === 'BrokerDegraded'
@@ -203,7 +203,7 @@ async function show(
   { info, brokers, margin, reasons }: Status,
 ): Promise<void> {
   const { out, client, call } = context
-  const usages = await ifSupported(client.admin().describeUsage(call))
+  const usages = await client.admin().describeUsage(call)
   const usage = new Map(usages.map((broker) => [broker.nodeId, broker]))
   const [alerts = [], keys, moves] = await Promise.all([
     ifAvailable(client.admin().listAlerts(call)),

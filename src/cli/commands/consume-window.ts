@@ -1,7 +1,6 @@
 // Resolves `consume --last` and `--until` to offsets. It reads the records near both ends, because
 // an offset may hold a transaction marker, an aborted record or nothing.
 
-import { hasCode } from '../../base/has-code.ts'
 import type { ConsumerOptions, ConsumerRecord, IsolationLevel, OffsetAt } from '../../client/api.ts'
 import { stopsEarly } from '../../client/consumer/end-offsets.ts'
 import { LastRecords, type OffsetSpan } from '../../model/last-records.ts'
@@ -120,12 +119,8 @@ class WindowSearch {
       for (const record of records) onRecord(record)
   }
 
-  /** Brokers before 0.3.0 report only the last stable offsets. */
   private highWatermarks(): Promise<Offsets> {
-    return this.offsetsAt('latest', 'read-uncommitted').catch((error: unknown) => {
-      if (!hasCode(error, 'UNKNOWN_OPERATION')) throw error
-      return this.offsetsAt('latest')
-    })
+    return this.offsetsAt('latest', 'read-uncommitted')
   }
 
   private async offsetsAt(

@@ -11,17 +11,16 @@ import {
   serverOfListed,
   unitAmong,
 } from '../../model/cluster/servers.ts'
-import type { NodeRole } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
 import { withContext } from '../failure.ts'
 import { plural, showBytesCount } from '../output.ts'
 import { PROCEDURE_POLL_MS, SEGMENTS_END_WITHIN_MS } from '../timings.ts'
 import { timeoutOption } from './arguments.ts'
 import { brokerNamed } from './broker-names.ts'
-import { ifAvailable, ifSupported, isLive, needsUpgrade } from './broker-survey.ts'
+import { isLive } from './broker-survey.ts'
 import { ClusterWatch, type View, type Wait } from './cluster-watch.ts'
 import { requireConsent } from './consent.ts'
-import { marginIfSupported, marginLine, showRisks } from './margin.ts'
+import { marginIfAvailable, marginLine, showRisks } from './margin.ts'
 import { movesIfAvailable } from './moves.ts'
 import { uncheckedDeletions } from './removals.ts'
 import {
@@ -72,7 +71,7 @@ async function decommission(context: CommandContext, named: string, flags: Flags
   const { brokers } = watch.latest
   // The cluster's description leaves out a removed broker that has stopped. Its name must still
   // count, or a second run would take the broker that has replaced it.
-  const gone = (await ifSupported(client.admin().describeProcesses(call))).filter(
+  const gone = (await client.admin().describeProcesses(call)).filter(
     ({ nodeId, role }) => role === 'removed' && !brokers.some((other) => other.nodeId === nodeId),
   )
   const found = brokerNamed(named, [...gone, ...brokers])
@@ -92,7 +91,7 @@ async function decommission(context: CommandContext, named: string, flags: Flags
       const advice = `${subject} was not removed; run the command again to continue, or '${undo}' to keep it`
       throw withContext(error, { where: '', advice, detail: { removed: false } })
     })
-    await setRole(watch.latest, target, 'removed')
+    await watch.latest.context.client.admin().setBrokerRole(broker.nodeId, 'removed', call)
     out.note(`removed ${subject}`)
   }
   watch.avoid(target.cores)
@@ -122,21 +121,9 @@ async function beginDrain(watch: ClusterWatch, target: Target, flags: Flags): Pr
   }
 }
 
-async function drainIfOthersStay(view: View, target: Target): Promise<boolean> {
-  const { client, call, out } = view.context
-  const staying = stayingAmong(view.brokers, target).map(({ nodeId }) => nodeId)
-  try {
-    return await client.admin().drainBroker(target.broker.nodeId, staying, call)
-  } catch (error) {
-    if (!needsUpgrade(error)) throw error
-    out.warn('below feature level 5, make sure that no other decommission begins at the same time')
-    await setRole(view, target, 'draining')
-    return true
-  }
-}
-
-function setRole({ context }: View, { broker }: Target, role: NodeRole): Promise<void> {
-  return context.client.admin().setBrokerRole(broker.nodeId, role, context.call)
+function drainIfOthersStay({ context, brokers }: View, target: Target): Promise<boolean> {
+  const staying = stayingAmong(brokers, target).map(({ nodeId }) => nodeId)
+  return context.client.admin().drainBroker(target.broker.nodeId, staying, context.call)
 }
 
 type Identified = Pick<Core, 'nodeId' | 'nodeNumber'>
@@ -291,7 +278,7 @@ async function finish(watch: ClusterWatch, leaving: Leaving, flags: Flags): Prom
     })
   }
   await out.line(`${subject} is decommissioned`)
-  const margin = await ifAvailable(marginIfSupported(context))
+  const margin = await marginIfAvailable(context)
   if (margin !== undefined) out.note(marginLine(margin, unitAmong(brokers)))
 }
 

@@ -34,19 +34,11 @@ export async function describeTopic(context: CommandContext, name: string): Prom
   const topic = compared(view, await admin.describeReplicas(view, call))
   const { brokers: list } = await admin.describeCluster(call)
   const brokers: Brokers = new Map(list.map((broker) => [broker.nodeId, broker]))
-  const remote = await admin.describeRemoteStorage(name, call).catch((error: unknown) => {
-    if (error instanceof EastGuardError && error.code === 'UNSUPPORTED_VERSION') return undefined
-    throw error
-  })
-  const uploads =
-    remote !== undefined && (remote.uploadedSegments > 0 || hasRemoteStorage(topic.policy))
-      ? remote
-      : undefined
+  const remote = await admin.describeRemoteStorage(name, call)
+  const uploads = remote.uploadedSegments > 0 || hasRemoteStorage(topic.policy) ? remote : undefined
   let lost: unknown
   const offsetsAt = (at: 'earliest' | 'latest', isolation: IsolationLevel = 'read-committed') =>
     admin.listOffsets(name, at, { ...call, isolation }).catch((error: unknown) => {
-      // Brokers before 0.3.0 do not report high watermarks.
-      if (error instanceof EastGuardError && error.code === 'UNKNOWN_OPERATION') return []
       // Still show the metadata when the partition leaders are unreachable.
       if (!(error instanceof EastGuardError) || !error.retriable) throw error
       lost = error

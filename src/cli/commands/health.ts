@@ -5,7 +5,7 @@ import { unitAmong } from '../../model/cluster/servers.ts'
 import type { CommandContext } from '../context.ts'
 import { plural } from '../output.ts'
 import { ifAvailable } from './broker-survey.ts'
-import { marginFields, marginIfSupported, marginLine } from './margin.ts'
+import { marginFields, marginIfAvailable, marginLine } from './margin.ts'
 import { movesIfAvailable, progressLine, shortfallLine } from './moves.ts'
 import { refusedCertificates } from './refused-certificates.ts'
 import { describeBrokers } from './servers.ts'
@@ -22,7 +22,7 @@ async function health(context: CommandContext): Promise<void> {
   const { out, client, call } = context
   const [reported, margin, refused, moves] = await Promise.all([
     client.admin().listAlerts(call),
-    ifAvailable(marginIfSupported(context)),
+    marginIfAvailable(context),
     refusedCertificates(context),
     movesIfAvailable(context),
   ])

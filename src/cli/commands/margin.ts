@@ -1,7 +1,6 @@
 // `eg-cli can-stop`, and the margin as other commands show it.
 
 import type { Command } from 'commander'
-import { EastGuardError } from '../../base/errors.ts'
 import { type Margin, type Risk, showMargin } from '../../model/cluster/margin.ts'
 import {
   coresBeside,
@@ -91,18 +90,11 @@ export function showRisks(risks: readonly Risk[]): string {
   return risks.map(({ message }) => message).join('; ')
 }
 
-/** Undefined while some broker's release cannot measure it. */
-export async function marginIfSupported(
+export function marginIfAvailable(
   { client, call }: CommandContext,
   stopping: readonly NodeId[] = [],
 ): Promise<Margin | undefined> {
-  try {
-    return await client.admin().describeMargin(stopping, call)
-  } catch (error) {
-    const code = error instanceof EastGuardError && error.code
-    if (code === 'UNKNOWN_OPERATION' || code === 'UNSUPPORTED_VERSION') return undefined
-    throw error
-  }
+  return ifAvailable(client.admin().describeMargin(stopping, call))
 }
 
 export function marginLine(margin: Margin, unit: Unit): string {

@@ -6,7 +6,6 @@ import { showBytesCount } from '../output.ts'
 import { ifAvailable } from './broker-survey.ts'
 import { type Core, showServer } from './servers.ts'
 
-/** Undefined below feature level 5. */
 export function movesIfAvailable({ client, call }: CommandContext): Promise<Moves | undefined> {
   return ifAvailable(client.admin().describeMoves(call))
 }

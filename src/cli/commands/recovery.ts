@@ -179,8 +179,6 @@ function lossesByTopic(losses: RecoveryReport['losses']): (string | number)[][] 
 }
 
 function* warningsOf({ shards, losses }: RecoveryReport): Generator<string> {
-  if (shards.some(({ completeAsOfMs }) => completeAsOfMs === undefined))
-    yield 'this broker runs release 0.3.0: if the survivors were down or cut off before the loss, records are lost without being listed, and their offsets are used again; upgrade the survivors first'
   if (shards.length > 0)
     yield `changes ${since(shards)} may be missing: records, committed offsets, topics, added partitions and policies`
   const access = shards.filter(({ shard }) => shard === CLUSTER_SHARD)

@@ -1,12 +1,13 @@
 // Decides whether a rolling restart may stop the next server.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { isLive } from './broker-survey.ts'
+import { OLDEST_SERVED_LEVEL } from '../../model/cluster/versions.ts'
+import type { CommandContext } from '../context.ts'
+import { ifAvailable, isLive } from './broker-survey.ts'
 import type { Processes, View } from './cluster-watch.ts'
 import { showRisks } from './margin.ts'
-import type { SegmentCopies } from './segment-copies.ts'
 import { type Core, showNamedServer } from './servers.ts'
-import { absence, isPresent, isRegistered, leaderless, tooFewReplicas } from './settled.ts'
+import { absence, isPresent, isRegistered, leaderless } from './settled.ts'
 
 export interface AcceptedRisks {
   readonly ignoreSingleReplica?: true
@@ -19,29 +20,34 @@ export function isExpected(broker: Core): boolean {
   return broker.role === 'member' && isRegistered(broker)
 }
 
+/** An upgraded broker would wait for the level without serving, and so halt the restart. */
+export async function checkFeatureLevel({ client, call }: CommandContext): Promise<void> {
+  const level = (await ifAvailable(client.admin().describeUpgrade(call)))?.featureLevel
+  if (level === undefined || level >= OLDEST_SERVED_LEVEL) return
+  throw new EastGuardError(
+    'UNSUPPORTED_VERSION',
+    `a rolling restart needs feature level ${OLDEST_SERVED_LEVEL}, and the cluster is at level ${level}`,
+    {
+      hint: 'finish the upgrade to 0.5.0 with its eg-cli and run finalize-upgrade, or stop all brokers and start them on this release: see docs/operate/upgrade.md',
+    },
+  )
+}
+
 /** Empty if every broker is up and has caught up. */
-export async function notCaughtUp(
-  { info, brokers, context }: View,
-  processes: Processes,
-  copies: SegmentCopies,
-): Promise<readonly string[]> {
+export function notCaughtUp({ info, brokers }: View, processes: Processes): readonly string[] {
   const expected = brokers.filter(isExpected)
   const reasons = expected.flatMap((broker) => {
     if (!isPresent(broker)) return absence(broker)
     const subject = `broker ${broker.nodeNumber}`
-    if (processes?.has(broker.nodeId) === false) return `${subject} does not respond`
-    const { obstacle = '', keyFile } = processes?.get(broker.nodeId)?.status ?? {}
+    const status = processes.get(broker.nodeId)?.status
+    if (status === undefined) return `${subject} does not respond`
+    const { obstacle, keyFile } = status
     if (keyFile === 'refused' || keyFile === 'waiting')
       return `${subject} has not applied its cluster key file, and might not rejoin with it`
     return obstacle === '' ? [] : `${subject}: ${obstacle}`
   })
-  const { shards, shardsLed, underReplicated } = info
+  const { shards, shardsLed } = info
   if (shardsLed < shards) reasons.push(leaderless(shards - shardsLed, shards))
-  if (expected.every(({ nodeId }) => processes?.get(nodeId)?.status !== undefined)) return reasons
-  // An earlier release does not say whether it has caught up.
-  if (underReplicated > 0) reasons.push(tooFewReplicas(underReplicated))
-  if (reasons.length === 0) return await copies.check(info, context)
-  copies.reset()
   return reasons
 }
 

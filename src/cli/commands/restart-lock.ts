@@ -8,7 +8,6 @@ import {
 } from '../../model/cluster/restart-lock.ts'
 import type { CommandContext } from '../context.ts'
 import { COMMAND_CALL_TIMEOUT_MS, RESTART_LOCK_RENEWAL_MS } from '../timings.ts'
-import { needsUpgrade } from './broker-survey.ts'
 import type { ClusterWatch } from './cluster-watch.ts'
 
 /** Has no signal: the release follows an interruption, and must come after the last renewal. */
@@ -56,13 +55,12 @@ export class RestartLock {
       this.mayBeHeld = false
       throw heldBy(holder)
     } catch (error) {
-      const lacksGrant = hasCode(error, 'NOT_AUTHORIZED')
-      if (!lacksGrant && !needsUpgrade(error)) throw error
+      if (!hasCode(error, 'NOT_AUTHORIZED')) throw error
       this.mayBeHeld = false
       if (this.hasWarned) return
       this.hasWarned = true
       this.context.out.warn(
-        `the restart lock needs ${lacksGrant ? 'the admin grant' : 'feature level 5'}; make sure that no other rolling restart runs`,
+        'the restart lock needs the admin grant; make sure that no other rolling restart runs',
       )
     }
   }
@@ -79,8 +77,7 @@ export class RestartLock {
 
   private async release(): Promise<void> {
     if (!this.mayBeHeld) return
-    await this.watch.admin.unlockRestarts(this.claim.token, CALL).catch((error: unknown) => {
-      if (needsUpgrade(error)) return
+    await this.watch.admin.unlockRestarts(this.claim.token, CALL).catch(() => {
       this.context.out.warn(
         `the restart lock could not be released, and expires within ${RESTART_LOCK_MS / 1000} s`,
       )

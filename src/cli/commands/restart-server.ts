@@ -10,8 +10,6 @@ import { absence } from './settled.ts'
 
 /** A command may return before the broker stops, as one that only asks a supervisor does. */
 const STOP_WITHIN_S = 60
-/** Shorter than any restart. */
-const PROBE_MS = 150
 
 export interface Restart {
   readonly watch: ClusterWatch
@@ -27,47 +25,38 @@ export async function restartServer(context: CommandContext, restart: Restart): 
   const { watch, server, before, timeoutS } = restart
   const subject = showNamedServer(server, watch.latest.brokers)
   const cores = coresBeside(server, watch.latest.brokers).filter(({ role }) => role !== 'removed')
-  const outage = await OutageProbe.start(context, restart)
-  try {
-    watch.avoid(cores)
-    const beganMs = time.now()
-    await runCommand(context, restart, subject)
-    const stopWithinS = Math.min(STOP_WITHIN_S, timeoutS)
-    const stopByMs = time.now() + 1000 * stopWithinS
-    const unchanged = `${subject} is still the same process`
-    const obstacleOf = (core: Core, processes: Processes): string | undefined => {
-      if (core.state !== 'alive') return absence(core)
-      if (processes === undefined) {
-        if (!outage.hasBegun) return unchanged
-        return outage.hasEnded ? undefined : `${subject} does not respond`
-      }
-      const [old, now] = [before?.get(core.nodeId), processes.get(core.nodeId)]
-      if (now === undefined) return `broker ${core.nodeNumber} does not respond`
-      const isNew = old === undefined ? now.uptimeMs < time.now() - beganMs : now.boot > old.boot
-      if (isNew) return undefined
-      return now.status?.obstacle ? `${subject} is stopping` : unchanged
-    }
-    await watch.until({
-      goal: `${subject} has restarted`,
-      failure: `${subject} has not returned`,
-      timeoutS,
-      stableMs: 0,
-      async obstacles({ brokers }) {
-        const processes = await watch.processes()
-        const obstacles = cores.flatMap(({ nodeId, nodeNumber }) => {
-          const core = brokers.find((broker) => broker.nodeId === nodeId)
-          return core ? (obstacleOf(core, processes) ?? []) : `broker ${nodeNumber} was removed`
-        })
-        if (obstacles.includes(unchanged) && time.now() >= stopByMs)
-          throw new Error(
-            `the command succeeded, but ${stopWithinS} s later ${unchanged}; the command must restart the server that BROKER_NAME and BROKER_HOST name`,
-          )
-        return obstacles
-      },
-    })
-  } finally {
-    outage.stop()
+  watch.avoid(cores)
+  const beganMs = time.now()
+  await runCommand(context, restart, subject)
+  const stopWithinS = Math.min(STOP_WITHIN_S, timeoutS)
+  const stopByMs = time.now() + 1000 * stopWithinS
+  const unchanged = `${subject} is still the same process`
+  const obstacleOf = (core: Core, processes: Processes): string | undefined => {
+    if (core.state !== 'alive') return absence(core)
+    const [old, now] = [before.get(core.nodeId), processes.get(core.nodeId)]
+    if (now === undefined) return `broker ${core.nodeNumber} does not respond`
+    const isNew = old === undefined ? now.uptimeMs < time.now() - beganMs : now.boot > old.boot
+    if (isNew) return undefined
+    return now.status?.obstacle ? `${subject} is stopping` : unchanged
   }
+  await watch.until({
+    goal: `${subject} has restarted`,
+    failure: `${subject} has not returned`,
+    timeoutS,
+    stableMs: 0,
+    async obstacles({ brokers }) {
+      const processes = await watch.processes()
+      const obstacles = cores.flatMap(({ nodeId, nodeNumber }) => {
+        const core = brokers.find((broker) => broker.nodeId === nodeId)
+        return core ? (obstacleOf(core, processes) ?? []) : `broker ${nodeNumber} was removed`
+      })
+      if (obstacles.includes(unchanged) && time.now() >= stopByMs)
+        throw new Error(
+          `the command succeeded, but ${stopWithinS} s later ${unchanged}; the command must restart the server that BROKER_NAME and BROKER_HOST name`,
+        )
+      return obstacles
+    },
+  })
 }
 
 async function runCommand(
@@ -105,55 +94,4 @@ async function runCommand(
       },
     )
   if (fault !== undefined) throw new Error(`the command for ${subject} ${fault}`)
-}
-
-/**
- * While all brokers run 0.3.0, none reports when a process started. The evidence of a restart is
- * then that the broker's port answered, was closed, and answers again.
- */
-class OutageProbe {
-  hasBegun = false
-  hasEnded = false
-  private isStopped = false
-
-  static async start(context: CommandContext, restart: Restart): Promise<OutageProbe> {
-    const probe = new OutageProbe()
-    const { watch, server, before } = restart
-    const hasWitness = watch.latest.brokers.some(
-      ({ nodeId }) => nodeId !== server.nodeId && before?.get(nodeId)?.status !== undefined,
-    )
-    if (hasWitness) return probe
-    const { info, context: answering } = watch.latest
-    const isAlone = info.brokers.length === 1
-    const admin = (isAlone ? answering.client : watch.clientOf(server)).admin()
-    await admin.describeCluster(context.call)
-    const { time, signal } = context
-    const follow = async (): Promise<void> => {
-      while (!probe.isStopped && !probe.hasEnded) {
-        try {
-          await admin.describeCluster({ signal, timeoutMs: PROBE_MS })
-          probe.hasEnded = probe.hasBegun
-        } catch (error) {
-          probe.hasBegun ||= isRefused(error)
-        }
-        await time.sleep(PROBE_MS / 3, signal)
-      }
-    }
-    // It rejects only on an interruption, which the restart notices by itself.
-    follow().catch(() => {})
-    return probe
-  }
-
-  stop(): void {
-    this.isStopped = true
-  }
-}
-
-function isRefused(error: unknown): boolean {
-  if (!(error instanceof EastGuardError) || isSlowness(error)) return false
-  return error.code === 'CONNECTION_FAILED' || error.code === 'NOT_READY'
-}
-
-function isSlowness(error: unknown): boolean {
-  return error instanceof EastGuardError && (error.code === 'TIMEOUT' || isSlowness(error.cause))
 }

@@ -10,8 +10,8 @@ import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { plural } from '../output.ts'
 import { brokerNamed } from './broker-names.ts'
-import { ifAvailable, isLive } from './broker-survey.ts'
-import { afterDrainsLine, marginIfSupported, showRisks } from './margin.ts'
+import { isLive } from './broker-survey.ts'
+import { afterDrainsLine, marginIfAvailable, showRisks } from './margin.ts'
 import { uncheckedDeletions } from './removals.ts'
 import { type Core, describeBrokers, showServer } from './servers.ts'
 import { isRegistered } from './settled.ts'
@@ -170,7 +170,7 @@ async function lossesOf(context: CommandContext, target: Target): Promise<readon
   // The margin, which counts deleted topics too, takes whole servers, and this one stays.
   if (coresBeside(broker, target.brokers).length > cores.length)
     return [...losses, ...(await uncheckedDeletions(context))]
-  const { risks = [] } = (await ifAvailable(marginIfSupported(context, nodes))) ?? {}
+  const { risks = [] } = (await marginIfAvailable(context, nodes)) ?? {}
   const others = risks.filter(({ kind }) => kind !== 'single-replica' || unreplicated === 0)
   if (others.length > 0) losses.push(`without ${subject}, ${showRisks(others)}`)
   return losses
@@ -220,6 +220,6 @@ async function setRole(context: CommandContext, target: Target, role: NodeRole):
   if (out.json) await out.document({ node_id: nodeId, node_number: nodeNumber, role, ...numbers })
   else await out.line(`${subject} ${DONE[role]}`)
   // The role has changed, so a failure to measure must not fail the command.
-  const margin = role === 'member' ? undefined : await ifAvailable(marginIfSupported(context))
+  const margin = role === 'member' ? undefined : await marginIfAvailable(context)
   if (margin !== undefined) out.note(afterDrainsLine(margin, unitAmong(brokers)))
 }

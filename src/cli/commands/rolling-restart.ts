@@ -15,12 +15,16 @@ import { UsageError, withContext } from '../failure.ts'
 import { type Json, plural } from '../output.ts'
 import { duration, timeoutOption } from './arguments.ts'
 import { brokerNamed } from './broker-names.ts'
-import { ifAvailable } from './broker-survey.ts'
 import { ClusterWatch, type Processes } from './cluster-watch.ts'
-import { type AcceptedRisks, isExpected, notCaughtUp, risksOfStopping } from './restart-checks.ts'
+import {
+  type AcceptedRisks,
+  checkFeatureLevel,
+  isExpected,
+  notCaughtUp,
+  risksOfStopping,
+} from './restart-checks.ts'
 import { RestartLock } from './restart-lock.ts'
 import { restartServer } from './restart-server.ts'
-import { SegmentCopies } from './segment-copies.ts'
 import { type Core, showNamedServer } from './servers.ts'
 
 const HELP = `
@@ -52,7 +56,9 @@ export function addRollingRestartCommand(program: Command, context: () => Comman
     .action(async (names: readonly string[], flags: Flags) => {
       if (!flags.dryRun && (flags.exec ?? '').trim() === '')
         throw new UsageError('rolling-restart needs --exec with the command that restarts a server')
-      const watch = await ClusterWatch.open(context())
+      const made = context()
+      const watch = await ClusterWatch.open(made)
+      await checkFeatureLevel(made)
       await new RollingRestart(watch, flags).run(names)
     })
 }
@@ -65,7 +71,7 @@ class RollingRestart {
   private readonly lock: RestartLock | undefined
   private readonly restarted: Core[] = []
   /** From the latest check. */
-  private processes: Processes
+  private processes: Processes = new Map()
 
   constructor(watch: ClusterWatch, flags: Flags) {
     this.context = watch.latest.context
@@ -95,8 +101,8 @@ class RollingRestart {
     if (out.json) {
       await out.document({
         dry_run: dryRun,
-        servers: await Promise.all(planned.map((server) => this.fieldsOf(server))),
-        skipped: await Promise.all(skipped.map((server) => this.fieldsOf(server))),
+        servers: planned.map((server) => this.fieldsOf(server)),
+        skipped: skipped.map((server) => this.fieldsOf(server)),
       })
     } else if (dryRun) {
       for (const server of planned) await out.line(`would restart ${this.show(server)}`)
@@ -139,14 +145,14 @@ class RollingRestart {
     this.restarted.push(server)
     await this.awaitSafety(`${subject} has restarted, but the cluster has not caught up`, [])
     this.checkOthersKeptRunning(server, before)
-    const version = await this.versionOf(server)
+    const version = this.versionOf(server)
     context.out.note(`${step} ${subject} has caught up${version ? ` and runs ${version}` : ''}`)
   }
 
   /** A command that restarts several servers would cause an outage at every step. */
   private checkOthersKeptRunning(server: Core, before: Processes): void {
     const other = this.watch.latest.brokers.find((broker) => {
-      const [old, now] = [before?.get(broker.nodeId), this.processes?.get(broker.nodeId)]
+      const [old, now] = [before.get(broker.nodeId), this.processes.get(broker.nodeId)]
       const hasRestarted = old !== undefined && now !== undefined && now.boot > old.boot
       return hasRestarted && isExpected(broker) && serverOfListed(broker) !== serverOfListed(server)
     })
@@ -162,7 +168,6 @@ class RollingRestart {
     stopping: readonly Core[],
     stableMs?: number,
   ): Promise<void> {
-    const copies = new SegmentCopies(this.context)
     const servers = stopping.map((server) => this.show(server)).join(' or ')
     return this.watch.until({
       goal:
@@ -172,7 +177,7 @@ class RollingRestart {
       ...(stableMs !== undefined && { stableMs }),
       obstacles: async (view) => {
         this.processes = await this.watch.processes()
-        let obstacles = await notCaughtUp(view, this.processes, copies)
+        let obstacles = notCaughtUp(view, this.processes)
         for (const server of stopping)
           if (obstacles.length === 0) obstacles = await risksOfStopping(view, server, this.flags)
         if (obstacles.length === 0 && stopping.length > 0) await this.lock?.confirm()
@@ -182,32 +187,25 @@ class RollingRestart {
   }
 
   private uptimeOf({ nodeId }: Core): number {
-    const { uptimeMs = Number.MAX_SAFE_INTEGER } = this.processes?.get(nodeId) ?? {}
+    const { uptimeMs = Number.MAX_SAFE_INTEGER } = this.processes.get(nodeId) ?? {}
     return uptimeMs
   }
 
-  /** When all brokers run 0.3.0, as after a rollback, none of them reports the processes. */
-  private async versionOf(server: Core): Promise<string | undefined> {
-    if (this.processes !== undefined) return this.processes.get(server.nodeId)?.version
-    const { info, context } = this.watch.latest
-    if (info.nodeId === server.nodeId) return info.brokerVersion
-    // A broker that lacks this client's listener has no address.
-    if (server.host === '') return undefined
-    const own = await ifAvailable(this.watch.clientOf(server).admin().describeCluster(context.call))
-    return own?.nodeId === server.nodeId ? own.brokerVersion : undefined
+  private versionOf({ nodeId }: Core): string | undefined {
+    return this.processes.get(nodeId)?.version
   }
 
   private show(server: Core): string {
     return showNamedServer(server, this.watch.latest.brokers)
   }
 
-  private async fieldsOf(server: Core): Promise<Json> {
+  private fieldsOf(server: Core): Json {
     return {
       node_id: server.nodeId,
       node_number: server.nodeNumber,
       display_name: server.displayName,
       brokers: coresBeside(server, this.watch.latest.brokers).map(({ nodeNumber }) => nodeNumber),
-      version: (await this.versionOf(server)) ?? null,
+      version: this.versionOf(server) ?? null,
     }
   }
 }

@@ -8,7 +8,6 @@ import {
   unitAmong,
 } from '../../model/cluster/servers.ts'
 import type { CommandContext } from '../context.ts'
-import { ifSupported } from './broker-survey.ts'
 
 export type Core = BrokerInfo & Omit<ListedBroker, 'nodeId'>
 
@@ -17,7 +16,7 @@ export async function withServers(
   { client, call }: CommandContext,
   brokers: readonly BrokerInfo[],
 ): Promise<readonly Core[]> {
-  const places = await ifSupported(client.admin().describeCores(call))
+  const places = await client.admin().describeCores(call)
   const cores = brokers.map((broker) => ({
     ...broker,
     ...places.find(({ nodeId }) => nodeId === broker.nodeId),

@@ -22,7 +22,7 @@ const BALANCE_SLACK_MIN = 2
 
 type Described = Omit<ClusterInfo, 'brokers'> & { readonly brokers: readonly Core[] }
 
-/** The reasons why the cluster is not settled; empty if it is. Earlier releases report no margin. */
+/** The reasons why the cluster is not settled; empty if it is. Without a margin, the shares are judged by their balance. */
 export function unsettled(info: Described, margin?: Margin): readonly string[] {
   const { brokers, shards, shardsLed, unavailable, underReplicated } = info
   const reasons: string[] = []

@@ -2,7 +2,6 @@
 
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
-import { hasCode } from '../../base/has-code.ts'
 import type { UpgradeStatus } from '../../model/cluster/upgrade.ts'
 import type { CommandContext } from '../context.ts'
 import { ifAvailable } from './broker-survey.ts'
@@ -24,7 +23,7 @@ export function addUpgradeCommand(program: Command, context: () => CommandContex
 
 async function finalize(context: CommandContext, flags: Flags): Promise<void> {
   const { client, call, out } = context
-  const before = await describe(context)
+  const before = await client.admin().describeUpgrade(call)
   const level = Math.max(...before.brokers.map(({ supportedLevel }) => supportedLevel))
   const isPending = level > before.featureLevel
   const isReady = before.brokers.every(({ supportedLevel }) => supportedLevel === level)
@@ -33,7 +32,7 @@ async function finalize(context: CommandContext, flags: Flags): Promise<void> {
       ['node', 'version', 'supported level'],
       before.brokers.map(({ nodeNumber, version, supportedLevel }) => [
         nodeNumber,
-        version || 'down, or before 0.3.0',
+        version || 'down',
         supportedLevel || '-',
       ]),
     )
@@ -79,15 +78,6 @@ function notReady({ brokers }: UpgradeStatus, level: number): EastGuardError {
   return refusal(
     `these brokers are down or run an earlier release: ${behind.map(({ nodeNumber }) => nodeNumber).join(', ')}`,
   )
-}
-
-async function describe({ client, call }: CommandContext): Promise<UpgradeStatus> {
-  try {
-    return await client.admin().describeUpgrade(call)
-  } catch (error) {
-    if (!hasCode(error, 'UNKNOWN_OPERATION')) throw error
-    throw refusal('the broker that responded runs a release before 0.3.0')
-  }
 }
 
 function refusal(reason: string): EastGuardError {

@@ -5,7 +5,6 @@ import { EastGuardError } from '../../base/errors.ts'
 import { type Deadline, deadlineIn } from '../../base/timing.ts'
 import type { AccessChange } from '../../model/access/codec.ts'
 import { newCredentials, newToken } from '../../model/access/credentials.ts'
-import { accessRequirement } from '../../model/access/levels.ts'
 import {
   ACCESS_OPERATIONS,
   type Grant,
@@ -14,15 +13,7 @@ import {
   type UserInfo,
 } from '../../model/access/types.ts'
 import { changeFault, grantFault, passwordFault } from '../../model/access/validate.ts'
-import { FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
-import {
-  alterAccess,
-  checkAccess,
-  describeAccounts,
-  describeUsers,
-  listUsers,
-  whoami,
-} from '../../wire/native/access.ts'
+import { alterAccess, checkAccess, describeAccounts, whoami } from '../../wire/native/access.ts'
 import type { CallOptions } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { hashesOf } from '../network/login.ts'
@@ -62,7 +53,6 @@ export function clusterAccess(cluster: Cluster, options: CallOptions): Access {
     refuseIf(changeFault(change, ports.clock.wall()))
     const until = deadline()
     await cluster.checkSeeds(what, until)
-    await checkSupport(cluster, what, change, until)
     return await cluster.call(what, alterAccess, change, until)
   }
   const verifiers = (password: string): Promise<ScramCredential[]> => {
@@ -111,16 +101,7 @@ export function clusterAccess(cluster: Cluster, options: CallOptions): Access {
       const users: UserInfo[] = []
       for (;;) {
         const after = users.at(-1)?.name ?? ''
-        // The cluster of an older broker has nothing that its older operation leaves out.
-        const fallBackTo = (older: typeof describeUsers | typeof listUsers) => (error: unknown) => {
-          if (error instanceof EastGuardError && error.code === 'UNKNOWN_OPERATION')
-            return cluster.call('listing users', older, { after }, until)
-          throw error
-        }
-        const page = await cluster
-          .call('listing users', describeAccounts, { after }, until)
-          .catch(fallBackTo(describeUsers))
-          .catch(fallBackTo(listUsers))
+        const page = await cluster.call('listing users', describeAccounts, { after }, until)
         users.push(...page.users)
         if (!page.more || page.users.length === 0) return users
       }
@@ -130,26 +111,6 @@ export function clusterAccess(cluster: Cluster, options: CallOptions): Access {
       const request = { action: grantOf(action), user: shortText('user', user) }
       return await cluster.call('checking access', checkAccess, request, deadline())
     },
-  }
-}
-
-/** A broker of 0.3.0 would call a lock malformed, and a role's name invalid. */
-async function checkSupport(
-  cluster: Cluster,
-  what: string,
-  change: AccessChange,
-  until: Deadline,
-): Promise<void> {
-  const { feature, level } = accessRequirement(change)
-  if (level < FEATURE_LEVEL_4) return
-  try {
-    // This operation came with them. No name sorts after this one, so the response is empty.
-    await cluster.call(what, describeAccounts, { after: '\uffff' }, until)
-  } catch (error) {
-    if (!(error instanceof EastGuardError) || error.code !== 'UNKNOWN_OPERATION') throw error
-    throw new EastGuardError('UNSUPPORTED_VERSION', `${feature} needs feature level ${level}`, {
-      hint: 'upgrade every broker to 0.4.0 or later',
-    })
   }
 }
 

@@ -249,13 +249,12 @@ export interface Admin extends BackupAdmin, ConfigAdmin, RecoveryAdmin {
   setBrokerRole(nodeId: NodeId, role: NodeRole, options?: CallOptions): Promise<void>
   /**
    * Sets the role 'draining' only if all of `staying` are still members, as one atomic change.
-   * Resolves with whether the broker is draining. Needs feature level 5.
+   * Resolves with whether the broker is draining.
    */
   drainBroker(nodeId: NodeId, staying: readonly NodeId[], options?: CallOptions): Promise<boolean>
   /**
    * Takes or renews the lock of `eg-cli rolling-restart` for a minute, and resolves with undefined.
-   * If another token has the lock, resolves with its holder. Taking it needs the admin grant and
-   * feature level 5.
+   * If another token has the lock, resolves with its holder. Taking it needs the admin grant.
    */
   lockRestarts(claim: RestartClaim, options?: CallOptions): Promise<RestartLockHolder | undefined>
   /** Releases that lock, if `token` has it. */

@@ -2,7 +2,6 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { hasCode } from '../../base/has-code.ts'
 import { type Deadline, deadlineIn, sleep } from '../../base/timing.ts'
 import {
   type BackupJobResult,
@@ -10,7 +9,6 @@ import {
   type BackupOutcome,
   type BackupSummary,
   type RestoreJobRequest,
-  UPLOADS,
 } from '../../model/cluster/backup.ts'
 import type { RemoteStorageStatus } from '../../model/topic/remote-storage.ts'
 import * as wire from '../../wire/native/backups.ts'
@@ -39,7 +37,7 @@ const CALL_OPTIONS = ['timeoutMs', 'signal']
 const JOB_OPTIONS = [...CALL_OPTIONS, 'onProgress']
 const VERIFY_OPTIONS = [...JOB_OPTIONS, 'from', 'backupId', 'topics']
 const RESTORE_OPTIONS = [...VERIFY_OPTIONS, 'topic', 'newName', 'replicationFactor', 'allowGaps']
-/** Stands in for the outcome, which a broker of release 0.2.0 does not report. */
+/** A failed job is reported even if its outcome cannot be fetched. */
 const NO_OUTCOME: BackupOutcome = { isConsistent: false, gaps: [] }
 
 export abstract class ClusterBackups implements BackupAdmin {
@@ -63,15 +61,10 @@ export abstract class ClusterBackups implements BackupAdmin {
   async restore(options: RestoreOptions = {}): Promise<BackupJobResult> {
     const input = this.cluster.callOptions.check('restore', options, RESTORE_OPTIONS)
     const request = restoreRequest(input)
-    const { topics, allowGaps } = request
-    const [topic = '', ...others] = topics
-    const isNew = allowGaps || others.length > 0 || topic.includes('*')
     return await this.runJob('restoring', input, (what, backupId = request.backupId) => {
       // Each start has a new token, with which it takes the topics' names from the earlier job.
-      const start = { ...request, backupId, token: this.newToken() }
-      return isNew || backupId === UPLOADS
-        ? this.send(what, wire.startRestoreJob, start, input)
-        : this.send(what, wire.startRestore, { topic, ...start }, input)
+      const token = this.newToken()
+      return this.send(what, wire.startRestoreJob, { ...request, backupId, token }, input)
     })
   }
 
@@ -93,13 +86,9 @@ export abstract class ClusterBackups implements BackupAdmin {
     const onDamaged = callbackOption(input, 'onDamaged')
     const what = 'listing backups'
     const request = { from: textOption(input, 'from') }
-    const described = await this.send(what, wire.describeBackups, request, input).catch(
-      unlessTooOld,
-    )
-    for (const id of described?.damaged ?? []) onDamaged(id)
-    if (described !== undefined) return described.backups
-    const { backups } = await this.send(what, wire.listBackups, request, input)
-    return backups.map((backup) => ({ ...backup, isConsistent: false, gaps: 0 }))
+    const { backups, damaged } = await this.send(what, wire.describeBackups, request, input)
+    for (const id of damaged) onDamaged(id)
+    return backups
   }
 
   async deleteBackup(id: string, options: object = {}): Promise<void> {
@@ -183,9 +172,9 @@ export abstract class ClusterBackups implements BackupAdmin {
         ])
       throw error
     }
-    const outcome = await this.send(what, wire.describeBackupOutcome, job, input)
-      .catch(unlessTooOld)
-      .catch((cause: unknown) => (status.error === undefined ? lost(cause) : undefined))
+    const outcome = await this.send(what, wire.describeBackupOutcome, job, input).catch(
+      (cause: unknown) => (status.error === undefined ? lost(cause) : undefined),
+    )
     return outcome instanceof EastGuardError ? outcome : { ...status, ...(outcome ?? NO_OUTCOME) }
   }
 
@@ -195,15 +184,7 @@ export abstract class ClusterBackups implements BackupAdmin {
     request: NoInfer<Request>,
     input: Fields,
   ): Promise<Response> {
-    try {
-      return await this.cluster.call(what, message, request, this.deadlineOf(input))
-    } catch (cause) {
-      if (!hasCode(cause, 'UNKNOWN_OPERATION')) throw cause
-      throw new EastGuardError('UNSUPPORTED_VERSION', `${what}: the broker is too old for this`, {
-        cause,
-        hint: 'upgrade all brokers',
-      })
-    }
+    return await this.cluster.call(what, message, request, this.deadlineOf(input))
   }
 }
 
@@ -211,11 +192,6 @@ function callbackOption(input: Fields, name: string): (value: unknown) => void {
   const callback = input[name] ?? (() => undefined)
   if (typeof callback !== 'function') throw invalidArgument(name, callback, 'a function is needed')
   return callback as (value: unknown) => void
-}
-
-function unlessTooOld(error: unknown): undefined {
-  if (error instanceof EastGuardError && hasCode(error.cause, 'UNKNOWN_OPERATION')) return undefined
-  throw error
 }
 
 function restoreRequest(input: Fields): RestoreJobRequest {

@@ -10,7 +10,7 @@ export type ConfigChanges = Readonly<Partial<Record<DynamicKey, string | number 
 export interface ConfigAdmin {
   /** The values in effect on each broker, with their sources. */
   describeConfig(options?: CallOptions): Promise<ClusterConfig>
-  /** Makes all the changes or none. Rejects with INVALID_CONFIG or UNSUPPORTED_VERSION. */
+  /** Makes all the changes or none. Rejects with INVALID_CONFIG. */
   alterConfig(changes: ConfigChanges, options?: CallOptions): Promise<void>
   /** The cluster's feature level, and each broker's release. */
   describeUpgrade(options?: CallOptions): Promise<UpgradeStatus>

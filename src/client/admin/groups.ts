@@ -110,8 +110,7 @@ async function progress(
         ? undefined
         : backlogOf({ offset: end, recordsEnd, highWatermark: watermark?.offset }, committed)
     const lag = backlog?.lag ?? null
-    // A leader before 0.3.0 gives neither `recordsEnd` nor the high watermark.
-    const heldBack = watermark?.recordsEnd === undefined ? null : (backlog?.heldBack ?? null)
+    const heldBack = backlog?.heldBack ?? null
     const memberId = owners.get(partition) ?? null
     return { topic, partition, committed, metadata, end, lag, heldBack, memberId }
   })

@@ -1,7 +1,6 @@
 // Implements the recovery calls of Admin.
 
 import { EastGuardError, messageOf } from '../../base/errors.ts'
-import { hasCode } from '../../base/has-code.ts'
 import type { Deadline } from '../../base/timing.ts'
 import { attributes, CONTROL, isTransactional } from '../../model/batch/header.ts'
 import {
@@ -57,17 +56,8 @@ export abstract class ClusterRecovery extends ClusterBackups implements Recovery
     return await this.recover({ brokers, dryRun }, deadline)
   }
 
-  private async recover(request: RecoveryRequest, deadline: Deadline): Promise<RecoveryReport> {
-    const { cluster } = this
-    const full = await cluster
-      .call(RECOVERING, wire.recoverAndReport, request, deadline)
-      .catch((error: unknown) => {
-        if (!hasCode(error, 'UNKNOWN_OPERATION')) throw error
-      })
-    if (full !== undefined) return full
-    const report = await cluster.call(RECOVERING, wire.recoverMetadata, request, deadline)
-    const losses = report.losses.map((loss) => ({ isStateLost: !loss.isExact, ...loss }))
-    return { ...report, losses }
+  private recover(request: RecoveryRequest, deadline: Deadline): Promise<RecoveryReport> {
+    return this.cluster.call(RECOVERING, wire.recoverAndReport, request, deadline)
   }
 
   /** The survivors cannot tell a lost broker from one that is cut off, but this client may reach it. */

@@ -21,23 +21,17 @@ export async function listRemovals(
 ): Promise<PendingRemovals> {
   if (topic !== undefined) checkTopicName(topic)
   const removals: PendingRemoval[] = []
-  try {
-    for (let after = ''; ; ) {
-      const request = { topic: topic ?? '', after }
-      const page = await cluster.call(
-        'listing pending removals',
-        wire.listRemovals,
-        request,
-        deadline,
-      )
-      removals.push(...page.removals)
-      if (page.next === '') return { windowMs: page.windowMs, removals }
-      after = page.next
-    }
-  } catch (error) {
-    // A cluster with a broker before release 0.5.0 has no undo window.
-    if (hasCode(error, 'UNKNOWN_OPERATION')) return { windowMs: 0, removals: [] }
-    throw error
+  for (let after = ''; ; ) {
+    const request = { topic: topic ?? '', after }
+    const page = await cluster.call(
+      'listing pending removals',
+      wire.listRemovals,
+      request,
+      deadline,
+    )
+    removals.push(...page.removals)
+    if (page.next === '') return { windowMs: page.windowMs, removals }
+    after = page.next
   }
 }
 

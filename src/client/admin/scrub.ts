@@ -75,10 +75,8 @@ class ScrubPoller {
       this.result = { ...this.result, ...status }
       this.answeredAtMs = clock.monotonic()
     } catch (error) {
-      if (!(error instanceof EastGuardError)) throw error
-      // A broker of an older version does not know the operation.
-      if (!error.retriable && error.code !== 'UNKNOWN_OPERATION') throw error
-      if (error.retriable && clock.monotonic() - this.answeredAtMs < this.timeoutMs) return
+      if (!(error instanceof EastGuardError) || !error.retriable) throw error
+      if (clock.monotonic() - this.answeredAtMs < this.timeoutMs) return
       this.result = { ...this.result, error: error.message }
     }
   }

@@ -1,7 +1,3 @@
-// Lists, retries and gives up the waiting records of a group that uses `run`.
-
-import { EastGuardError } from '../../base/errors.ts'
-import { hasCode } from '../../base/has-code.ts'
 import type { Deadline } from '../../base/timing.ts'
 import type { RecordRequest } from '../../model/group/progress.ts'
 import { summariseProgress } from '../../model/group/progress-summary.ts'
@@ -48,19 +44,6 @@ export async function addRecordRequest(
   const offset = wholeArgument('offset', input['offset'], Number.MAX_SAFE_INTEGER)
   await cluster.checkSeeds(what, deadline)
   const { topicId } = (await cluster.freshRoute(topic, deadline)).view
-  try {
-    await cluster.call(
-      what,
-      wire.addRecordRequest,
-      { group, topicId, partition, action, offset },
-      deadline,
-    )
-  } catch (cause) {
-    if (!hasCode(cause, 'UNKNOWN_OPERATION')) throw cause
-    const hint = 'upgrade all brokers to release 0.4.0 or later'
-    throw new EastGuardError('UNSUPPORTED_VERSION', `${what} needs feature level 4`, {
-      hint,
-      cause,
-    })
-  }
+  const request = { group, topicId, partition, action, offset }
+  await cluster.call(what, wire.addRecordRequest, request, deadline)
 }

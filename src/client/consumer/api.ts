@@ -19,7 +19,7 @@ export type ConsumeFrom =
 
 /**
  * 'read-committed' hides aborted records, and ends the log at its oldest open transaction.
- * 'read-uncommitted' shows every stored record, and needs brokers of 0.3.0 or later.
+ * 'read-uncommitted' shows every stored record.
  */
 export type IsolationLevel = 'read-committed' | 'read-uncommitted'
 

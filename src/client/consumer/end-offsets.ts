@@ -41,7 +41,7 @@ export async function endOffsets(
 ): Promise<Map<number, End>> {
   const { topic, isolation, onOpenTransaction, endOffsets: given, startedMs = Infinity } = settings
   const isUncommitted = isolation === 'read-uncommitted'
-  const found = await highWatermarks(cluster, route, partitions, deadline, isUncommitted)
+  const found = await highWatermarks(cluster, route, partitions, deadline)
   // Asked second: what this client writes from now on lies above the high watermarks.
   const read = { mayWait: onOpenTransaction === 'wait', startedMs }
   const own = isUncommitted ? undefined : await ownWrites(cluster, topic, read, deadline)

@@ -15,7 +15,6 @@ import { readResponse, requestFrame } from '../../wire/native/header.ts'
 import { VERSION_MAX } from '../../wire/native/operations.ts'
 import type { Redirecting } from '../../wire/native/redirect.ts'
 import type { BrokerConnection, StreamHandler } from '../network/connection.ts'
-import { uncommittedError } from '../offsets/isolation.ts'
 import type { ConsumerSettings } from './settings.ts'
 
 export interface StreamPartition {
@@ -135,8 +134,7 @@ export class FetchStream implements StreamHandler {
   onLost(error: EastGuardError): void {
     if (this.closed) return
     this.close()
-    const what = `consuming '${this.topicName}' from ${this.name}`
-    this.events.lost(error.code === 'UNKNOWN_OPERATION' ? uncommittedError(what, error) : error)
+    this.events.lost(error)
   }
 
   /** Returns credit to the broker once a quarter of the window has been consumed. */

@@ -22,7 +22,7 @@ interface Progress {
 }
 
 export class GapTracker {
-  /** By partition. The latest gap cannot stand for the others, as it is a marker on a broker of 0.2.0. */
+  /** By partition. */
   readonly gaps: Map<number, Gap> = new Map()
   private readonly partitions = new Map<number, Progress>()
   private readonly from: ConsumeFrom

@@ -10,12 +10,7 @@ import type { Cluster } from '../network/cluster.ts'
 import { inRequests } from '../network/route.ts'
 import { claimOffsets, commitOffsets } from '../offsets/committed.ts'
 import { OFFSET_RESET, startsAt } from '../offsets/lookup.ts'
-import {
-  type Claimed,
-  claimProgress,
-  commitProgress,
-  type StoredProgress,
-} from '../offsets/progress.ts'
+import { claimProgress, commitProgress, type StoredProgress } from '../offsets/progress.ts'
 import type { GroupStart } from './group-start.ts'
 import { groupBy, type OwnedPartition, type PartitionProgress } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'
@@ -33,9 +28,9 @@ interface PlannedCommit extends Commit {
 export class MemberOffsets {
   /** Transactions commit only the offsets of records, so retention could otherwise pass the commit. */
   commitsGaps = false
-  /** Set by a `run` whose progress is committed. `stored` is undefined below feature level 4. */
+  /** Set by a `run` whose progress is committed. */
   restoreProgress:
-    | ((owned: OwnedPartition, stored: StoredProgress | undefined) => PartitionProgress)
+    | ((owned: OwnedPartition, stored: StoredProgress) => PartitionProgress)
     | undefined
   private readonly cluster: Cluster
   private readonly settings: GroupSettings
@@ -63,9 +58,12 @@ export class MemberOffsets {
       if (first === undefined) continue
       const deadline = deadlineIn(cluster.ports.clock, BACKGROUND_CALL_TIMEOUT_MS, signal)
       const startOf = await start.prepare(first.topicId, deadline)
-      const { claim: claimed, stored }: Claimed =
+      const { claim: claimed, stored } =
         this.restoreProgress === undefined
-          ? { claim: await claimOffsets(cluster, { group, partitions }, deadline) }
+          ? {
+              claim: await claimOffsets(cluster, { group, partitions }, deadline),
+              stored: undefined,
+            }
           : await claimProgress(cluster, { group, partitions }, deadline)
       const unread: { owned: OwnedPartition; at: OffsetAt }[] = []
       for (const [i, owned] of partitions.entries()) {
@@ -75,7 +73,7 @@ export class MemberOffsets {
         owned.committed = offset
         owned.position = offset
         owned.metadata = commitMetadata?.(owned, metadata) ?? ''
-        owned.progress = this.restoreProgress?.(owned, stored?.[i])
+        owned.progress = this.restoreProgress?.(owned, stored?.[i] ?? { requests: [] })
         if (offset === NO_OFFSET) unread.push({ owned, at: startOf(owned.partition, metadata) })
       }
       for (const [entry, ...others] of groupBy(unread, ({ at }) => JSON.stringify(at))) {

@@ -36,6 +36,7 @@ import { handshakeError, NotStartedError } from './failures.ts'
 import { IdleProbe } from './idle-probe.ts'
 import { KeepAlive } from './keep-alive.ts'
 import type { LogIn } from './login.ts'
+import { OLD_RELEASE, oldBrokerError } from './old-brokers.ts'
 import { PING_TIMEOUT_MS } from './timings.ts'
 
 /** Receives the pushed frames of an open stream, then at most one connection error. */
@@ -452,6 +453,10 @@ export class BrokerConnection {
   private onHelloResponse(stream: Stream, payload: Uint8Array): void {
     // Throws if the broker rejected the handshake; `read` then drops the connection.
     const response = readResponse(hello, payload)
+    if (OLD_RELEASE.test(response.brokerVersion)) {
+      this.drop(stream, oldBrokerError(this.name, response.brokerVersion))
+      return
+    }
     const expected = this.cluster.clusterId
     if (expected !== undefined && expected !== response.clusterId) {
       const message = `${this.name} belongs to cluster ${response.clusterId}, not ${expected}`

@@ -20,7 +20,6 @@ import type { Cluster } from '../network/cluster.ts'
 import { mostInformative } from '../network/failures.ts'
 import { addressName, inRequests, routeTo, type TopicRoute } from '../network/route.ts'
 import { unreachableError } from '../network/unreachable-error.ts'
-import { uncommittedError } from './isolation.ts'
 
 /** Returns offsets in the order of `partitions`. Retries retriable errors until the deadline. */
 export async function offsetsAt(
@@ -47,7 +46,7 @@ export function startsAt(
 ): Promise<PartitionOffset[]> {
   if (typeof at === 'string' || isolation === 'read-uncommitted')
     return offsetsAt(cluster, topic, partitions, at, deadline, isolation)
-  const query = { at: atNumber(at), isolation: 'read-uncommitted', mayFallBack: true } as const
+  const query = { at: atNumber(at), isolation: 'read-uncommitted' } as const
   return lookUpOffsets(cluster, topic, partitions, query, deadline)
 }
 
@@ -56,18 +55,15 @@ export interface FoundOffset extends PartitionOffset {
   readonly recordsEnd?: number | undefined
 }
 
-/**
- * The high watermarks, in the order of `partitions`. A leader of 0.1.0 or 0.2.0 reports only the last
- * stable offset, without `recordsEnd`. That is returned instead, unless `isRequired`.
- */
+/** The high watermarks, in the order of `partitions`. */
 export function highWatermarks(
   cluster: Cluster,
   topic: TopicRoute,
   partitions: readonly number[],
   deadline: Deadline,
-  isRequired: boolean = false,
+  _isRequired?: true,
 ): Promise<FoundOffset[]> {
-  const query = { at: AT_LATEST, isolation: 'read-uncommitted', mayFallBack: !isRequired } as const
+  const query = { at: AT_LATEST, isolation: 'read-uncommitted' } as const
   return lookUpOffsets(cluster, topic, partitions, query, deadline)
 }
 
@@ -78,17 +74,12 @@ export async function recordEndsOf(
   deadline: Deadline,
 ): Promise<Map<number, number>> {
   const ends = new Map<number, number>()
-  try {
-    for (const partitions of inRequests(all)) {
-      const found = await cluster.call('listing offsets', listRecordEnds, { partitions }, deadline)
-      for (const [i, { partition }] of partitions.entries()) {
-        const end = found.partitions[i]
-        if (end !== undefined && end.error === undefined) ends.set(partition, end.offset)
-      }
+  for (const partitions of inRequests(all)) {
+    const found = await cluster.call('listing offsets', listRecordEnds, { partitions }, deadline)
+    for (const [i, { partition }] of partitions.entries()) {
+      const end = found.partitions[i]
+      if (end !== undefined && end.error === undefined) ends.set(partition, end.offset)
     }
-  } catch (error) {
-    // A broker of 0.1.0 lacks the operation, and its cluster has no markers.
-    if (!(error instanceof EastGuardError) || error.code !== 'UNKNOWN_OPERATION') throw error
   }
   return ends
 }
@@ -204,21 +195,8 @@ async function lookUpWithRetries(
         const partitions = group.map((partition) => {
           return { topicId, partition, at, fromSegment: redirects.get(partition)?.fromSegment ?? 0 }
         })
-        if (query.isolation === 'read-uncommitted') {
-          try {
-            return await cluster.call(
-              what,
-              listUncommittedOffsets,
-              { partitions },
-              deadline,
-              leader,
-            )
-          } catch (error) {
-            if (!(error instanceof EastGuardError) || error.code !== 'UNKNOWN_OPERATION')
-              throw error
-            if (query.mayFallBack !== true) throw uncommittedError(what, error)
-          }
-        }
+        if (query.isolation === 'read-uncommitted')
+          return cluster.call(what, listUncommittedOffsets, { partitions }, deadline, leader)
         const resumed = at >= 0 && partitions.some(({ fromSegment }) => fromSegment > 0)
         return resumed
           ? cluster.call(what, resumeSearch, { partitions }, deadline, leader)

@@ -1,7 +1,6 @@
-// Commits and reads the progress of `run`. Below feature level 4, only the offsets are committed.
+// Commits and reads the progress of `run`.
 
 import { EMPTY, utf8 } from '../../base/bytes.ts'
-import { hasCode } from '../../base/has-code.ts'
 import type { Deadline } from '../../base/timing.ts'
 import type {
   ClaimRequest,
@@ -25,25 +24,21 @@ import type {
 } from '../../model/group/progress-messages.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import * as wire from '../../wire/native/groups.ts'
-import type { HelloResponse } from '../../wire/native/hello.ts'
-import type { Message } from '../../wire/native/message.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { claimOffsets, commitOffsets } from './committed.ts'
+import { oldClusterError } from '../network/old-brokers.ts'
 
 /** Progress that the brokers ignore as a delayed retry counts as stored, as its offset does. */
-export type ProgressOutcome = 'stored' | 'refused' | 'unsupported'
+export type ProgressOutcome = 'stored' | 'refused'
 
 export interface StoredProgress {
   readonly progress?: Progress | undefined
   readonly requests: readonly RecordRequest[]
-  /** Set if the brokers store the fields that need feature level 5. */
-  readonly storesDetails?: true
 }
 
-export interface Claimed {
+interface Claimed {
   readonly claim: ClaimResult
-  /** One item for each partition, in order. Undefined below feature level 4. */
-  readonly stored?: readonly StoredProgress[] | undefined
+  /** One item for each partition, in order. */
+  readonly stored: readonly StoredProgress[]
 }
 
 interface Committed {
@@ -61,11 +56,6 @@ interface CommitWithProgress extends CommitRequest {
 const COMMIT_BYTES_MAX = 2 * MIB - 4096
 /** An offset without its metadata, and the length of its progress. */
 const OFFSET_BYTES = 42
-/** An upgrade replaces the connection, but the refusal may have come from a redirect to another. */
-const OLD_BROKER_MS = 10_000
-
-/** Until when a connection is taken to lead to a broker of release 0.3.0 or earlier. */
-const oldBrokers = new WeakMap<HelloResponse, number>()
 
 export async function claimProgress(
   cluster: Cluster,
@@ -74,39 +64,29 @@ export async function claimProgress(
 ): Promise<Claimed> {
   const what = `claiming partitions in group '${request.group}'`
   await cluster.checkSeeds(what, deadline)
-  const response = await cluster.call(what, wire.claimProgress, request, deadline).catch(ifUnknown)
-  if (response?.claimed === undefined) {
-    const claim = await claimOffsets(cluster, request, deadline)
-    return { claim, stored: await fetchProgress(cluster, request, deadline) }
-  }
-  const { claim, partitions } = response.claimed
-  return { claim, stored: partitions.map((each) => ({ storesDetails: true, ...decoded(each) })) }
+  const { claimed } = await cluster.call(what, wire.claimProgress, request, deadline)
+  if (claimed === undefined) throw oldClusterError(what)
+  return { claim: claimed.claim, stored: claimed.partitions.map(decoded) }
 }
 
-/** All partitions of the group that have progress. Empty below feature level 4. */
+/** All partitions of the group that have progress. */
 export async function fetchGroupProgress(
   cluster: Cluster,
   group: string,
   deadline: Deadline,
 ): Promise<DescribedProgress> {
   const what = `describing the progress of group '${group}'`
-  for (const message of [wire.describeProgressDetails, wire.describeProgress]) {
-    const response = await cluster.call(what, message, { group }, deadline).catch(ifUnknown)
-    if (response !== undefined) return response.partitions
-  }
-  return []
+  return (await cluster.call(what, wire.describeProgressDetails, { group }, deadline)).partitions
 }
 
-/** One item for each partition, in order. Undefined below feature level 4. */
+/** One item for each partition, in order. */
 export async function fetchProgress(
   cluster: Cluster,
   query: ProgressQuery,
   deadline: Deadline,
-): Promise<readonly StoredProgress[] | undefined> {
+): Promise<readonly StoredProgress[]> {
   const what = `fetching the progress of group '${query.group}'`
-  const found = await callIfKnown(cluster, what, wire.fetchProgress, query, deadline)
-  if (found?.isSupported !== true) return undefined
-  return found.partitions.map(decoded)
+  return (await cluster.call(what, wire.fetchProgress, query, deadline)).partitions.map(decoded)
 }
 
 function decoded({ progress, requests }: FetchedProgress['partitions'][number]): StoredProgress {
@@ -120,27 +100,21 @@ export async function commitProgress(
   deadline: Deadline,
 ): Promise<Committed> {
   const what = `committing offsets of group '${request.group}'`
-  const commit = usesOldBroker(cluster)
-    ? undefined
-    : { progress: encodeWithinFrame(request), ...request }
-  const result = commit && (await callIfKnown(cluster, what, wire.commitProgress, commit, deadline))
-  if (result === undefined) await commitOffsets(cluster, request, deadline)
-  if (result?.isSupported !== true) return { outcomes: request.offsets.map(() => 'unsupported') }
+  const commit = { progress: encodeWithinFrame(request), ...request }
+  const result = await cluster.call(what, wire.commitProgress, commit, deadline)
   const refused = new Set(result.refused)
   const outcomes = request.offsets.map((_, i) => (refused.has(i) ? 'refused' : 'stored'))
   return { outcomes, freeBytes: result.freeBytes }
 }
 
-/** In id order. Empty below feature level 4, and for an unknown group. */
+/** In id order. Empty for an unknown group. */
 export async function fetchRecordRequests(
   cluster: Cluster,
   group: string,
   deadline: Deadline,
 ): Promise<readonly (TopicPartition & RecordRequest)[]> {
-  if (usesOldBroker(cluster)) return []
   const what = `fetching the requests for records of group '${group}'`
-  const found = await callIfKnown(cluster, what, wire.fetchRecordRequests, { group }, deadline)
-  return found?.requests ?? []
+  return (await cluster.call(what, wire.fetchRecordRequests, { group }, deadline)).requests
 }
 
 /** Error texts get the room that the rest leaves. Progress that does not fit is left empty. */
@@ -171,35 +145,4 @@ function encodeIfValid(progress: Progress): EncodedProgress | undefined {
     if (error instanceof RangeError) return undefined
     throw error
   }
-}
-
-/** Undefined if the broker does not know the operation. */
-async function callIfKnown<Request, Response>(
-  cluster: Cluster,
-  what: string,
-  message: Message<Request, Response>,
-  request: Request,
-  deadline: Deadline,
-): Promise<Response | undefined> {
-  const response = await cluster.call(what, message, request, deadline).catch(ifUnknown)
-  const hello = currentHello(cluster)
-  if (hello === undefined) return response
-  if (response !== undefined) oldBrokers.delete(hello)
-  else oldBrokers.set(hello, cluster.ports.clock.monotonic() + OLD_BROKER_MS)
-  return response
-}
-
-function ifUnknown(error: unknown): undefined {
-  if (!hasCode(error, 'UNKNOWN_OPERATION')) throw error
-}
-
-function usesOldBroker(cluster: Cluster): boolean {
-  const hello = currentHello(cluster)
-  const untilMs = hello && oldBrokers.get(hello)
-  return untilMs !== undefined && cluster.ports.clock.monotonic() < untilMs
-}
-
-function currentHello(cluster: Cluster): HelloResponse | undefined {
-  const connection = cluster.connectionFor(wire.commitProgress.operation, undefined)
-  return connection.ready ? connection.hello : undefined
 }

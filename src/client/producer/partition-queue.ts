@@ -24,7 +24,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { DuplicateRecord } from '../../model/batch/deduplication.ts'
 import type { ProducerBatch, ProducerIdentity } from './batch.ts'
-import { idRefusal, withoutDuplicates, withoutIds } from './refused-ids.ts'
+import { refusesIds, withoutDuplicates, withoutIds } from './refused-ids.ts'
 
 const SEQUENCES = 2 ** 31
 export const EPOCH_MAX = 0x7fff
@@ -238,11 +238,10 @@ export class PartitionQueue {
       this.onStored(batch, -1)
       return false
     }
-    const refusal = batch.hasIds ? idRefusal(error) : undefined
-    if (refusal !== undefined) {
+    if (batch.hasIds && refusesIds(error)) {
       // A delayed attempt may yet be accepted, and resending its other records would repeat them.
-      if (batch.inDoubt) return this.leaveFlight(batch) && this.abandon(batch, refusal)
-      this.replace(batch, () => withoutIds(batch, withMaybeStored(refusal, false)))
+      if (batch.inDoubt) return this.leaveFlight(batch) && this.abandon(batch, error)
+      this.replace(batch, () => withoutIds(batch, withMaybeStored(error, false)))
       return false
     }
     const isOutOfSequence =

@@ -25,8 +25,6 @@ export class ProgressPoller {
   private readonly onStored: (part: SentBatch, baseOffset: number) => void
   /** Infinite while a poll is unanswered. */
   private readonly nextPollMs = new WeakMap<InFlightRequest, number>()
-  /** The hello responses of brokers that lack the operation, as those of release 0.1.0 do. */
-  private readonly unsupported = new WeakSet<object>()
   private readonly polls = new WeakMap<BrokerConnection, number>()
 
   /** Requests of this age are polled. */
@@ -52,17 +50,16 @@ export class ProgressPoller {
     }
     for (const request of slow) {
       const { connection, bytes } = request
-      const { hello, ready } = connection
-      if (hello === undefined || !ready || this.unsupported.has(hello)) continue
+      if (!connection.ready) continue
       const dueMs = this.nextPollMs.get(request)
       if (dueMs === undefined ? polledBytes + bytes > POLLED_BYTES_MAX : nowMs < dueMs) continue
       if ((this.polls.get(connection) ?? 0) >= POLLS_MAX || !mayBeHeldUp(request)) continue
       if (dueMs === undefined) polledBytes += bytes
-      void this.poll(request, hello, nowMs + (nowMs - request.sentAtMs) * PAUSE_SHARE)
+      void this.poll(request, nowMs + (nowMs - request.sentAtMs) * PAUSE_SHARE)
     }
   }
 
-  private async poll(request: InFlightRequest, hello: object, nextPollMs: number): Promise<void> {
+  private async poll(request: InFlightRequest, nextPollMs: number): Promise<void> {
     const { connection, requestId, parts } = request
     this.countPolls(connection, 1)
     this.nextPollMs.set(request, Number.POSITIVE_INFINITY)
@@ -79,7 +76,6 @@ export class ProgressPoller {
     } catch (error) {
       // Other errors reach the PRODUCE request too.
       if (!(error instanceof EastGuardError)) throw error
-      if (error.code === 'UNKNOWN_OPERATION') this.unsupported.add(hello)
     } finally {
       this.countPolls(connection, -1)
       this.nextPollMs.set(request, nextPollMs)

@@ -16,13 +16,9 @@ import type { RecordPlace } from '../api.ts'
 import { ProducerBatch } from './batch.ts'
 import type { Completion } from './pending-send.ts'
 
-/** The error for the records with ids, if `error` refuses only those. */
-export function idRefusal(error: EastGuardError): EastGuardError | undefined {
-  const { code } = error
-  if (code === 'DEDUPLICATION_DISABLED' || code === 'DEDUPLICATION_FULL') return error
-  if (code !== 'UNSUPPORTED_BATCH') return undefined
-  const message = 'the broker is older than release 0.4.0, and takes no deduplication ids'
-  return new EastGuardError('DEDUPLICATION_DISABLED', message, { cause: error })
+/** Whether the error refuses only the records with ids. */
+export function refusesIds({ code }: EastGuardError): boolean {
+  return code === 'DEDUPLICATION_DISABLED' || code === 'DEDUPLICATION_FULL'
 }
 
 /** Returns the batches of the other records. */

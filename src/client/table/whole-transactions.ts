@@ -106,7 +106,7 @@ export class WholeTransactions {
     const deadline = () => deadlineIn(clock, cluster.settings.requestTimeoutMs, signal)
     const route: TopicRoute = await cluster.route(this.settings.topic, deadline())
     const all = route.partitions.map((_, partition) => partition)
-    const found = await highWatermarks(cluster, route, all, deadline(), false)
+    const found = await highWatermarks(cluster, route, all, deadline())
     this.ends = new Map(found.map(({ partition, offset }) => [partition, offset]))
     behind.clear()
     for (const [partition, end] of this.ends)

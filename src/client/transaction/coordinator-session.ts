@@ -109,7 +109,7 @@ export class CoordinatorSession {
       return this.adopt(next, sent)
     } catch (error) {
       this.noteIfFenced(error)
-      return explainOldBroker(error)
+      throw error
     }
   }
 
@@ -209,12 +209,4 @@ function expired(transactionalId: string): EastGuardError {
   const message = `transactional id '${transactionalId}' expired while this producer was cut off or suspended, and a newer producer may have had it`
   const hint = 'close this producer; create a new one only if no other should have the id'
   return new EastGuardError('PRODUCER_FENCED', message, { hint })
-}
-
-function explainOldBroker(cause: unknown): never {
-  if (!(cause instanceof EastGuardError) || cause.code !== 'UNKNOWN_OPERATION') throw cause
-  throw new EastGuardError('UNSUPPORTED_VERSION', 'transactions need brokers of 0.2.0 or later', {
-    cause,
-    hint: 'upgrade all brokers',
-  })
 }

@@ -20,7 +20,7 @@ import { Badge, Empty, Header, Note, PollStatus, Stats } from '../ui/layout.tsx'
 import { BrokerLink, BrokerState, Link, serverColumn } from '../ui/links.tsx'
 import { List, Table } from '../ui/table.tsx'
 
-const SILENT = 'A broker that is down or runs release 0.1.0 reports no version, disk or memory.'
+const SILENT = 'A broker that is down reports no version, disk or memory.'
 /** The share from which a meter looks like a warning. */
 const HIGH = 0.85
 

@@ -67,7 +67,7 @@ export function GroupList({ topic = '' }: { topic?: string }): VNode {
             holds back.{' '}
             {rows.some(
               ({ group, status }) => !isProducerGroup(group) && typeof status?.lag !== 'number',
-            ) && 'A dash means that a leader is unreachable or runs release 0.1.0.'}
+            ) && 'A dash means that a leader is unreachable.'}
           </Note>
         )
       }

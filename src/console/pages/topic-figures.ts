@@ -4,8 +4,7 @@ import type { ApiDescribedTopic, ApiTopicSummary } from '../../model/http-api.ts
 import type { TopicUsage } from '../../model/topic/usage.ts'
 import { bytes, count, exactDuration } from '../format.ts'
 
-export const UNMEASURED =
-  'A dash means that a leader of the topic is unreachable, is changing or runs release 0.1.0.'
+export const UNMEASURED = 'A dash means that a leader of the topic is unreachable or is changing.'
 
 export function recordsText({ records, recordsIsUpperBound }: TopicUsage): string {
   return recordsIsUpperBound && records ? `≤ ${count(records)}` : count(records)

@@ -54,8 +54,6 @@ export interface Survey {
   /** The number of shards for which no leader answered. */
   readonly silentShards: number
   readonly sets: readonly ReplicaSet[]
-  /** Whether the reports show which replicas a move has added. Release 0.4.0 sorts them all. */
-  readonly showsAdded?: boolean
   /** Absent if the links were not checked. */
   readonly brokenLinks?: readonly BrokenLink[]
 }
@@ -93,10 +91,7 @@ export function liveMembers({ brokers }: Survey): ReadonlyMap<NodeId, string> {
  * New replicas are appended, and a broker reports its gaps after the sets were counted. A gap beyond
  * the replication factor is therefore in no segment that had the broker among its first replicas.
  */
-export function completeCopies(
-  { brokers, showsAdded }: Survey,
-  set: ReplicaSet,
-): readonly NodeId[] {
+export function completeCopies({ brokers }: Survey, set: ReplicaSet): readonly NodeId[] {
   const { replicas, replicationFactor } = set
   const isAlike = (other: readonly NodeId[]): boolean => {
     // An only replica has nothing to copy, so the gaps of larger sets say nothing about it.
@@ -105,7 +100,7 @@ export function completeCopies(
     return shared === Math.min(other.length, replicas.length)
   }
   return replicas.filter((node, position) => {
-    const isOld = showsAdded === true && position < replicationFactor
+    const isOld = position < replicationFactor
     const counts = (gap: readonly NodeId[]): boolean =>
       isAlike(gap) && !(isOld && gap.indexOf(node) >= replicationFactor)
     return brokers.get(node)?.copies?.lacking.some(counts) === false

@@ -141,7 +141,7 @@ export class ProgressTable {
     return idle.filter((group) => this.byGroup.has(group))
   }
 
-  /** In format 1, so that release 0.4.0 can restore it. */
+  /** In format 1, because claim epochs mean nothing in another cluster. */
   page(): ProgressPage {
     return Array.from(this.byGroup.keys(), (group) => ({
       group,

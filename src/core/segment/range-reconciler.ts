@@ -64,8 +64,6 @@ export interface RangeReconcilerOptions {
   readonly mayAsk?: (reason: RollReason) => boolean
   /** Limits concurrent stagings. A denied staging is retried later. Default: no limit. */
   readonly mayStage?: () => boolean
-  /** Whether all brokers can count their intact entries. Default: false. */
-  readonly canCountIntact?: () => boolean
   /** Reports the duration of a completed or timed-out staging, and the bytes it is known to move. */
   readonly onStagingEnd?: (ms: number, bytes: number) => void
 }
@@ -238,8 +236,7 @@ export class RangeReconciler {
 
   /** The replicas of a stuck segment that are still reading their copies. */
   get uncountedReplicas(): readonly NodeId[] {
-    const uncounted = this.candidates === undefined ? [] : this.open.uncounted(this.candidates)
-    return uncounted.length > 0 && this.options.canCountIntact?.() === true ? uncounted : []
+    return this.candidates === undefined ? [] : this.open.uncounted(this.candidates)
   }
 
   /** Whether the segment is fenced, and neither known to be stuck nor to have a safe end. */

@@ -1,5 +1,5 @@
 // The cursor of a read: `topicId.partition-offset.partition-offset...`. A partition that appears
-// twice has the offset that the read waits for first. Brokers before 0.3.0 use only the second.
+// twice has the offset that the read waits for first.
 // A read of all partitions of a topic that has only one writes its number as `00`.
 
 import type { TopicId } from '../../model/ids.ts'

@@ -86,13 +86,13 @@ export const BROKERS: z.ZodType<Api.ApiBrokers> = z.object({
           memoryBudgetBytes: z.number(),
         })
         .nullable()
-        .describe('Null if the broker is down, does not respond or runs release 0.1.0.'),
+        .describe('Null if the broker is down or does not respond.'),
     }),
   ),
   moves: z
     .object({ bytesLeft: z.number(), bytesPerSecond: z.number(), bytesWithoutRoom: z.number() })
     .nullable()
-    .describe('The progress of repairs and drains. Null below feature level 5.'),
+    .describe('The progress of repairs and drains.'),
 })
 
 export const BROKER_RANGES: z.ZodType<Api.ApiList<Api.ApiBrokerRange>> = listOf(

@@ -82,7 +82,7 @@ async function alterTopic(
   for (let attempt = 1; ; attempt++) {
     const policy = await policyOf(session, name, edits)
     const edited = changesOf(edits, policy, defaultsFor(session, policy))
-    const changes = withRetentionScope(session, edited, policy)
+    const changes = withRetentionScope(edited, policy)
     const separates = !isSystemTopic(name) && needsOwnRanges(session, changes, policy)
     try {
       if (validateOnly) await broker.topics.checkAlter(context, { name }, changes)

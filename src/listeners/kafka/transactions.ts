@@ -16,8 +16,6 @@ const CODES: Codes = {
   TRANSACTION_LIMIT: 'POLICY_VIOLATION',
   PRODUCER_FENCED: 'PRODUCER_FENCED',
   TRANSACTION_ABORTED: 'PRODUCER_FENCED',
-  // The cluster is below feature level 2. Clients treat this code as fatal instead of retrying.
-  UNSUPPORTED_VERSION: 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
 }
 
 /** For the request versions that predate the code PRODUCER_FENCED. */

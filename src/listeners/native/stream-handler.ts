@@ -12,8 +12,6 @@ import {
   type StreamSink,
   toEastGuardError,
 } from '../../broker/api.ts'
-import { recordCount } from '../../model/batch/header.ts'
-import { isRun } from '../../model/batch/run.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import type { Isolation } from '../../model/transaction/types.ts'
 import {
@@ -212,18 +210,7 @@ class FrameSink implements StreamSink {
     nextOffset: number,
     entries: readonly Entry[],
   ): void {
-    // A batch with gaps ends its frame. SDK 0.0.1 takes the end of every other batch to be its base
-    // offset plus its record count, and would move its position backwards.
-    let first = 0
-    for (let end = 1; end < entries.length; end++) {
-      const entry = entries[end - 1] as Entry
-      if (recordCount(entry.batch) === entry.recordCount || isRun(entry.batch)) continue
-      const endOffset = entry.baseOffset + entry.recordCount
-      this.writeFrame(index, highWatermark, logStart, endOffset, entries.slice(first, end))
-      first = end
-    }
-    const rest = first === 0 ? entries : entries.slice(first)
-    this.writeFrame(index, highWatermark, logStart, nextOffset, rest)
+    this.writeFrame(index, highWatermark, logStart, nextOffset, entries)
     this.flushIfFull()
   }
 

@@ -45,18 +45,12 @@ export const TOKEN: s.Schema<Token> = s.struct({
   credential: CREDENTIAL,
 })
 
-const USER_FIELDS = {
+export const USER_INFO: s.Schema<UserInfo> = s.struct({
   name: s.text,
   mechanisms: s.list(s.struct({ mechanism: MECHANISM, iterations: s.u32 })),
   grants: s.list(GRANT),
   quota: QUOTA,
   tokens: s.list(s.struct(TOKEN_INFO)),
-}
-
-export const USER_INFO: s.Schema<UserInfo> = s.struct(USER_FIELDS)
-
-export const USER_INFO_WITH_LOCK: s.Schema<UserInfo> = s.struct({
-  ...USER_FIELDS,
   isLocked: s.omittable(s.undefinedAs(false, s.bool)),
 })
 

@@ -96,7 +96,7 @@ export interface ConfigEntry {
 export interface ClusterConfig {
   /** Several for a key on which the brokers differ. */
   readonly entries: readonly ConfigEntry[]
-  /** The numbers of the brokers that are down, did not respond or run an earlier release. */
+  /** The numbers of the brokers that are down or did not respond. */
   readonly unknownBrokers: readonly number[]
 }
 

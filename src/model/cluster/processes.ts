@@ -14,7 +14,7 @@ export interface ProcessReport {
   readonly boot: number
   readonly version: string
   readonly uptimeMs: number
-  /** Undefined for a release before 0.4.0. */
+  /** Optional in the native protocol, but every broker reports it. */
   readonly status: ProcessStatus | undefined
 }
 

@@ -12,10 +12,7 @@ export interface RecoveredShard {
   readonly shard: number
   readonly source: (typeof SHARD_SOURCES)[number]
   readonly topics: number
-  /**
-   * The shard has every change up to this wall time, and may lack later ones. Absent if the broker
-   * runs release 0.3.0, which does not know the time and may use offsets again.
-   */
+  /** The shard has every change up to this wall time, and may lack later ones. */
   readonly completeAsOfMs?: number
 }
 

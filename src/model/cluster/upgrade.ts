@@ -6,7 +6,7 @@ export interface UpgradeStatus {
   /** The brokers that have not been removed. */
   readonly brokers: readonly {
     readonly nodeNumber: number
-    /** Empty if the broker is down or runs a release before 0.3.0. */
+    /** Empty if the broker is down or did not respond. */
     readonly version: string
     /** The highest feature level of that version; 0 without one. */
     readonly supportedLevel: number

@@ -2,7 +2,6 @@
 // they can be set before the group exists, and outlast its deletion.
 
 import * as s from '../../base/schema.ts'
-import { FEATURE_LEVEL_5, type Requirement } from '../cluster/versions.ts'
 
 /** Stored by index: only append to this list. */
 export const GROUP_CONFIG_KEYS = ['sessionTimeoutMs', 'heartbeatIntervalMs'] as const
@@ -23,10 +22,6 @@ export interface GroupConfigChange {
 }
 
 export const CONFIGURED_GROUPS_MAX = 10_000
-export const GROUP_CONFIG_REQUIREMENT: Requirement = {
-  feature: 'a group config',
-  level: FEATURE_LEVEL_5,
-}
 
 const VALUE = s.omittable(s.optional(s.u32))
 export const GROUP_CONFIGS: s.Schema<readonly NamedGroupConfig[]> = s.list(

@@ -7,7 +7,7 @@
 //                                 due time, crashes, number of its error text (0 for none)
 //   error texts, up to the end
 //
-// Format 2 needs feature level 5. It has the claim epoch after the applied request, a count at the
+// Format 2 has the claim epoch after the applied request, a count at the
 // end of each key, and the total of crashes at the end of each record.
 //
 // Numbers are zigzag varints. In a list, each offset is the difference from the one before. The
@@ -108,7 +108,7 @@ export function isDetailed(bytes: Uint8Array): boolean {
   return bytes[0] === DETAILED_FORMAT
 }
 
-/** The same progress in format 1, which release 0.4.0 can read. Invalid bytes stay invalid. */
+/** The same progress in format 1. Invalid bytes stay invalid. */
 export function withoutDetails(bytes: Uint8Array): Uint8Array {
   const decoded = isDetailed(bytes) ? decodeProgress(bytes) : undefined
   if (decoded === undefined) return bytes

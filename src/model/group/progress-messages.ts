@@ -27,7 +27,7 @@ const TRAILING_U32: s.Schema<number | undefined> = {
 }
 
 export const PROGRESS_COMMIT_RESULT = s.struct({
-  /** False below feature level 4, where only the offsets are committed. */
+  /** Always true. */
   isSupported: s.bool,
   /** The indexes of the offsets that were committed without their progress. */
   refused: s.list(s.u32),
@@ -44,13 +44,13 @@ export const PROGRESS_QUERY = { group: s.text, partitions: groupPartitionList(TO
 export type ProgressQuery = s.Struct<typeof PROGRESS_QUERY>
 
 export const FETCHED_PROGRESS = s.struct({
-  /** False below feature level 4. Otherwise there is one item for each partition of the query. */
+  /** Always true. There is one item for each partition of the query. */
   isSupported: s.bool,
   partitions: groupPartitionList(PARTITION_PROGRESS),
 })
 export type FetchedProgress = s.ValueOf<typeof FETCHED_PROGRESS>
 
-/** Undefined below feature level 5, where nothing is claimed. */
+/** Undefined only from a broker of release 0.5.0 whose cluster is below feature level 5. */
 export const CLAIMED_PROGRESS = s.optional(
   s.struct({ claim: CLAIM_RESULT, partitions: groupPartitionList(PARTITION_PROGRESS) }),
 )

@@ -62,8 +62,8 @@ export interface Progress {
   /** The id of the latest operator's request that this progress includes, or 0. */
   readonly appliedRequest: number
   /**
-   * The epoch of the latest claim by a member that continues from this progress. It needs feature
-   * level 5, and without it neither `count` nor `totalCrashes` is stored.
+   * The epoch of the latest claim by a member that continues from this progress. Without it,
+   * neither `count` nor `totalCrashes` is stored.
    */
   readonly claimEpoch?: number
 }

@@ -1,7 +1,7 @@
 // The deduplication mode of a topic whose creator chose none. Leaders of every release read an absent
 // mode as `id`, so `strict` is stored in the policy and never only implied.
 
-import { FEATURE_LEVEL_5, FEATURE_LEVEL_6 } from '../cluster/versions.ts'
+import { FEATURE_LEVEL_6 } from '../cluster/versions.ts'
 import type { TopicPolicy } from './policy.ts'
 
 type Deduplication = Pick<TopicPolicy, 'deduplicationWindowMs' | 'deduplicationMode'>
@@ -20,6 +20,6 @@ export function defaultMode(
   after: Deduplication,
   level: number,
 ): Deduplication | undefined {
-  const needed = lacksMode(before) ? FEATURE_LEVEL_6 : FEATURE_LEVEL_5
-  return lacksMode(after) && level >= needed ? { deduplicationMode: 'strict' } : undefined
+  const isDue = lacksMode(after) && (!lacksMode(before) || level >= FEATURE_LEVEL_6)
+  return isDue ? { deduplicationMode: 'strict' } : undefined
 }

@@ -9,7 +9,6 @@ import type { DegradationMonitor } from '../../broker/degradation/degradation-mo
 import type { FaultMonitor } from '../../broker/degradation/fault-monitor.ts'
 import { settleRecovered } from '../../broker/maintenance/recovery.ts'
 import { catalogOf } from '../../broker/metadata/catalog.ts'
-import { clusterLevel } from '../../broker/metadata/feature-level.ts'
 import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import type { BrokerParts } from '../../broker/parts.ts'
 import { DataTransport } from '../../broker/transport/data/data-transport.ts'
@@ -228,7 +227,6 @@ function openStore(
       },
     },
     listener,
-    featureLevel: () => clusterLevel(metadata),
     options: {
       ...settings,
       indexCacheBytes: memory.limits.indexCacheBytes,

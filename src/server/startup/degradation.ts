@@ -6,9 +6,7 @@ import type { ControlPlane } from '../../broker/control/control-plane.ts'
 import { reportIntervalMs } from '../../broker/coordinator/placement/load-reports.ts'
 import { DegradationMonitor } from '../../broker/degradation/degradation-monitor.ts'
 import { FaultMonitor } from '../../broker/degradation/fault-monitor.ts'
-import { clusterLevel } from '../../broker/metadata/feature-level.ts'
 import type { ServerOf } from '../../model/cluster/servers.ts'
-import { FEATURE_LEVEL_3, FEATURE_LEVEL_4 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { LogSyncs } from '../../storage/wal/log-syncs.ts'
 import type { MetadataOptions, OpenedMetadata } from './metadata.ts'
@@ -37,7 +35,7 @@ export function monitorDegradation(
     degraded,
     logs: [walSyncs, journalSyncs],
     calls: broker.data.calls,
-    isSupported: () => clusterLevel(metadata) >= FEATURE_LEVEL_3 && metadata.state.nodes.size > 1,
+    hasOthers: () => metadata.state.nodes.size > 1,
     peers: () =>
       discovery
         .known()
@@ -73,7 +71,6 @@ export function monitorFaults(
     degraded,
     logs: [walSyncs, journalSyncs],
     calls: broker.data.calls,
-    isSupported: () => clusterLevel(metadata) >= FEATURE_LEVEL_4,
     peers: () =>
       discovery
         .known()

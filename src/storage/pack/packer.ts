@@ -27,7 +27,7 @@ export class Packer {
 
   /** Whether this many tiny segments should share a pack. */
   isWorthwhile(count: number): boolean {
-    return count >= (this.env.options.packSegmentsMin ?? PACK_SEGMENTS_MIN) && this.env.mayPack()
+    return count >= (this.env.options.packSegmentsMin ?? PACK_SEGMENTS_MIN)
   }
 
   /** Whether the segment is tiny, has no file of its own, and has entries to flush. */

@@ -40,8 +40,6 @@ export interface SegmentEnv {
    * error may be transient and a damage mark persists.
    */
   readonly unreadableIsDamage: boolean
-  /** Whether the feature level allows packs. */
-  mayPack(): boolean
   /** A function because recovery opens segments before the new WAL exists. */
   wal(): Wal
   /** All entries below `lsn` are synced in segment files, so the WAL no longer needs them. */

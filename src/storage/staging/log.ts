@@ -41,8 +41,6 @@ export interface StagedLogEnv {
   readonly log: Log
   /** For an offline repair: sectors that cannot be read count as damaged records. */
   readonly unreadableIsDamage?: boolean
-  /** Whether every broker that may open this directory can read the log. */
-  isEnabled(): boolean
   /** The disk failed. Nothing more is acknowledged. */
   failed(error: Error): void
 }
@@ -91,7 +89,7 @@ export class StagedLog {
 
   /** Whether content of this size belongs in the log rather than in a file of its own. */
   accepts(bytes: number): boolean {
-    if (bytes > SMALL_SNAPSHOT_BYTES_MAX || this.closed || !this.env.isEnabled()) return false
+    if (bytes > SMALL_SNAPSHOT_BYTES_MAX || this.closed) return false
     return this.liveBytes + this.queuedBytes + bytes <= LIVE_BYTES_MAX
   }
 

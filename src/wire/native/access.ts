@@ -2,7 +2,7 @@
 
 import { ByteReader, ByteWriter } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
-import { ACCESS_CHANGE, ACTION, USER_INFO, USER_INFO_WITH_LOCK } from '../../model/access/codec.ts'
+import { ACCESS_CHANGE, ACTION, USER_INFO } from '../../model/access/codec.ts'
 import { AUTH_MODES } from '../../model/access/types.ts'
 import { OPERATION } from './operations.ts'
 
@@ -30,21 +30,10 @@ export const alterAccess = {
   response: s.bool,
 }
 
-/** Has only the grants on topics, groups and the cluster: the SDK of 0.1.0 cannot decode others. */
-export const listUsers = {
-  operation: OPERATION.LIST_USERS,
-  request: s.struct({ after: s.text }),
-  response: s.struct({ users: s.list(USER_INFO), more: s.bool }),
-}
-
-/** Like `listUsers`, with the grants on transactional ids too. */
-export const describeUsers = { ...listUsers, operation: OPERATION.DESCRIBE_USERS }
-
-/** Like `describeUsers`, and says which users are locked. */
 export const describeAccounts = {
   operation: OPERATION.DESCRIBE_ACCOUNTS,
-  request: listUsers.request,
-  response: s.struct({ users: s.list(USER_INFO_WITH_LOCK), more: s.bool }),
+  request: s.struct({ after: s.text }),
+  response: s.struct({ users: s.list(USER_INFO), more: s.bool }),
 }
 
 export const whoami = {

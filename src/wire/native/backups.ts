@@ -99,12 +99,6 @@ const SUMMARY = {
   bytes: s.u53,
 }
 
-export const listBackups = {
-  operation: OPERATION.LIST_BACKUPS,
-  request: s.struct({ from: s.text }),
-  response: s.struct({ backups: s.list(s.struct(SUMMARY)) }),
-}
-
 export const describeBackups = {
   operation: OPERATION.DESCRIBE_BACKUPS,
   request: s.struct({ from: s.text }),

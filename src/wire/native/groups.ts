@@ -108,12 +108,6 @@ export const addRecordRequest = {
   response: s.empty,
 }
 
-export const describeProgress = {
-  operation: OPERATION.DESCRIBE_PROGRESS,
-  request: s.struct({ group: s.text }),
-  response: s.struct({ partitions: DESCRIBED_PROGRESS }),
-}
-
 // Only the responses below carry progress of format 2.
 
 export const claimProgress = {
@@ -123,6 +117,7 @@ export const claimProgress = {
 }
 
 export const describeProgressDetails = {
-  ...describeProgress,
   operation: OPERATION.DESCRIBE_PROGRESS_DETAILS,
+  request: s.struct({ group: s.text }),
+  response: s.struct({ partitions: DESCRIBED_PROGRESS }),
 }

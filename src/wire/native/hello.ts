@@ -7,7 +7,7 @@ import type { NodeId } from '../../model/ids.ts'
 import { OPERATION } from './operations.ts'
 
 const NODES = s.list(NODE_ID)
-/** Left out of the message while there are none, as it is by brokers before release 0.4.0. */
+/** Left out of the message while there are none. */
 const LOST_BROKERS: s.Schema<readonly NodeId[] | undefined> = {
   minBytes: 0,
   write(w, nodes = []) {

@@ -10,38 +10,37 @@ import {
 import { NODE_ID, TOPIC_ID } from '../../model/id-bytes.ts'
 import { OPERATION } from './operations.ts'
 
-const SHARD = { shard: s.u32, source: s.choice(SHARD_SOURCES), topics: s.u32 }
-const LOSS = { topic: s.text, partition: s.u32, offset: s.i64, nextOffset: s.i64, isExact: s.bool }
-const REPORT = {
+const SHARD = s.struct({
+  shard: s.u32,
+  source: s.choice(SHARD_SOURCES),
+  topics: s.u32,
+  completeAsOfMs: s.omittable(s.optional(s.i64)),
+})
+const LOSS = s.struct({
+  topic: s.text,
+  partition: s.u32,
+  offset: s.i64,
+  nextOffset: s.i64,
+  isExact: s.bool,
+  isStateLost: s.bool,
+})
+const REPORT: s.Schema<RecoveryReport> = s.struct({
   isNeeded: s.bool,
   brokers: s.list(s.struct({ nodeId: NODE_ID, nodeNumber: s.u32, name: s.text })),
-  shards: s.list(s.struct(SHARD)),
-  losses: s.list(s.struct(LOSS)),
+  shards: s.list(SHARD),
+  losses: s.list(LOSS),
   omittedLosses: s.u32,
   orphanedSegments: s.u32,
-}
+})
 
 /** The broker resolves the numbers, names or ids, because a client cannot without shard 0. */
-export const recoverMetadata = {
-  operation: OPERATION.RECOVER_METADATA,
+export const recoverAndReport = {
+  operation: OPERATION.RECOVER_AND_REPORT,
   request: s.struct({
     brokers: s.list(s.text, { max: [LOST_BROKERS_MAX, 'brokers'] }),
     dryRun: s.bool,
   }),
-  response: s.struct(REPORT),
-}
-
-const FULL_REPORT: s.Schema<RecoveryReport> = s.struct({
-  ...REPORT,
-  shards: s.list(s.struct({ ...SHARD, completeAsOfMs: s.omittable(s.optional(s.i64)) })),
-  losses: s.list(s.struct({ ...LOSS, isStateLost: s.bool })),
-})
-
-/** The same recovery, with a fuller report. Brokers of release 0.3.0 lack it. */
-export const recoverAndReport = {
-  operation: OPERATION.RECOVER_AND_REPORT,
-  request: recoverMetadata.request,
-  response: FULL_REPORT,
+  response: REPORT,
 }
 
 const POSITION = s.struct({ broker: s.u32, segment: s.u32, entry: s.u53 })

@@ -87,9 +87,7 @@ const STAGE_REPORT = s.oneOf<StageReport>(
     s.struct({ failed: FAILED_REPLICAS }),
     s.struct(STAGED),
     s.struct({ moved: VARINT }),
-    // From version 4.
     s.struct({ ...STAGED, contents: s.struct({ digest: s.text, bytes: VARINT }) }),
-    // From version 6, at feature level 4.
     s.struct({ failed: FAILED_REPLICAS, tooManyIds: VARINT }),
   ],
   (report) => {
@@ -228,7 +226,7 @@ export const SEGMENT_MESSAGES = {
   'inspect-answer': s.variant(19, { key: KEY, boot: VARINT, answer: INSPECT_ANSWER }),
   /** A coordinator's current alerts, sent to every broker. Replaces its previous list. */
   'range-alerts': s.variant(20, { alerts: s.list(RANGE_ALERT) }),
-  /** Sent to every broker below feature level 2. Replaces the sender's previous report. */
+  /** Ignored. Release 0.5.0 sends it at feature level 1, which this broker may meet at its start. */
   'load-report': s.variant(21, { ...DISK_USAGE, rates: s.list(RANGE_RATE) }),
   /** The balancer asks a coordinator to roll an open segment onto `replicas`, leader first. */
   'move-range': s.variant(22, { key: KEY, replicas: NODE_IDS }),
@@ -237,8 +235,6 @@ export const SEGMENT_MESSAGES = {
     key: KEY,
     written: s.list(s.struct({ partition: VARINT, bytes: VARINT })),
   }),
-
-  // From version 4, at feature level 2.
 
   /** Sent to every broker. Replaces the sender's previous report. */
   'broker-load': s.variant(30, {
@@ -272,8 +268,6 @@ export const SEGMENT_MESSAGES = {
     moves: s.list(s.struct({ key: KEY, from: NODE_IDS, to: NODE_IDS })),
   }),
 
-  // From version 5, at feature level 3.
-
   /** Replaces the sender's previous report. */
   'broker-delays': s.variant(35, {
     /** Set while the sender is degraded. */
@@ -282,8 +276,6 @@ export const SEGMENT_MESSAGES = {
     isAsking: s.bool,
     report: DELAY_REPORT,
   }),
-
-  // From version 6, at feature level 4.
 
   /** Replaces the sender's previous report. */
   'broker-faults': s.variant(36, { report: FAULT_REPORT }),
@@ -305,8 +297,6 @@ export const SEGMENT_MESSAGES = {
   }),
   /** The broker that has accepted an offer asks a coordinator for the roll or split. */
   'work-move': s.variant(40, { handover: HANDOVER, fromPermille: VARINT, toPermille: VARINT }),
-
-  // From version 7, at feature level 5.
 
   /** Accompanies `broker-load`, and replaces the sender's previous report. */
   'broker-storage': s.variant(41, {
@@ -346,7 +336,6 @@ export type LeaseAnswer = Extract<SegmentMessage, { kind: 'lease-answer' }>
 export type StageOrder = Extract<SegmentMessage, { kind: 'stage-order' }> & {
   readonly gap?: number
 }
-export type LoadReport = Extract<SegmentMessage, { kind: 'load-report' }>
 export type BrokerLoad = Extract<SegmentMessage, { kind: 'broker-load' }>
 export type BalanceTurn = Extract<SegmentMessage, { kind: 'balance-turn' }>
 export type BalanceResult = Extract<SegmentMessage, { kind: 'balance-result' }>

@@ -1,4 +1,4 @@
-// Kafka's consumer group protocol with grants, feature levels and transactions.
+// Kafka's consumer group protocol with grants and transactions.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -10,7 +10,7 @@ import { addUser, groupGrant, topicGrant } from '../../support/access.ts'
 import { RawClient } from '../../support/kafka/raw-client.ts'
 import { describeGroup, groupId, RawConsumer, settle } from '../../support/kafka/raw-consumer.ts'
 import { errorName, RawTransaction } from '../../support/kafka/raw-transaction.ts'
-import { atLevel, kafkaListener } from '../../support/setups.ts'
+import { kafkaListener } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { assertError, connectTo, errorIn } from '../listeners/kafka/support.ts'
 import { type Adjust, simulateZones, writePairs } from '../server/zones.ts'
@@ -46,13 +46,6 @@ test("a pattern selects the topics that each member's user may describe, and fol
     await cluster.access.grant('a', [topicGrant('consume', 'c')])
     await cluster.access.revoke('b', [topicGrant('consume', 'b')])
     assert.deepEqual(await topics(), ['ac', ''])
-  }))
-
-test('below feature level 2 the protocol is refused, and tools fall back to DescribeGroups', () =>
-  simulate(securedKafka('off', atLevel(1)), async (cluster) => {
-    const client = await connectAnew(cluster)
-    assert.equal(await new RawConsumer(client, 'a').beat(), 'UNSUPPORTED_VERSION')
-    assertError(await describeGroup(client), 'UNSUPPORTED_VERSION')
   }))
 
 test('a transaction commits offsets for a current member, but not for one that leaves meanwhile', (t) =>

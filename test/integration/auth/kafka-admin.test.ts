@@ -15,7 +15,6 @@ import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import { addUser, groupGrant, hashes, PASSWORD, topicGrant } from '../../support/access.ts'
 import { numbers } from '../../support/groups/records.ts'
 import type { RawClient } from '../../support/kafka/raw-client.ts'
-import { atLevel } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { assertErrorIn, errorIn } from '../listeners/kafka/support.ts'
 import { ACL, connectAnew, loggedIn, scram, securedKafka } from './kafka-support.ts'
@@ -97,40 +96,35 @@ for (const mode of ['off', 'optional'] as const) {
     }))
 }
 
-for (const [level, settings] of [
-  [1, atLevel(1)],
-  [2, {}],
-] as const) {
-  test(`an ACL creates its user without a password, and goes with the user (level ${level})`, () =>
-    simulate(securedKafka('required', settings), async (cluster) => {
-      const admin = await loggedIn(cluster, 'admin')
-      const invalid = { ...APP_ACL, resourceName: 'a b' }
-      assertErrorIn(await admin.call(CREATE_ACLS, { creations: [invalid] }), 'INVALID_REQUEST')
-      assert.equal(await grantsOf(cluster, 'app'), undefined)
-      assertErrorIn(
-        await admin.call(CREATE_ACLS, { creations: [APP_ACL, { ...APP_ACL, operation: 4 }] }),
-        'NONE',
-      )
-      assert.equal(
-        await scram(await connectAnew(cluster), 'app', ''),
-        KAFKA_ERROR.SASL_AUTHENTICATION_FAILED,
-      )
-      // Whoever creates the name anew must not inherit grants unawares.
-      await assert.rejects(cluster.access.createUser('app', PASSWORD), { code: 'USER_EXISTS' })
-      assertErrorIn(
-        await admin.call(ALTER_USER_SCRAM_CREDENTIALS, { upsertions: [CREDENTIAL] }),
-        'NONE',
-      )
-      await loggedIn(cluster, 'app')
-      assert.deepEqual((await grantsOf(cluster, 'app'))?.sort(), [
-        "consume on topic 't'",
-        "produce on topic 't'",
-      ])
-      await cluster.access.deleteUser('app')
-      await cluster.access.createUser('app', PASSWORD)
-      assert.deepEqual(await grantsOf(cluster, 'app'), [])
-    }))
-}
+test('an ACL creates its user without a password, and goes with the user', () =>
+  simulate(securedKafka('required'), async (cluster) => {
+    const admin = await loggedIn(cluster, 'admin')
+    const invalid = { ...APP_ACL, resourceName: 'a b' }
+    assertErrorIn(await admin.call(CREATE_ACLS, { creations: [invalid] }), 'INVALID_REQUEST')
+    assert.equal(await grantsOf(cluster, 'app'), undefined)
+    assertErrorIn(
+      await admin.call(CREATE_ACLS, { creations: [APP_ACL, { ...APP_ACL, operation: 4 }] }),
+      'NONE',
+    )
+    assert.equal(
+      await scram(await connectAnew(cluster), 'app', ''),
+      KAFKA_ERROR.SASL_AUTHENTICATION_FAILED,
+    )
+    // Whoever creates the name anew must not inherit grants unawares.
+    await assert.rejects(cluster.access.createUser('app', PASSWORD), { code: 'USER_EXISTS' })
+    assertErrorIn(
+      await admin.call(ALTER_USER_SCRAM_CREDENTIALS, { upsertions: [CREDENTIAL] }),
+      'NONE',
+    )
+    await loggedIn(cluster, 'app')
+    assert.deepEqual((await grantsOf(cluster, 'app'))?.sort(), [
+      "consume on topic 't'",
+      "produce on topic 't'",
+    ])
+    await cluster.access.deleteUser('app')
+    await cluster.access.createUser('app', PASSWORD)
+    assert.deepEqual(await grantsOf(cluster, 'app'), [])
+  }))
 
 test("a user's ACL and credential can be created at the same time, in either order", () =>
   simulate(securedKafka(), async (cluster) => {

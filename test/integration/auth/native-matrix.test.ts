@@ -11,8 +11,6 @@ import {
   alterAccess,
   checkAccess,
   describeAccounts,
-  describeUsers,
-  listUsers,
   whoami,
 } from '../../../src/wire/native/access.ts'
 import * as backups from '../../../src/wire/native/backups.ts'
@@ -43,7 +41,6 @@ import {
   commitOffsets,
   commitProgress,
   deleteGroup,
-  describeProgress,
   describeProgressDetails,
   fetchOffsets,
   fetchProgress,
@@ -70,7 +67,6 @@ import {
 import {
   readOrphans,
   recoverAndReport,
-  recoverMetadata,
   resumeCollection,
 } from '../../../src/wire/native/recovery.ts'
 import {
@@ -260,13 +256,6 @@ const CASES: Partial<Record<OperationName, Case>> = {
 
   DESCRIBE_CLUSTER: needing([], describeCluster, () => ({})),
   LIST_ALERTS: needing([], listAlerts, () => ({})),
-  RECOVER_METADATA: {
-    ...needing(['admin cluster'], recoverMetadata, ({ nodeId }) => ({
-      brokers: [nodeId],
-      dryRun: false,
-    })),
-    allowed: 'RECOVERY_REFUSED',
-  },
   RECOVER_AND_REPORT: {
     ...needing(['admin cluster'], recoverAndReport, ({ nodeId }) => ({
       brokers: [nodeId],
@@ -372,10 +361,6 @@ const CASES: Partial<Record<OperationName, Case>> = {
     ...needing(['describe group'], fetchOffsets, () => ({ group, liveMembers: true })),
     after: 'RESET_OFFSETS',
   },
-  DESCRIBE_PROGRESS: {
-    ...needing(['describe group'], describeProgress, () => ({ group })),
-    after: 'RESET_OFFSETS',
-  },
   DESCRIBE_PROGRESS_DETAILS: {
     ...needing(['describe group'], describeProgressDetails, () => ({ group })),
     after: 'RESET_OFFSETS',
@@ -463,7 +448,6 @@ const CASES: Partial<Record<OperationName, Case>> = {
   DESCRIBE_BACKUPS: aboutBackups(backups.describeBackups, { from: NAME }),
   DESCRIBE_BACKUP_JOB: aboutBackups(backups.describeBackupJob, UNKNOWN_JOB, 'CONNECTION_FAILED'),
   CANCEL_BACKUP_JOB: aboutBackups(backups.cancelBackupJob, UNKNOWN_JOB, 'CONNECTION_FAILED'),
-  LIST_BACKUPS: aboutBackups(backups.listBackups, { from: NAME }),
   DELETE_BACKUP: aboutBackups(backups.deleteBackup, { backupId: NAME }),
   DESCRIBE_REMOTE_STORAGE: needing(['describe topic'], backups.describeRemoteStorage, () => ({
     name,
@@ -481,18 +465,6 @@ const CASES: Partial<Record<OperationName, Case>> = {
     user: 'new',
     credentials: [],
   })),
-  LIST_USERS: needing(
-    ['admin cluster'],
-    listUsers,
-    () => ({ after: '' }),
-    ({ users }) => deniedUnless(users.length > 1),
-  ),
-  DESCRIBE_USERS: needing(
-    ['admin cluster'],
-    describeUsers,
-    () => ({ after: '' }),
-    ({ users }) => deniedUnless(users.length > 1),
-  ),
   DESCRIBE_ACCOUNTS: needing(
     ['admin cluster'],
     describeAccounts,

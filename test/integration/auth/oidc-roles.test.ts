@@ -14,7 +14,7 @@ import {
 } from '../../support/access.ts'
 import { batchAt, poll, send } from '../../support/kafka/partition.ts'
 import { errorName } from '../../support/kafka/raw-transaction.ts'
-import { atLevel, secured } from '../../support/setups.ts'
+import { secured } from '../../support/setups.ts'
 import { simulate, timed } from '../../support/simulate.ts'
 import { httpWithToken } from '../listeners/http/client.ts'
 import { Consumer } from '../listeners/kafka/session-consumer.ts'
@@ -379,12 +379,4 @@ test("an issuer that is down does not stop the other's logins, even from the sam
     await httpWithToken(cluster, tokenWith('readers')).ok('GET /v1/whoami')
     await kafkaClient(oidc, tokenWith('readers'))
     assert.equal(await oidc.metric('eastguard_oidc_refresh_failing'), 1)
-  }))
-
-test('roles, locks and the users of named issuers wait for feature level 4', () =>
-  simulate(secured(1, atLevel(3)), async ({ access }) => {
-    await access.createUser(APP)
-    await assert.rejects(access.grant('role:readers', [READ]), /a role needs feature level 4/)
-    await assert.rejects(access.lockUser(APP), /needs feature level 4/)
-    await assert.rejects(access.createUser('oidc.staff:app'), /needs feature level 4/)
   }))

@@ -10,17 +10,9 @@ import { NO_QUOTA } from '../../../src/model/access/types.ts'
 import { simWorld } from '../../../src/sim/world.ts'
 import { outcomeOf, PASSWORD, REQUIRED } from '../../support/access.ts'
 import { MemoryMetadata } from '../../support/broker/memory-metadata.ts'
-import { atLevel, secured } from '../../support/setups.ts'
-import { simulate, timed } from '../../support/simulate.ts'
+import { timed } from '../../support/simulate.ts'
 import { HttpClient, httpWithToken } from '../listeners/http/client.ts'
-import {
-  APP,
-  LIFETIME_MS,
-  OidcCluster,
-  REFRESH_MS,
-  TOLERANCE_MS,
-  withOidc,
-} from './oidc-support.ts'
+import { APP, LIFETIME_MS, REFRESH_MS, TOLERANCE_MS, withOidc } from './oidc-support.ts'
 
 const FAILING = 'eastguard_oidc_refresh_failing'
 
@@ -91,12 +83,6 @@ test('a certificate or the configuration cannot name an OIDC user', async () => 
   assert.throws(() => login.assume(APP), /needs a JWT/)
   await assert.rejects(login.token('eyJ0.eyJ0.a'), /oidc_issuer is not set/)
 })
-
-test('OIDC users wait for feature level 3', () =>
-  simulate(secured(0), async (cluster) => {
-    await new OidcCluster(cluster).start({}, atLevel(2))
-    await assert.rejects(cluster.access.createUser(APP), /an OIDC user needs feature level 3/)
-  }))
 
 test('deleting an OIDC user revokes its tokens, and its connection quota applies', () =>
   withOidc(async (oidc, cluster) => {

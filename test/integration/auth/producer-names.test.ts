@@ -56,61 +56,56 @@ async function setUp(c: Cluster): Promise<{ owner: Client; other: Client }> {
   }
 }
 
-for (const [level, settings] of [
-  [1, atLevel(1)],
-  [2, {}],
-] as const) {
-  test(`at feature level ${level}, no call lets another user disturb a named producer`, () =>
-    simulate(securedKafka('required', { ...settings, ...HTTP }), async (c) => {
-      const { owner, other } = await setUp(c)
-      const send = sender(owner)
-      await send()
-      const before = await c.admin.describeGroup(GROUP)
-      for (const topic of ['payments', 'scratch']) {
-        await assert.rejects(sender(other)(topic), DENIED)
-        await assert.rejects(other.admin().resetOffsets(GROUP, 'earliest', { topic }), DENIED)
-        const input = { group: GROUP, topic }
-        await assert.rejects(other.consumer(input)[Symbol.asyncIterator]().next(), DENIED)
-        const pipeline = other.pipeline({
-          input,
-          output: { topic: 'fees' },
-          transform: () => null,
-        })
-        await assert.rejects(pipeline.run(), DENIED)
-      }
-      await assert.rejects(other.admin().deleteGroup(GROUP), /named producer of topic 'payments'/)
-
-      const kafka = await loggedIn(c, 'other')
-      const topics = [{ name: 'payments', partitions: [{ partitionIndex: 0 }] }]
-      assert.deepEqual(
-        [
-          await resetOffset(kafka, GROUP, 'scratch', 2 ** 50),
-          await joinGroup(kafka, GROUP),
-          await joinGroup(kafka, 'producer:unused'),
-          errorIn(await kafka.call(DELETE_GROUPS, { groupsNames: [GROUP] })),
-          errorIn(await kafka.call(OFFSET_DELETE, { groupId: GROUP, topics })),
-        ],
-        Array(5).fill(KAFKA_ERROR.GROUP_AUTHORIZATION_FAILED),
-      )
-
-      const http = httpAs(c, 'other')
-      const reset = await http.send(`POST /v1/groups/${GROUP}/reset`, {
-        topic: 'scratch',
-        to: 'earliest',
+test('no call lets another user disturb a named producer', () =>
+  simulate(securedKafka('required', HTTP), async (c) => {
+    const { owner, other } = await setUp(c)
+    const send = sender(owner)
+    await send()
+    const before = await c.admin.describeGroup(GROUP)
+    for (const topic of ['payments', 'scratch']) {
+      await assert.rejects(sender(other)(topic), DENIED)
+      await assert.rejects(other.admin().resetOffsets(GROUP, 'earliest', { topic }), DENIED)
+      const input = { group: GROUP, topic }
+      await assert.rejects(other.consumer(input)[Symbol.asyncIterator]().next(), DENIED)
+      const pipeline = other.pipeline({
+        input,
+        output: { topic: 'fees' },
+        transform: () => null,
       })
-      const deleted = await http.send(`DELETE /v1/groups/${GROUP}`)
-      assert.deepEqual([reset.status, deleted.status], [403, 403])
+      await assert.rejects(pipeline.run(), DENIED)
+    }
+    await assert.rejects(other.admin().deleteGroup(GROUP), /named producer of topic 'payments'/)
 
-      const { topicId } = await other.admin().describeTopic('scratch')
-      const raw = connectionOf(c, login('other'))
-      const at = { topicId, partition: 0, offset: 2 ** 50, metadata: '', epoch: 2 ** 50 }
-      const commit = { group: GROUP, incarnation: 1, rewind: true, offsets: [at] }
-      await assert.rejects(raw.request(commitOffsets, commit, 5000), DENIED)
+    const kafka = await loggedIn(c, 'other')
+    const topics = [{ name: 'payments', partitions: [{ partitionIndex: 0 }] }]
+    assert.deepEqual(
+      [
+        await resetOffset(kafka, GROUP, 'scratch', 2 ** 50),
+        await joinGroup(kafka, GROUP),
+        await joinGroup(kafka, 'producer:unused'),
+        errorIn(await kafka.call(DELETE_GROUPS, { groupsNames: [GROUP] })),
+        errorIn(await kafka.call(OFFSET_DELETE, { groupId: GROUP, topics })),
+      ],
+      Array(5).fill(KAFKA_ERROR.GROUP_AUTHORIZATION_FAILED),
+    )
 
-      assert.deepEqual(await c.admin.describeGroup(GROUP), before)
-      await send()
-    }))
-}
+    const http = httpAs(c, 'other')
+    const reset = await http.send(`POST /v1/groups/${GROUP}/reset`, {
+      topic: 'scratch',
+      to: 'earliest',
+    })
+    const deleted = await http.send(`DELETE /v1/groups/${GROUP}`)
+    assert.deepEqual([reset.status, deleted.status], [403, 403])
+
+    const { topicId } = await other.admin().describeTopic('scratch')
+    const raw = connectionOf(c, login('other'))
+    const at = { topicId, partition: 0, offset: 2 ** 50, metadata: '', epoch: 2 ** 50 }
+    const commit = { group: GROUP, incarnation: 1, rewind: true, offsets: [at] }
+    await assert.rejects(raw.request(commitOffsets, commit, 5000), DENIED)
+
+    assert.deepEqual(await c.admin.describeGroup(GROUP), before)
+    await send()
+  }))
 
 test('a user that may only consume cannot take an unused name', () =>
   simulate(secured(1), async (c) => {
@@ -125,7 +120,7 @@ test('a user that may only consume cannot take an unused name', () =>
 
 test('a name from before an upgrade is protected on every broker, and passes to its successors', () =>
   simulate(secured(0), async (c) => {
-    await c.startAll(3, { settings: atLevel(1) })
+    await c.startAll(3, { settings: atLevel(5) })
     const { owner } = await setUp(c)
     const first = sender(owner)
     await first()
@@ -151,21 +146,6 @@ test('the owner keeps its name without the grant for a topic that it wrote earli
     await c.access.grant('admin', [topicGrant('delete', 'payments')])
     await c.admin.deleteTopic('payments')
     await sender(other)('fees')
-  }))
-
-test('an owner that lost the grant for an earlier topic under 0.1.0 keeps its name', () =>
-  simulate(secured(0), async (c) => {
-    await c.start(0, { settings: atLevel(1) })
-    const { owner, other } = await setUp(c)
-    await sender(owner)('fees')
-    await sender(owner)('payments')
-    await c.access.revoke('owner', [topicGrant('produce', 'fees')])
-    await assert.rejects(sender(other)('scratch'), DENIED)
-    await sender(owner)('payments')
-    await c.start(0)
-    await c.sleep(10_000)
-    await assert.rejects(sender(other)('scratch'), DENIED)
-    await sender(owner)('payments')
   }))
 
 test('a name expires although it is described, and others try to take it', () =>

@@ -1,4 +1,4 @@
-// The SDK's transactions with grants and feature levels, and listings of transactions.
+// The SDK's transactions with grants, and listings of transactions.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -6,7 +6,7 @@ import type { ApiList } from '../../../src/model/http-api.ts'
 import { groupPartition } from '../../../src/model/topic/system-topics.ts'
 import { listTransactions } from '../../../src/wire/native/transactions.ts'
 import { addUser, connectionOf, login, outcomeOf, topicGrant } from '../../support/access.ts'
-import { atLevel, secured, unsecured, WITH_HTTP } from '../../support/setups.ts'
+import { secured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { httpWithToken } from '../listeners/http/client.ts'
 import { securedKafka } from './kafka-support.ts'
@@ -39,15 +39,6 @@ test('every step of a transaction needs the grant on its id, and its writes thos
     )
     await cluster.access.grant('app', [idGrant('produce', 'id')])
     assert.equal((await producer.transaction((tx) => tx.send(RECORD))).offset, before?.offset)
-  }))
-
-test('below feature level 2, a transaction is refused before its function runs', () =>
-  simulate(unsecured(1, atLevel(1)), async (cluster) => {
-    const producer = cluster.connect().producer({ transactionalId: 'id' })
-    await assert.rejects(
-      producer.transaction(() => assert.fail()),
-      { code: 'UNSUPPORTED_VERSION' },
-    )
   }))
 
 test('the SDK lists the ids of all log partitions that the caller may describe, sorted', () =>

@@ -16,7 +16,7 @@ import {
   outcomeOf,
   topicGrant,
 } from '../../support/access.ts'
-import { atLevel, secured, unsecured } from '../../support/setups.ts'
+import { secured, unsecured } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { joinGroup, loggedIn, securedKafka } from './kafka-support.ts'
 import { OidcCluster } from './oidc-support.ts'
@@ -82,20 +82,6 @@ test('without authentication, only the size of the partition limits the offsets'
   simulate(unsecured(1), async (c) => {
     const { topicId } = await c.admin.createTopic('t', { policy: { partitions: PARTITIONS } })
     assert.equal(await fillOffsets(connectionOf(c), topicId), 23)
-  }))
-
-test('shares wait for feature level 2, and groups from before keep committing [long]', () =>
-  simulate(secured(0), async (c) => {
-    await c.start(0, { settings: atLevel(1) })
-    const topicId = await setUp(c)
-    assert.equal(await fillOffsets(connectionOf(c, login('greedy')), topicId), 23)
-    await c.start(0)
-    await c.sleep(5000)
-    const greedy = connectionOf(c, login('greedy'))
-    assert.equal(await fillOffsets(greedy, topicId), 23)
-    for (const group of NAMES.slice(0, 4)) await c.admin.deleteGroup(group)
-    await assert.rejects(store(greedy, topicId, OTHER), /share/)
-    await store(connectionOf(c, login('modest')), topicId, OTHER)
   }))
 
 test('the members of Kafka groups count towards the share', () =>

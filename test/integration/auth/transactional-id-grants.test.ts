@@ -2,13 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { BrokerConnection } from '../../../src/client/network/connection.ts'
 import { showGrant } from '../../../src/model/access/grants.ts'
 import type { ApiPermissions, ApiUser } from '../../../src/model/http-api.ts'
-import { listUsers } from '../../../src/wire/native/access.ts'
-import { OPERATION } from '../../../src/wire/native/operations.ts'
-import { addUser, connectionOf, login, topicGrant } from '../../support/access.ts'
-import { atLevel, secured, WITH_HTTP } from '../../support/setups.ts'
+import { addUser, topicGrant } from '../../support/access.ts'
+import { secured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { HttpClient, httpAs } from '../listeners/http/client.ts'
 import { idGrant } from './transaction-support.ts'
@@ -16,54 +13,11 @@ import { idGrant } from './transaction-support.ts'
 const GRANTS = [topicGrant('produce', 't'), idGrant('produce', 'pay-*')]
 const SHOWN = ["produce on topic 't'", "produce on transactional-id 'pay-*'"]
 
-test('the SDK lists grants on transactional ids, and LIST_USERS leaves them out', () =>
+test('the SDK lists grants on transactional ids', () =>
   simulate(secured(1), async (cluster) => {
     const app = await addUser(cluster, 'app', ...GRANTS)
     const [listed] = await app.access().listUsers()
     assert.deepEqual(listed?.grants.map(showGrant), SHOWN)
-    const page = await connectionOf(cluster, login('app')).request(listUsers, { after: '' }, 5000)
-    assert.deepEqual(page.users[0]?.grants.map(showGrant), SHOWN.slice(0, 1))
-  }))
-
-test('the SDK lists users on a broker that does not know DESCRIBE_USERS', (t) =>
-  simulate(secured(1), async (cluster) => {
-    await addUser(cluster, 'app', topicGrant('produce', 't'))
-    const request: unknown = Reflect.get(BrokerConnection.prototype, 'request')
-    assert.ok(typeof request === 'function')
-    let refused = 0
-    t.mock.method(
-      BrokerConnection.prototype,
-      'request',
-      function (
-        this: BrokerConnection,
-        message: { operation: number },
-        ...rest: unknown[]
-      ): unknown {
-        // The broker answers an unassigned code as a released one answers the new code.
-        const isNew =
-          message.operation === OPERATION.DESCRIBE_USERS ||
-          message.operation === OPERATION.DESCRIBE_ACCOUNTS
-        if (isNew) refused++
-        return Reflect.apply(request, this, [
-          isNew ? { ...message, operation: 255 } : message,
-          ...rest,
-        ])
-      },
-    )
-    const users = await cluster.access.listUsers()
-    assert.deepEqual(users.at(-1)?.grants.map(showGrant), SHOWN.slice(0, 1))
-    assert.equal(refused, 2)
-  }))
-
-test('below feature level 2, such grants and aborts are refused and no transaction is listed', () =>
-  simulate(secured(1, atLevel(1)), async (cluster) => {
-    const app = await addUser(cluster, 'app')
-    await assert.rejects(cluster.access.grant('app', GRANTS), { code: 'UNSUPPORTED_VERSION' })
-    assert.deepEqual((await app.access().listUsers())[0]?.grants, [])
-    const admin = cluster.admin
-    assert.deepEqual(await admin.listTransactions({ all: true }), [])
-    await admin.createTopic('t')
-    await assert.rejects(admin.abortHangingTransaction('t', 0), { code: 'UNSUPPORTED_VERSION' })
   }))
 
 test('the HTTP API grants, shows, explains and revokes them', () =>

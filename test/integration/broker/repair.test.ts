@@ -25,7 +25,6 @@ import {
 } from '../../support/broker/batches.ts'
 import { repair, startOn, TINY_FILES } from '../../support/broker/lone-broker.ts'
 import { SOAK, seedCount } from '../../support/seed-count.ts'
-import { atLevel } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { untilCrash } from '../../support/storage/until-crash.ts'
 
@@ -281,13 +280,12 @@ test('a disk read error aborts startup without marking damage; repair skips the 
     await check(cluster, all, survey, sim, 'a bad page')
   }))
 
-test('range states go to the staging log from feature level 2, and repair finds them there', () =>
+test('range states go to the staging log, and repair finds them there', () =>
   simulate(TINY_FILES, async (cluster) => {
     const stagedIn = ({ image }: Written): readonly string[] =>
       simDisk({ image })
         .paths()
         .flatMap((path) => /\.(state|stage)$/.exec(path)?.[1] ?? [])
-    assert.deepEqual(stagedIn(await written(cluster, atLevel(1))), ['state'])
     const all = await written(cluster)
     assert.deepEqual(stagedIn(all), ['stage'])
     const sim = simDisk({ image: all.image })

@@ -259,7 +259,7 @@ test('concurrent topic creations through several brokers do not overload the lea
 
 test('a degraded broker that a new topic needs as a replica leads none of its ranges', async () => {
   const { metadata, topics, creator } = cluster({ others: THREE, degraded: [SECOND, THIRD] })
-  metadata.state.cluster = { clusterId: OWN as never, shards: 1, foundedAtMs: 0, featureLevel: 2 }
+  metadata.state.cluster = { clusterId: OWN as never, shards: 1, foundedAtMs: 0 }
   const system = await creator.createSystem(OFFSETS_TOPIC, { partitions: 4 })
   for (const { ranges } of [system, await create(topics)])
     assert.deepEqual(

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { BrokerConnection } from '../../../src/client/network/connection.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { membershipOf } from '../../../src/sim/settings.ts'
@@ -221,20 +220,14 @@ for (const [brokers, flags] of [
     }))
 }
 
-test('below level 5, a drain that began during the question is noticed, and a decommission warns', () =>
-  simulate(
-    setupOf(4),
-    { settings: { capabilities: { ...CAPABILITIES, featureLevel: 4 } } },
-    async (cluster) => {
-      const confirm = async (): Promise<boolean> =>
-        (await runCli(cluster, 'drain-broker 3')).code === 0
-      const refused = await runCli(cluster, 'decommission-broker 4 --timeout 60', { confirm })
-      assertEnded(refused, 1, /broker 3 is already draining/)
-      assert.doesNotMatch(refused.err, /draining broker 4/)
-      const ran = await runCli(cluster, 'decommission-broker 3 --yes')
-      assertEnded(ran, 0, /is decommissioned.*below feature level 5/s)
-    },
-  ))
+test('a drain that began during the question is noticed', () =>
+  simulate(setupOf(4), async (cluster) => {
+    const confirm = async (): Promise<boolean> =>
+      (await runCli(cluster, 'drain-broker 3')).code === 0
+    const refused = await runCli(cluster, 'decommission-broker 4 --timeout 60', { confirm })
+    assertEnded(refused, 1, /broker 3 is already draining/)
+    assert.doesNotMatch(refused.err, /draining broker 4/)
+  }))
 
 test('the loss of a zone is stated before the question, which is repeated if it arises meanwhile', () =>
   simulate(

@@ -51,7 +51,7 @@ test('--clients sends a request per record, and reports the busiest loop and the
     assert.ok(share > 0.5 && share <= 0.6, `${share}`)
   }))
 
-test('the loops are not reported while a broker of an earlier release may be the busiest', (t) => {
+test('the loops are not reported while a broker that does not answer may be the busiest', (t) => {
   withoutPeerMethod(t, { name: 'monitor.event-loop' })
   return withBusyLoops(async (cluster) => {
     const { report } = await perf(cluster, '--clients 2 --records 10')

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { CommandContext } from '../../../src/cli/context.ts'
+import { ClusterAdmin } from '../../../src/client/admin/admin.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { addUser, login } from '../../support/access.ts'
 import { assertEnded, keepWriting, runCli } from '../../support/cli/simulated.ts'
@@ -239,19 +239,17 @@ test('a run that has lost its lock stops no further server, and leaves the lock 
     assertEnded(await runCli(cluster, RESTART), 1, /a laptop/)
   }))
 
-test('an upgrade from level 4 warns once that it has no lock, and leaves none behind', () =>
-  simulate(
-    SETUP,
-    { settings: { capabilities: { ...CAPABILITIES, featureLevel: 4 } } },
-    async (cluster) => {
-      const settings = { capabilities: CAPABILITIES }
-      const operator = operatorOf(cluster, (broker) => cluster.start(broker, { settings }))
-      const ran = await runCli(cluster, RESTART, operator)
-      assertEnded(ran, 0, /restarted 3 brokers/)
-      assert.equal(ran.err.match(/the restart lock needs feature level 5/g)?.length, 1)
-      assert.equal(await cluster.admin.lockRestarts({ token: 't', origin: 'o' }), undefined)
-    },
-  ))
+test('a cluster below feature level 5 is refused before any server stops', (t) =>
+  simulate(SETUP, async (cluster) => {
+    t.mock.method(ClusterAdmin.prototype, 'describeUpgrade', async () => ({
+      featureLevel: 4,
+      brokers: [],
+    }))
+    const operator = operatorOf(cluster, (broker) => cluster.start(broker))
+    for (const command of [RESTART, 'rolling-restart --dry-run'])
+      assertEnded(await runCli(cluster, command, operator), 1, /is at level 4.*finalize-upgrade/s)
+    assert.deepEqual(operator.names, [])
+  }))
 
 for (const brokers of [1, 3]) {
   test(`a full disk does not prevent the restart that cures it, in a cluster of ${brokers}`, () =>

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { ProducerRecord, RecordPlace } from '../../../src/client/api.ts'
 import { headerValue } from '../../../src/client/headers.ts'
 import { ID_HEADER, RANGE_IDS_MAX } from '../../../src/model/batch/deduplication.ts'
@@ -174,11 +173,6 @@ test('a topic without a window refuses only the records that have ids', () =>
     })
     assert.deepEqual(await values(c, 't'), ['-x', '-y', '-z'])
   }))
-
-test('a window needs feature level 4', () =>
-  simulate(ONE_BROKER, { settings: { capabilities: { ...CAPABILITIES, featureLevel: 3 } } }, (c) =>
-    assert.rejects(c.admin.createTopic('t', { policy: POLICY }), { code: 'UNSUPPORTED_VERSION' }),
-  ))
 
 test('ids are refused if they are malformed, or in a transaction or pipeline, or without acks all', () =>
   withWindow({}, async (c) => {

@@ -6,8 +6,7 @@ import { MIB } from '../../../src/model/topic/policy.ts'
 import { OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
 import { claimAll, waitingAt } from '../../support/groups/progress.ts'
 import { numbers } from '../../support/groups/records.ts'
-import { atLevel } from '../../support/setups.ts'
-import { simulate, warningsIn } from '../../support/simulate.ts'
+import { simulate } from '../../support/simulate.ts'
 import { createFilled, ONE_BROKER, startApp, withTopic } from './support.ts'
 
 test('progress and requests survive the loss of each broker, and a claim keeps them [long]', () =>
@@ -68,21 +67,6 @@ test('offsets are committed although their progress is too large or invalid, and
     assert.deepEqual(stored, [old, old, old, old, waitingAt([4], next)])
   }))
 
-test('below level 4 only the offset is committed, and progress is stored after the upgrade', () =>
-  simulate(ONE_BROKER, { settings: atLevel(3) }, async (c) => {
-    await createFilled(c, 't', 1)
-    const owner = await claimAll(c.client)
-    const warnings = warningsIn(c)
-    assert.deepEqual(await owner.commit(3, waitingAt([3])), ['unsupported'])
-    assert.deepEqual([await owner.fetch(), await owner.requests()], [undefined, []])
-    assert.deepEqual((await claimAll(c.client)).claimed, [3])
-    assert.deepEqual(warningsIn(c), warnings)
-    await assert.rejects(owner.retry(3), { code: 'UNSUPPORTED_VERSION' })
-    await c.start(0, { settings: atLevel(4) })
-    await c.until(async () => (await owner.fetch()) !== undefined)
-    assert.deepEqual(await owner.commit(3, waitingAt([3])), ['stored'])
-  }))
-
 test('an iterator repeats the records after the committed offset, and its commit discards the progress', () =>
   withTopic({ records: 6 }, async (c) => {
     const owner = await claimAll(c.client, 't', 'g', 0)
@@ -112,15 +96,6 @@ test('progress follows its offsets partition through a split and a restart', () 
     for (const { range } of ranges) await c.admin.splitRange(OFFSETS_TOPIC, range)
     await c.start(0)
     assert.deepEqual(await owner.fetch(), [{ progress: waitingAt([3]), requests: [] }])
-  }))
-
-test('a worker of release 0.4.0 that has fetched the progress leaves it to the next, without a commit', () =>
-  withTopic({ records: 6 }, async (c) => {
-    await (await claimAll(c.client)).commit(3, waitingAt([3]))
-    for (const epoch of [2, 3, 4]) {
-      const stored = await (await claimAll(c.connect(), 't', 'g', epoch)).fetch()
-      assert.deepEqual(stored?.[0]?.progress, waitingAt([3]))
-    }
   }))
 
 test("a former owner's late fetch does not keep the progress that its successor bypasses", () =>

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ApiGroupProgress } from '../../../src/model/http-api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { describeProgress } from '../../../src/wire/native/groups.ts'
+import { describeProgressDetails } from '../../../src/wire/native/groups.ts'
 import { addUser, connectionOf, groupGrant, login, topicGrant } from '../../support/access.ts'
 import { openTransaction } from '../../support/client/open-transactions.ts'
 import { claimAll, waitingAt } from '../../support/groups/progress.ts'
@@ -135,7 +135,7 @@ test('error texts leave the broker only for users with the grants of a member, a
         errors,
       )
       const { partitions } = await connectionOf(c, login(`user${i}`)).request(
-        describeProgress,
+        describeProgressDetails,
         { group: 'g' },
         5000,
       )

@@ -3,9 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { POLICY_DEFAULTS, POLICY_ROWS } from '../../../src/model/topic/policy.ts'
-import { outcomeOf } from '../../support/access.ts'
 import { readValues } from '../../support/client/read.ts'
-import { atLevel, unsecured, WITH_HTTP } from '../../support/setups.ts'
+import { unsecured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { HttpClient } from './http/client.ts'
 
@@ -55,16 +54,6 @@ test('a topic without transactions aborts the whole transaction, and takes other
 
     await admin.alterTopic('plain', { transactions: true })
     await write('plain')
-  }))
-
-test('a default that the feature level cannot honour refuses the topic', () =>
-  simulate(unsecured(1, { ...atLevel(1), ...DISABLED_BY_DEFAULT }), async (c) => {
-    const admin = c.connect().admin()
-    await assert.rejects(admin.createTopic('t'), {
-      code: 'UNSUPPORTED_VERSION',
-      message: /transactions/,
-    })
-    assert.equal(await outcomeOf(admin.createTopic('t', { policy: { transactions: true } })), 'ok')
   }))
 
 test('every on/off key takes booleans, in the SDK and over HTTP', () =>

@@ -6,16 +6,8 @@ import type { Cluster } from '../../../src/sim/cluster.ts'
 import { newestTopics } from '../../../src/sim/newest-topics.ts'
 import { repeating } from '../../support/repeating.ts'
 import { simulate } from '../../support/simulate.ts'
-import { acrossClusters, allowTransactions, consume, text } from './backup-support.ts'
-import {
-  recordsOf,
-  segmentFilesOf,
-  startWithOneAtLevel,
-  TIERED,
-  valuesOf,
-  withStore,
-  writeRounds,
-} from './support.ts'
+import { acrossClusters, allowTransactions, consume } from './backup-support.ts'
+import { recordsOf, segmentFilesOf, TIERED, valuesOf, withStore } from './support.ts'
 
 const SLOW = { uploadBytesPerSecond: 20_000 }
 
@@ -245,32 +237,6 @@ test('a backup whose every cut is overtaken is stored as inconsistent, and resto
       (await c.admin.restore({ backupId, topic: 'keyed', newName: 'copy' })).warnings.join(),
       /inconsistent/,
     )
-  }))
-
-test('below feature level 3, a backup is inconsistent, in the released format, and restores its offsets', () =>
-  simulate(withStore(), { brokers: 0 }, async (c) => {
-    await startWithOneAtLevel(c, 2)
-    await c.sleep(5000)
-    await c.admin.createTopic('t', { policy: { partitions: 2 } })
-    await c.admin.resetOffsets('g', 'earliest', { topic: 't' })
-    const written = await writeRounds(c, 't', 2)
-    const { backupId, isConsistent } = await c.admin.backup()
-    assert.equal(isConsistent, false)
-    for (const key of c.store.keys(`backups/${backupId}/`))
-      assert.match(text(c.store.peek(key) ?? null), /^eastguard-backup 1 /)
-    await c.admin.deleteTopic('t')
-    await c.admin.createTopic('other', { policy: { partitions: 1 } })
-    const member = c.client.consumer({ group: 'g', topics: ['other'] })
-    const running = member.run({ eachRecord: async () => {} })
-    await c.until('it has joined', () => member.assignment().length > 0)
-    await assert.rejects(c.admin.restore({ backupId }), {
-      code: 'GROUP_ACTIVE',
-      message: /have members: g$/,
-    })
-    await member.close()
-    await running
-    await Promise.all([c.admin.restore({ backupId }), c.admin.restore({ backupId })])
-    assert.deepEqual((await consume(c.client, 'g', 't', 4)).sort(), written)
   }))
 
 test('a topic that is deleted after the cut is named in a warning', () =>

@@ -5,7 +5,6 @@ import { test } from 'node:test'
 import { forEachConcurrently } from '../../../src/base/concurrently.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { repeating } from '../../support/repeating.ts'
-import { atLevel } from '../../support/setups.ts'
 import { simulate, timed } from '../../support/simulate.ts'
 import { allowTransactions } from './backup-support.ts'
 import { valuesOf, withStore } from './support.ts'
@@ -85,13 +84,6 @@ test('a job that follows a full key map goes ahead of a backup to meet the maxim
     await c.sleep(9000)
     assert.ok(jobsIn(c) > 4, `${jobsIn(c)} jobs`)
     await backup
-  }))
-
-test('a backup postpones compaction below feature level 3 too [long]', () =>
-  simulate(SMALL_KEY_MAP, { settings: atLevel(2) }, async (c) => {
-    await startManyPasses(c, 30 * 86_400_000)
-    assert.equal((await c.admin.backup()).isConsistent, false)
-    assert.ok(jobsIn(c) <= 2, `${jobsIn(c)} jobs`)
   }))
 
 test('retention waits for a group from the cut on, also while other topics are being rolled [long]', () =>

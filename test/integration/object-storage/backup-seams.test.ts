@@ -8,15 +8,7 @@ import { simulate } from '../../support/simulate.ts'
 import { consume, text } from './backup-support.ts'
 import { createTiered, withListeners } from './read-support.ts'
 import { viaWalrus, walrusOf } from './readers.ts'
-import {
-  createOffloaded,
-  recordsOf,
-  startWithOneAtLevel,
-  untilOffloaded,
-  valuesOf,
-  withStore,
-  writeRounds,
-} from './support.ts'
+import { createOffloaded, recordsOf, valuesOf, withStore, writeRounds } from './support.ts'
 
 test('a group resumes in a restored topic where it was, also one that has members', () =>
   simulate(withStore(), async (c) => {
@@ -171,24 +163,4 @@ test('a broker is drained and removed while the history is only in the store', (
       [[], []],
     )
     assert.deepEqual(await valuesOf(clientOf(c, login('admin'), 3), 't'), written)
-  }))
-
-test('the store stays untouched until the last broker is upgraded', () =>
-  simulate(withStore(), { brokers: 0 }, async (c) => {
-    await startWithOneAtLevel(c, 1, { backupIntervalMs: 2000 })
-    await c.sleep(5000)
-    const admin = c.admin
-    await admin.createTopic('t', { policy: { partitions: 2, segmentMs: 1000 } })
-    const written = await writeRounds(c, 't', 2)
-    assert.equal(await outcomeOf(admin.backup()), 'UNSUPPORTED_VERSION')
-    assert.equal(
-      await outcomeOf(admin.alterTopic('t', { remoteStorage: 'enabled' })),
-      'UNSUPPORTED_VERSION',
-    )
-    assert.deepEqual(c.store.keys(), [])
-    await c.start(0, withStore())
-    const tiered = { remoteStorage: 'enabled', localRetentionMs: 0 } as const
-    await c.until('upgraded', async () => (await outcomeOf(admin.alterTopic('t', tiered))) === 'ok')
-    await untilOffloaded(c, 't', 2)
-    assert.deepEqual(await valuesOf(c.client, 't'), written)
   }))

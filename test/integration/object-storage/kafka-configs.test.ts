@@ -9,7 +9,6 @@ import { CREATE_PARTITIONS } from '../../../src/wire/kafka/messages/create-parti
 import { LIST_OFFSETS } from '../../../src/wire/kafka/messages/list-offsets.ts'
 import { ConfigClient, DELETE, SET } from '../../support/kafka/config-client.ts'
 import { connectKafka } from '../../support/kafka/raw-client.ts'
-import { atLevel } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { createTiered, NO_STORE, TieredTopic, withListeners } from './read-support.ts'
 
@@ -84,23 +83,18 @@ for (const unit of ['ms', 'bytes']) {
     }))
 }
 
-for (const [when, settings, reason] of [
-  ['without an object store', NO_STORE, /no object store/],
-  ['at feature level 1', atLevel(1), /feature level/],
-] as const) {
-  test(`remote storage is refused ${when}, and its defaults are accepted`, () =>
-    simulate(withListeners(1, settings), async (c) => {
-      const topic = new ConfigClient(await connectKafka(c))
-      const refused = await topic.create(ENABLED, 1)
-      assert.equal(refused.errorCode, INVALID_CONFIG)
-      assert.match(refused.errorMessage ?? '', reason)
-      const defaults = { [REMOTE]: 'false', 'local.retention.ms': '-2' }
-      assert.equal((await topic.create(defaults, 1)).errorCode, NONE)
-      for (const validateOnly of [true, false])
-        assert.equal(await topic.edit([[SET, REMOTE, 'true']], validateOnly), INVALID_CONFIG)
-      assert.deepEqual(await policyOf(c), ['disabled', -1, -1])
-    }))
-}
+test('remote storage is refused without an object store, and its defaults are accepted', () =>
+  simulate(withListeners(1, NO_STORE), async (c) => {
+    const topic = new ConfigClient(await connectKafka(c))
+    const refused = await topic.create(ENABLED, 1)
+    assert.equal(refused.errorCode, INVALID_CONFIG)
+    assert.match(refused.errorMessage ?? '', /no object store/)
+    const defaults = { [REMOTE]: 'false', 'local.retention.ms': '-2' }
+    assert.equal((await topic.create(defaults, 1)).errorCode, NONE)
+    for (const validateOnly of [true, false])
+      assert.equal(await topic.edit([[SET, REMOTE, 'true']], validateOnly), INVALID_CONFIG)
+    assert.deepEqual(await policyOf(c), ['disabled', -1, -1])
+  }))
 
 test('each partition keeps its own local amount, and a restored topic its limit per partition', () =>
   simulate(withListeners(1), async (c) => {

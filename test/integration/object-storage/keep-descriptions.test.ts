@@ -12,10 +12,9 @@ import { activeOf } from '../../../src/core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../../src/core/metadata/types.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { atLevel } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
-import { restartAll, segmentKeys } from './keep-support.ts'
-import { createOffloaded, recordsOf, TIERED, withStore, writeRounds } from './support.ts'
+import { segmentKeys } from './keep-support.ts'
+import { recordsOf, TIERED, withStore, writeRounds } from './support.ts'
 
 async function described(c: Cluster): Promise<readonly Topic[]> {
   const { topics, damaged } = await readUploadedTopics(c.store.connect())
@@ -142,19 +141,6 @@ test('of two topics with one name the later wins, and a damaged description is n
     const damaged = copy.keys(`topics/${topicId}/`)
     copy.corrupt(damaged[0] ?? '')
     assert.deepEqual((await readUploadedTopics(copy.connect())).damaged, damaged)
-  }))
-
-test('a topic that was tiered at feature level 2 is described after the upgrade', () =>
-  simulate(withStore(), { brokers: 0 }, async (c) => {
-    await restartAll(c, {}, atLevel(2))
-    await c.sleep(5000)
-    await createOffloaded(c, 't', 2)
-    for (const index of [0, 1, 2]) {
-      assert.deepEqual(c.store.keys('topics/'), [])
-      await c.start(index, withStore())
-      await c.sleep(3000)
-    }
-    await matches(c, 4)
   }))
 
 test('the description of 10,000 segments is one object of at most 2.2 MB', () =>

@@ -9,7 +9,6 @@ import { findBackup } from '../../../src/broker/object-storage/format/catalog.ts
 import type { Manifest } from '../../../src/broker/object-storage/format/manifest.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { atLevel } from '../../support/setups.ts'
 import { simulate, timed } from '../../support/simulate.ts'
 import {
   backupIds,
@@ -66,7 +65,7 @@ for (const [what, fields, code] of [
         options: { clusterId: 'c', retentionCheckMs: 500 },
         settings: { backupIntervalMs: 10_000, backupsKept: 5 },
         ports: portsOf(c),
-        metadata: { state: { cluster: { featureLevel: 3 } } },
+        metadata: {},
         wallClocks: { latest: () => clock.wall() },
         connection: { ready: async () => c.store.connect() },
         backups: { runScheduled },
@@ -79,23 +78,6 @@ for (const [what, fields, code] of [
       await schedule.run()
     }))
 }
-
-test('at feature level 2 backups neither pile up nor count as failing', () =>
-  simulate(withStore(), { brokers: 0 }, async (c) => {
-    await restartAll(c, { backupIntervalMs: 3000 }, atLevel(2))
-    await c.sleep(30_000)
-    await c.until('two are left', async () => (await backupIds(c)).length === 2)
-    assert.doesNotMatch(logText(c), /scheduled backup/)
-  }))
-
-test('the backups of release 0.2.0 raise no alert after the upgrade', () =>
-  simulate(withStore(), async (c) => {
-    const ids = await plantDaily(c, [{}, {}, {}])
-    await restartAll(c, { backupIntervalMs: DAY_MS })
-    await c.sleep(10_000)
-    assert.deepEqual(await backupIds(c), ids.slice(1))
-    assert.doesNotMatch(logText(c), /scheduled backup/)
-  }))
 
 test('a year of daily backups of 1,000 topics is listed, found, collected and pruned at 40 ms per request [long]', () => {
   const settings = { deleteDelayMs: 20_000 }

@@ -4,15 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { simulate } from '../../support/simulate.ts'
-import { freed, pinOf, restartAll, segmentKeys } from './keep-support.ts'
-import {
-  segmentFilesOf,
-  startWithOneAtLevel,
-  TIERED,
-  valuesOf,
-  withStore,
-  writeRounds,
-} from './support.ts'
+import { freed, pinOf, segmentKeys } from './keep-support.ts'
+import { segmentFilesOf, TIERED, valuesOf, withStore, writeRounds } from './support.ts'
 
 async function backedUp(c: Cluster, policy: object = {}) {
   await c.admin.createTopic('t', { policy: { partitions: 2, ...policy } })
@@ -75,16 +68,4 @@ test('the uploads of a tiered topic stay', () =>
     await c.admin.deleteBackup(backupId)
     await c.sleep(30_000)
     assert.deepEqual(segmentKeys(c), keys)
-  }))
-
-test('uploads are freed only from feature level 3 [long]', () =>
-  simulate(withStore(), { brokers: 0 }, async (c) => {
-    await startWithOneAtLevel(c, 2)
-    await c.sleep(5000)
-    const { backupId, keys } = await backedUp(c)
-    await c.admin.deleteBackup(backupId)
-    await c.sleep(30_000)
-    assert.deepEqual(segmentKeys(c), keys)
-    await restartAll(c)
-    await freed(c)
   }))

@@ -6,7 +6,6 @@ import { fromUtf8, utf8 } from '../../../src/base/bytes.ts'
 import { ObjectStoreError } from '../../../src/ports/object-store.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { outcomeOf } from '../../support/access.ts'
-import { atLevel } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { createTiered, NO_STORE, withListeners } from './read-support.ts'
 import { assertReadable } from './readers.ts'
@@ -118,15 +117,6 @@ for (const [what, start] of Object.entries(OTHERS)) {
       await c.admin.listBackups()
     }))
 }
-
-test('brokers of an earlier release are not asked for a proof', () =>
-  simulate(withStore(), { brokers: 0 }, async (c) => {
-    const earlier = atLevel(2)
-    await Promise.all(BROKERS.map((i) => c.start(i, withStore({}, i === 2 ? {} : earlier))))
-    await c.sleep(3000)
-    await createOffloaded(c, 't', 1)
-    await c.admin.backup()
-  }))
 
 test('a segment whose objects keep vanishing is uploaded ever more rarely [long]', () =>
   simulate(withStore(), async (c) => {

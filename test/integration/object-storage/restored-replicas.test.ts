@@ -4,8 +4,6 @@ import type { SegmentView } from '../../../src/model/topic/metadata.ts'
 import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { membershipOf } from '../../../src/sim/settings.ts'
-import { atLevel } from '../../support/setups.ts'
-import { simulate } from '../../support/simulate.ts'
 import { idGrant } from '../auth/transaction-support.ts'
 import { isAlerting, type StoreTap, simulateDamage, untilCleared } from './damage-support.ts'
 import { NO_STORE } from './read-support.ts'
@@ -280,21 +278,6 @@ test('a broker without the store gets its replicas from the others', () =>
     await c.until('healthy', async () => (await issuesOf(c)) === '')
     c.store.faults.outage = 'refuse'
     assert.deepEqual(await recordsOf(c.client, 't'), records)
-  }))
-
-test('a topic that was restored at feature level 2 gets its replicas after the upgrade', () =>
-  simulate(withStore(), { brokers: 0 }, async (c) => {
-    await c.startAll(3, withStore({}, atLevel(2)))
-    await c.sleep(3000)
-    const records = await saved(c)
-    await c.admin.restore({ backupId: (await c.admin.listBackups()).at(-1)?.id ?? '' })
-    for (const index of [0, 1, 2]) {
-      await c.until('healthy', async () => (await issuesOf(c)) === '')
-      assert.deepEqual(await replicaCounts(c), [0, 0, 0])
-      await c.start(index)
-    }
-    await replicated(c)
-    await readsWithoutStore(c, records)
   }))
 
 const ENDINGS: Readonly<Record<string, (c: Cluster) => Promise<unknown>>> = {

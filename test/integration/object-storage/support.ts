@@ -4,7 +4,7 @@ import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import type { Client } from '../../../src/client/api.ts'
 import type { Cluster, Settings } from '../../../src/sim/cluster.ts'
 import { readAll } from '../../support/client/read.ts'
-import { atLevel, secured } from '../../support/setups.ts'
+import { secured } from '../../support/setups.ts'
 import type { TestSetup } from '../../support/simulate.ts'
 
 export const DELETE_DELAY_MS = 2000
@@ -32,17 +32,6 @@ export function withStore(
   const objectStore = { ...OBJECT_STORE, ...changes }
   const settings = { objectStore, retentionCheckMs: 500, defaultReplicationFactor: 3, ...others }
   return { ...secured(3, settings), warmUpMs: 3000, deadlineMs: 400_000 }
-}
-
-/** Starts three brokers, of which the first has an earlier feature level. */
-export async function startWithOneAtLevel(
-  c: Cluster,
-  level: number,
-  changes: Partial<ObjectStoreSettings> = {},
-): Promise<void> {
-  await Promise.all(
-    [0, 1, 2].map((i) => c.start(i, withStore(changes, i === 0 ? atLevel(level) : {}))),
-  )
 }
 
 /** Writes `rounds` segments, each with one record per partition. Returns the values. */

@@ -7,7 +7,7 @@ import type { ApiRecordPage } from '../../../src/model/http-api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { addUser, topicGrant } from '../../support/access.ts'
 import { openTransaction } from '../../support/client/open-transactions.ts'
-import { atLevel, secured, unsecured, WITH_HTTP } from '../../support/setups.ts'
+import { secured, unsecured, WITH_HTTP } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { idGrant } from '../auth/transaction-support.ts'
 import { HttpClient, nextEvent } from '../listeners/http/client.ts'
@@ -24,49 +24,44 @@ function follow(consumer: Consumer): string[] {
   return values
 }
 
-for (const level of [2, 3]) {
-  const setup = secured(4, { ...atLevel(level), defaultReplicationFactor: 3 })
-  test(`consumers of all partitions and tables read added ones through a fail-over (level ${level}) [long]`, () =>
-    simulate(setup, { warmUpMs: 5000 }, async (c) => {
-      await c.admin.createTopic('t', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
-      await write(c, 0, 'a')
-      const reader = await addUser(c, 'reader', topicGrant('consume', 't'))
-      const all = follow(reader.consumer({ topic: 't' }))
-      const latest = follow(reader.consumer({ topic: 't', from: 'latest' }))
-      const named = follow(reader.consumer({ topic: 't', partitions: [0] }))
-      const pausing = reader.consumer({ topic: 't' })
-      const paused = follow(pausing)
-      const table = reader.table('t')
-      await table.ready
-      await c.sleep(1000)
-      pausing.pause()
+test('consumers of all partitions and tables read added ones through a fail-over [long]', () =>
+  simulate(secured(4, { defaultReplicationFactor: 3 }), { warmUpMs: 5000 }, async (c) => {
+    await c.admin.createTopic('t', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
+    await write(c, 0, 'a')
+    const reader = await addUser(c, 'reader', topicGrant('consume', 't'))
+    const all = follow(reader.consumer({ topic: 't' }))
+    const latest = follow(reader.consumer({ topic: 't', from: 'latest' }))
+    const named = follow(reader.consumer({ topic: 't', partitions: [0] }))
+    const pausing = reader.consumer({ topic: 't' })
+    const paused = follow(pausing)
+    const table = reader.table('t')
+    await table.ready
+    await c.sleep(1000)
+    pausing.pause()
 
-      await c.admin.addPartitions('t', 3, { moveKeys: true })
-      await write(c, 1, 'b')
-      const writer = await addUser(
-        c,
-        'writer',
-        topicGrant('produce', 't'),
-        idGrant('produce', 'open'),
-      )
-      const open = await openTransaction(writer, [
-        { topic: 't', partition: 2, key: 'x', value: 'x' },
-      ])
-      await write(c, 2, 'c')
-      const { ranges } = await c.admin.describeTopic('t')
-      c.kill(c.indexOf(ranges.at(-1)?.segments.at(-1)?.replicas[0]))
-      await c.until(() => all.includes('b'))
-      await open.abort()
-      await write(c, 0, 'd')
-      await c.until(() => table.size === 4 && all.length === 4 && latest.length === 3)
-      assert.deepEqual(
-        [all.sort(), latest.sort(), named, paused].map((each) => each.join('')),
-        ['abcd', 'bcd', 'ad', 'a'],
-      )
-      pausing.resume()
-      await c.until(() => paused.length === 4)
-    }))
-}
+    await c.admin.addPartitions('t', 3, { moveKeys: true })
+    await write(c, 1, 'b')
+    const writer = await addUser(
+      c,
+      'writer',
+      topicGrant('produce', 't'),
+      idGrant('produce', 'open'),
+    )
+    const open = await openTransaction(writer, [{ topic: 't', partition: 2, key: 'x', value: 'x' }])
+    await write(c, 2, 'c')
+    const { ranges } = await c.admin.describeTopic('t')
+    c.kill(c.indexOf(ranges.at(-1)?.segments.at(-1)?.replicas[0]))
+    await c.until(() => all.includes('b'))
+    await open.abort()
+    await write(c, 0, 'd')
+    await c.until(() => table.size === 4 && all.length === 4 && latest.length === 3)
+    assert.deepEqual(
+      [all.sort(), latest.sort(), named, paused].map((each) => each.join('')),
+      ['abcd', 'bcd', 'ad', 'a'],
+    )
+    pausing.resume()
+    await c.until(() => paused.length === 4)
+  }))
 
 test('an added partition is read from its log start if records were deleted meanwhile', () =>
   simulate(unsecured(1), async (c) => {

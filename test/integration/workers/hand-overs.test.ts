@@ -49,51 +49,38 @@ test('each key ends on its newest record after a member without progress has rep
     )
   }))
 
-for (const level of [4, 5])
-  test(`workers that are killed at any moment of their claim leave the progress to the next, at level ${level}`, () =>
-    withPartitions(
-      1,
-      async (c) => {
-        await send(c, 10, (n) => (n === 0 ? 'late' : 'k'))
-        const done = new Finished()
-        const run = delaying(done, HOUR_MS)
-        await runBriefly(c, run)
-        for (let ms = 1, isAssigned = false; !isAssigned; ms++) {
-          const { process, consumer } = startWorker(c, run, { sessionTimeoutMs: 300 })
-          await c.sleep(ms)
-          isAssigned = consumer.assignment().length > 0
-          process.kill()
-          await c.sleep(1000)
-          await runBriefly(c, run)
-        }
-        assert.deepEqual([done.count, done.wrong], [9, []])
-      },
-      level,
-    ))
+test('workers that are killed at any moment of their claim leave the progress to the next', () =>
+  withPartitions(1, async (c) => {
+    await send(c, 10, (n) => (n === 0 ? 'late' : 'k'))
+    const done = new Finished()
+    const run = delaying(done, HOUR_MS)
+    await runBriefly(c, run)
+    for (let ms = 1, isAssigned = false; !isAssigned; ms++) {
+      const { process, consumer } = startWorker(c, run, { sessionTimeoutMs: 300 })
+      await c.sleep(ms)
+      isAssigned = consumer.assignment().length > 0
+      process.kill()
+      await c.sleep(1000)
+      await runBriefly(c, run)
+    }
+    assert.deepEqual([done.count, done.wrong], [9, []])
+  }))
 
-for (const [members, level] of [
-  [1, 5],
-  [3, 5],
-  [1, 4],
-] as const)
-  test(`with 40,000 failing keys, ${members} members stop in time, and deploys repeat nothing, at level ${level} [long]`, () =>
-    withPartitions(
-      32,
-      async (c) => {
-        await send(c, 80_000, (n) => (n % 2 === 0 ? `late${n}` : `k${n}`))
-        const done = new Finished()
-        for (const _ of numbers(3)) {
-          const workers = numbers(members).map(() => startWorker(c, delaying(done, HOUR_MS)))
-          await c.sleep(3000)
-          const { partitions, waitingRecords } = await c.admin.describeProgress('g')
-          assert.equal(done.wrong.length, 0)
-          assert.ok(partitions.some(({ isFull }) => isFull))
-          assert.ok(waitingRecords.length > 15_000, `${waitingRecords.length}`)
-          await Promise.all(workers.map(({ consumer }) => consumer.close()))
-        }
-      },
-      level,
-    ))
+for (const members of [1, 3])
+  test(`with 40,000 failing keys, ${members} members stop in time, and deploys repeat nothing [long]`, () =>
+    withPartitions(32, async (c) => {
+      await send(c, 80_000, (n) => (n % 2 === 0 ? `late${n}` : `k${n}`))
+      const done = new Finished()
+      for (const _ of numbers(3)) {
+        const workers = numbers(members).map(() => startWorker(c, delaying(done, HOUR_MS)))
+        await c.sleep(3000)
+        const { partitions, waitingRecords } = await c.admin.describeProgress('g')
+        assert.equal(done.wrong.length, 0)
+        assert.ok(partitions.some(({ isFull }) => isFull))
+        assert.ok(waitingRecords.length > 15_000, `${waitingRecords.length}`)
+        await Promise.all(workers.map(({ consumer }) => consumer.close()))
+      }
+    }))
 
 test('a stop and a clean close are stored even if the group has no room for the keys', () =>
   withPartitions(1, async (c) => {

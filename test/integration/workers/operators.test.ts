@@ -8,39 +8,32 @@ import { countUnfinished } from '../../../src/model/group/lag.ts'
 import { crashBroker } from '../groups/support.ts'
 import { HOUR_MS, send, startWorker, withPartitions } from './support.ts'
 
-for (const [level, count] of [
-  [5, 1500],
-  [4, 20],
-] as const)
-  test(`retryAllRecords tries each of ${count} waiting records once, at level ${level}`, () =>
-    withPartitions(
-      3,
-      async (c) => {
-        await send(c, count, String)
-        let calls = 0
-        const run: RunOptions = {
-          nonBlockingRetries: true,
-          eachRecord: () => {
-            calls++
-            throw new RetryAfter(HOUR_MS)
-          },
-        }
-        const { consumer } = startWorker(c, run)
-        await c.sleep(3000)
-        assert.equal(await c.admin.retryAllRecords('g'), count)
-        await c.sleep(3000)
-        assert.equal(calls, 2 * count)
-        await consumer.close()
-        await c.admin.retryAllRecords('g')
-        await crashBroker(c)
-        const { waitingRecords } = await c.admin.describeProgress('g')
-        assert.ok(waitingRecords.every(({ pendingRequest }) => pendingRequest === 'retry'))
-        startWorker(c, run)
-        await c.sleep(8000)
-        assert.equal(calls, 3 * count)
+test('retryAllRecords tries each of 1500 waiting records once', () =>
+  withPartitions(3, async (c) => {
+    const count = 1500
+    await send(c, count, String)
+    let calls = 0
+    const run: RunOptions = {
+      nonBlockingRetries: true,
+      eachRecord: () => {
+        calls++
+        throw new RetryAfter(HOUR_MS)
       },
-      level,
-    ))
+    }
+    const { consumer } = startWorker(c, run)
+    await c.sleep(3000)
+    assert.equal(await c.admin.retryAllRecords('g'), count)
+    await c.sleep(3000)
+    assert.equal(calls, 2 * count)
+    await consumer.close()
+    await c.admin.retryAllRecords('g')
+    await crashBroker(c)
+    const { waitingRecords } = await c.admin.describeProgress('g')
+    assert.ok(waitingRecords.every(({ pendingRequest }) => pendingRequest === 'retry'))
+    startWorker(c, run)
+    await c.sleep(8000)
+    assert.equal(calls, 3 * count)
+  }))
 
 for (const nonBlockingRetries of [true, false])
   test(`unfinished records are counted beside the lag, through a restart (nonBlockingRetries: ${nonBlockingRetries})`, () =>

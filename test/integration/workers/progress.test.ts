@@ -1,18 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { RunOptions } from '../../../src/client/run/api.ts'
 import { RetryAfter } from '../../../src/client/run/retry-after.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { numbers } from '../../support/groups/records.ts'
 import { simulate } from '../../support/simulate.ts'
-import {
-  crashBroker,
-  createFilled,
-  ONE_BROKER,
-  uncommittedOf,
-  withTopic,
-} from '../groups/support.ts'
+import { crashBroker, ONE_BROKER, uncommittedOf, withTopic } from '../groups/support.ts'
 import { Finished, HOUR_MS, send, startWorker, type Worker } from './support.ts'
 
 for (const nonBlockingRetries of [false, true])
@@ -205,15 +198,3 @@ test('a waiting record is read again behind an aborted and an open transaction',
     await c.sleep(1000)
     assert.deepEqual([done.count, done.wrong], [3, []])
   }))
-
-test('below feature level 4 a restart repeats records with a warning, and skips none', () =>
-  simulate(
-    ONE_BROKER,
-    { settings: { capabilities: { ...CAPABILITIES, featureLevel: 3 } } },
-    async (c) => {
-      await createFilled(c, 't', 1)
-      const { logs } = await leaveOneWaiting(c)
-      assert.equal(logs.filter(({ message }) => message.includes('feature level 4')).length, 1)
-      assert.deepEqual(await remaining(c), [1, 2, 3, 4, 5])
-    },
-  ))

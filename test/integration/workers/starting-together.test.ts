@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeProgress } from '../../../src/model/group/progress-codec.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
-import { describeProgress } from '../../../src/wire/native/groups.ts'
+import { describeProgressDetails } from '../../../src/wire/native/groups.ts'
 import { connectionOf } from '../../support/access.ts'
 import { simulate } from '../../support/simulate.ts'
 import { createFilled, ONE_BROKER } from '../groups/support.ts'
@@ -21,7 +21,7 @@ async function assertNoCrash(c: Cluster, group: string): Promise<void> {
   await c.sleep(1500)
   assert.deepEqual((await c.admin.describeProgress(group)).waitingRecords, [], group)
   const { partitions } = await connectionOf(c, undefined, 0).request(
-    describeProgress,
+    describeProgressDetails,
     { group },
     5000,
   )

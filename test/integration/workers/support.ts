@@ -1,7 +1,6 @@
 // Processes that call `run` in virtual time.
 
 import { sleep } from '../../../src/base/timing.ts'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { ConsumerRecord } from '../../../src/client/api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from '../../../src/client/group/api.ts'
 import type { RunOptions } from '../../../src/client/run/api.ts'
@@ -18,9 +17,8 @@ export const HOUR_MS = 3_600_000
 export function withPartitions(
   partitions: number,
   body: (c: Cluster) => Promise<void>,
-  featureLevel: number = CAPABILITIES.featureLevel,
 ): Promise<void> {
-  const setup = unsecured(1, { capabilities: { ...CAPABILITIES, featureLevel } })
+  const setup = unsecured(1)
   return simulate(setup, { diskLatencyMs: 2, deadlineMs: HOUR_MS }, async (c) => {
     await c.admin.createTopic('t', { policy: { partitions } })
     await body(c)

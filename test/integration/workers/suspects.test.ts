@@ -35,38 +35,32 @@ async function killAfter(c: Cluster, run: Run, ...lives: number[]): Promise<void
   }
 }
 
-for (const [attempts, concurrency, members, level] of [
-  [Infinity, 16, 1, 5],
-  [3, 16, 1, 5],
-  [3, 1, 1, 5],
-  [3, 16, 3, 5],
-  [3, 16, 1, 4],
-  [3, 1, 1, 4],
+for (const [attempts, concurrency, members] of [
+  [Infinity, 16, 1],
+  [3, 16, 1],
+  [3, 1, 1],
+  [3, 16, 3],
 ] as const)
-  test(`an outage that ends the process 15 times fails no record: ${attempts} attempts, concurrency ${concurrency}, ${members} members, level ${level}`, () =>
-    withPartitions(
-      3,
-      async (c) => {
-        const count = members === 1 ? 12 : 3
-        await (members === 1 ? send(c, count, String) : writeEach(c, 't', 3, 1))
-        const done = new Set<string>()
-        const failed: unknown[] = []
-        let crashes = 0
-        const run: Run = (own) => ({
-          concurrency,
-          retry: { attempts },
-          onFailure: (_, error) => failed.push(String(error)),
-          eachRecord: async ({ partition, offset }) => {
-            await own.sleep(50)
-            if (crashes++ < 15 * members) await own.crash()
-            done.add(`${partition} ${offset}`)
-          },
-        })
-        await supervise(c, run, () => done.size === count || failed.length > 0, members)
-        assert.deepEqual(failed, [])
-      },
-      level,
-    ))
+  test(`an outage that ends the process 15 times fails no record: ${attempts} attempts, concurrency ${concurrency}, ${members} members`, () =>
+    withPartitions(3, async (c) => {
+      const count = members === 1 ? 12 : 3
+      await (members === 1 ? send(c, count, String) : writeEach(c, 't', 3, 1))
+      const done = new Set<string>()
+      const failed: unknown[] = []
+      let crashes = 0
+      const run: Run = (own) => ({
+        concurrency,
+        retry: { attempts },
+        onFailure: (_, error) => failed.push(String(error)),
+        eachRecord: async ({ partition, offset }) => {
+          await own.sleep(50)
+          if (crashes++ < 15 * members) await own.crash()
+          done.add(`${partition} ${offset}`)
+        },
+      })
+      await supervise(c, run, () => done.size === count || failed.length > 0, members)
+      assert.deepEqual(failed, [])
+    }))
 
 for (const [name, partitions, options] of [
   ['the defaults', 3, {}],
@@ -340,25 +334,20 @@ test('with a single slot, no other key passes a suspect', () =>
     assert.deepEqual(offsets, [0, 1, 2])
   }))
 
-for (const level of [4, 5])
-  test(`a record that takes 20 s to end the process fails on a busy partition, at level ${level} [long]`, () =>
-    withPartitions(
-      1,
-      async (c) => {
-        await send(c, 30_000, String)
-        let crashes = 0
-        const failed: number[] = []
-        const run: Run = (own) => ({
-          concurrency: 200,
-          onFailure: ({ offset }) => failed.push(offset),
-          eachRecord: async ({ offset }) => {
-            await own.sleep(offset === 0 ? 20_000 : 100)
-            if (offset === 0 && ++crashes) await own.crash()
-          },
-          rateLimit: { calls: 150, intervalMs: 4000 },
-        })
-        await supervise(c, run, () => failed.length > 0 || crashes > 15)
-        assert.deepEqual(failed, [0])
+test('a record that takes 20 s to end the process fails on a busy partition [long]', () =>
+  withPartitions(1, async (c) => {
+    await send(c, 30_000, String)
+    let crashes = 0
+    const failed: number[] = []
+    const run: Run = (own) => ({
+      concurrency: 200,
+      onFailure: ({ offset }) => failed.push(offset),
+      eachRecord: async ({ offset }) => {
+        await own.sleep(offset === 0 ? 20_000 : 100)
+        if (offset === 0 && ++crashes) await own.crash()
       },
-      level,
-    ))
+      rateLimit: { calls: 150, intervalMs: 4000 },
+    })
+    await supervise(c, run, () => failed.length > 0 || crashes > 15)
+    assert.deepEqual(failed, [0])
+  }))

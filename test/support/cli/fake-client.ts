@@ -38,7 +38,7 @@ function unknown(name: string): EastGuardError {
 const NOTHING_REMOVED = { impact: NO_IMPACT, undoWindowMs: 0 }
 
 export class FakeClient implements Client {
-  featureLevel = 3
+  featureLevel = 6
   readonly topics: Map<string, TopicView> = new Map()
   readonly records: Map<string, ConsumerRecord[]> = new Map()
   readonly created: CreateTopicOptions[] = []
@@ -256,11 +256,10 @@ export class FakeClient implements Client {
       alterConfig: () => assert.fail('not faked'),
       describeUpgrade: async () => ({
         featureLevel: this.featureLevel,
-        brokers: [{ nodeNumber: 1, version: '0.3.0', supportedLevel: 3 }],
+        brokers: [{ nodeNumber: 1, version: '0.6.0', supportedLevel: this.featureLevel }],
       }),
       finalizeUpgrade: () => assert.fail('not faked'),
-      describeMargin: () =>
-        Promise.reject(new EastGuardError('UNKNOWN_OPERATION', 'an earlier release')),
+      describeMargin: () => Promise.reject(new EastGuardError('TIMEOUT', 'not faked')),
       describeProcesses: async () => [],
       describeCores: async () => [],
       describeMoves: async () => ({

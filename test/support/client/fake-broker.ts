@@ -44,7 +44,7 @@ import {
   slotLeastKeyHash,
   slotPartition,
 } from '../../../src/wire/native/produce.ts'
-import { allocateProducerId } from '../../../src/wire/native/records.ts'
+import { allocateProducerId, produceProgress } from '../../../src/wire/native/records.ts'
 import { createTopic, deleteTopic } from '../../../src/wire/native/topics.ts'
 import { FakePartition, type FakeTopic, judge, placed, refusal, topicById } from './fake-log.ts'
 import { listedOffsets } from './fake-offsets.ts'
@@ -68,6 +68,7 @@ export type Fate =
   | { readonly kind: 'silence'; readonly stored: boolean }
 
 export class FakeBroker {
+  version = 'fake'
   readonly address: Address
   readonly topics: Map<string, FakeTopic>
   readonly streams: FakeStreams
@@ -214,7 +215,7 @@ export class FakeBroker {
             version: 1,
             nodeId: this.ruling.node,
             clusterId: this.clusterId,
-            brokerVersion: 'fake',
+            brokerVersion: this.version,
             frameBytesMax: FRAME_BYTES_MAX,
             requestsInFlightMax: 1000,
           }),
@@ -286,6 +287,7 @@ export class FakeBroker {
       }
       case OPERATION.LIST_OFFSETS:
       case OPERATION.RESUME_SEARCH:
+      case OPERATION.LIST_UNCOMMITTED_OFFSETS:
         answer(listedOffsets(this.ruling, frame))
         return
       case OPERATION.PRODUCE:
@@ -294,13 +296,8 @@ export class FakeBroker {
       case OPERATION.CONSUME:
         this.streams.open(connection, frame)
         return
-      case OPERATION.LIST_UNCOMMITTED_OFFSETS:
-      case OPERATION.CONSUME_UNCOMMITTED:
       case OPERATION.PRODUCE_PROGRESS:
-        // As a broker of release 0.1.0 does.
-        answer(
-          errorFrame(operation, id, new EastGuardError('UNKNOWN_OPERATION', 'no such request')),
-        )
+        answer(responseFrame(produceProgress, id, { stored: [] }))
         return
       case OPERATION.CONSUME_CREDIT:
         this.streams.grant(connection, id, readRequest(consumeCredit, frame).bytes)

@@ -13,6 +13,7 @@ import {
   AT_LATEST,
   type ListedOffset,
   listOffsets,
+  listUncommittedOffsets,
   resumeSearch,
 } from '../../../src/wire/native/records.ts'
 import { topicById } from './fake-log.ts'
@@ -25,6 +26,12 @@ type Asked = ValueOf<typeof listOffsets.request>['partitions'][number] & {
 const NONE = { offset: -1, timestamp: -1 }
 
 export function listedOffsets(ruling: Ruling, frame: Uint8Array): Uint8Array {
+  if (operationOf(frame) === listUncommittedOffsets.operation) {
+    const partitions = readRequest(listUncommittedOffsets, frame)
+      .partitions.map((asked) => listed(ruling, asked))
+      .map((found) => ({ ...found, recordsEnd: found.offset }))
+    return responseFrame(listUncommittedOffsets, requestIdOf(frame), { partitions })
+  }
   const isResumed = operationOf(frame) === resumeSearch.operation
   const request = isResumed ? readRequest(resumeSearch, frame) : readRequest(listOffsets, frame)
   const partitions = request.partitions.map((asked) => listed(ruling, asked))

@@ -40,7 +40,6 @@ export interface Opened {
 export async function open(
   sim: SimDisk,
   count: number,
-  level: number = 2,
   {
     blockBytes,
     topicName = () => 't',
@@ -62,7 +61,6 @@ export async function open(
       flushAgeMs: 60_000,
       ...(blockBytes && { blockBytes }),
     },
-    featureLevel: () => level,
   })
   return { store, clock, lines }
 }

@@ -97,7 +97,6 @@ export function rig(
   const failures: Error[] = []
   const engine = openSegmentEngine({
     disk: new PackedDisk(disk),
-    mayPack: () => false,
     budget,
     digestWorker,
     alignedMemory,

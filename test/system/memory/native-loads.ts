@@ -31,7 +31,6 @@ import * as records from '../../../src/wire/native/records.ts'
 import {
   readOrphans,
   recoverAndReport,
-  recoverMetadata,
   resumeCollection,
 } from '../../../src/wire/native/recovery.ts'
 import * as topics from '../../../src/wire/native/topics.ts'
@@ -178,10 +177,6 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
         }),
     },
     DESCRIBE_CLUSTER: one(cluster.describeCluster, () => ({})),
-    RECOVER_METADATA: one(recoverMetadata, () => ({
-      brokers: Array.from({ length: LOST_BROKERS_MAX }, () => 'b'.repeat(4000)),
-      dryRun: true,
-    })),
     RECOVER_AND_REPORT: one(recoverAndReport, () => ({
       brokers: Array.from({ length: LOST_BROKERS_MAX }, () => 'b'.repeat(4000)),
       dryRun: true,
@@ -283,7 +278,6 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
       kind: 'native' as const,
       offsets: commits(PARTITIONS_MAX, ''),
     })),
-    DESCRIBE_PROGRESS: one(groups.describeProgress, () => ({ group })),
     DESCRIBE_PROGRESS_DETAILS: one(groups.describeProgressDetails, () => ({ group })),
     FETCH_OFFSETS: one(groups.fetchOffsets, () => ({ group, liveMembers: true })),
     DELETE_GROUP: one(groups.deleteGroup, () => ({ group: TEXT })),
@@ -338,7 +332,6 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
       broker: nodeId('0'.repeat(32)),
       token: TEXT,
     })),
-    LIST_BACKUPS: one(backups.listBackups, () => ({ from: TEXT })),
     DELETE_BACKUP: one(backups.deleteBackup, () => ({ backupId: TEXT })),
     DESCRIBE_REMOTE_STORAGE: one(backups.describeRemoteStorage, () => ({ name: TEXT })),
     LIST_TRANSACTIONS: one(transactions.listTransactions, () => ({ logPartition: 0, all: true })),
@@ -365,9 +358,7 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
           }) as const,
       ),
     })),
-    LIST_USERS: one(access.listUsers, () => ({ after: '' })),
     DESCRIBE_ACCOUNTS: one(access.describeAccounts, () => ({ after: '' })),
-    DESCRIBE_USERS: one(access.describeUsers, () => ({ after: '' })),
     WHOAMI: one(access.whoami, () => ({})),
     CHECK_ACCESS: one(access.checkAccess, () => ({
       user: TEXT,

@@ -12,7 +12,6 @@ const [ONE, TWO, THREE] = ['11', '22', '33'].map((byte) => nodeId(byte.repeat(16
 
 async function stuck(): Promise<Rig> {
   const rig = await Rig.withTopic()
-  rig.client.featureLevel = 6
   const topic = rig.client.topics.get('t')
   assert.ok(topic && ONE && TWO && THREE)
   const replicas = [ONE, TWO, THREE]

@@ -80,16 +80,6 @@ test('the consent covers the brokers of the preview, which names each kind of lo
   assert.doesNotMatch(text, /offsets are used again/)
 })
 
-test('the preview of a 0.3.0 broker does not claim that nothing is lost', async () => {
-  const shards = [{ shard: 0, source: 'current', topics: 1 }] as const
-  const { text } = await run('recover-metadata b --dry-run', false, {
-    ...REPORT,
-    shards,
-    losses: [],
-  })
-  assert.match(text, /may have missed some.*offsets are used again.*changes of any age/s)
-})
-
 test('the preview warns if it could not look for a lost broker at its address', async () => {
   const warning = /do not know the addresses of 2 \(b\).*--seeds/
   assert.match((await run('recover-metadata b --dry-run', false, REPORT, '')).text, warning)

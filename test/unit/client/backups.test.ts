@@ -10,7 +10,6 @@ import { systemClock } from '../../../src/io/clock/system-clock.ts'
 import { operationName } from '../../../src/wire/native/operations.ts'
 
 const RUNNING = { broker: 'b', token: 't', state: 'running', error: undefined }
-const TOO_OLD = new EastGuardError('UNKNOWN_OPERATION', 'no such operation')
 
 function scripted(...answers: readonly object[]) {
   const sent: string[] = []
@@ -63,29 +62,4 @@ test('a job that its stopping broker has failed is started again, and reports no
   const states: string[] = []
   await admin.backup({ onProgress: ({ state }) => void states.push(state) })
   assert.deepEqual(states, ['running', 'done'])
-})
-
-test('a broker without the operation gives UNSUPPORTED_VERSION', async () => {
-  await assert.rejects(scripted(TOO_OLD, TOO_OLD).admin.listBackups(), {
-    code: 'UNSUPPORTED_VERSION',
-  })
-  await assert.rejects(scripted(TOO_OLD).admin.restore({ topic: 'a*' }), {
-    code: 'UNSUPPORTED_VERSION',
-  })
-})
-
-test('a broker of release 0.2.0 still lists, takes and restores backups', async () => {
-  const done = { ...RUNNING, state: 'done' }
-  const { admin, sent } = scripted(
-    TOO_OLD,
-    { backups: [{ id: 'b' }] },
-    done,
-    TOO_OLD,
-    done,
-    TOO_OLD,
-  )
-  assert.deepEqual(await admin.listBackups(), [{ id: 'b', isConsistent: false, gaps: 0 }])
-  assert.deepEqual(await admin.backup(), { ...done, isConsistent: false, gaps: [] })
-  await admin.restore({ topics: ['a'] })
-  assert.equal(sent[4], 'START_RESTORE')
 })

@@ -58,14 +58,11 @@ class Replica {
   readonly tails = new Set<string>()
   clock: ManualClock = manualClock()
   boots = 0
-  /** The boot from which small states and tails go to the staging log instead of files. */
-  private readonly upgradeBoot: number
   private readonly digests = new Map<number, string>()
   private settle: () => Promise<void> = async () => undefined
 
   constructor(seed: number) {
     this.disk = simDisk({ seed, ...(seed % 2 === 0 ? { later: shuffled(seed) } : {}) })
-    this.upgradeBoot = [1, 2, Infinity][seed % 3] as number
     const chance = prng(seed)
     for (let segment = 1; segment <= SEGMENTS; segment++) {
       const key = { topicId: TOPIC, range: 0, segment }
@@ -83,7 +80,6 @@ class Replica {
       clock: this.clock,
       random: seededRandom(this.boots * 7919),
       identity: { nodeIdBytes: new Uint8Array(16).fill(2), bootCount: this.boots },
-      featureLevel: () => (this.boots >= this.upgradeBoot ? 2 : 1),
       catalog: {
         topicName: () => 'replicated',
         segments: () =>

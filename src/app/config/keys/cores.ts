@@ -8,7 +8,7 @@ export const CORE_KEYS = {
     most: 64,
     auto: true,
     section: 'Cores',
-    what: 'The number of brokers that the server runs, each with its own event loop, write-ahead log and ports. auto takes one per CPU that the process may use, as far as each gets 512MiB of memory, and never fewer than the data directory has. More than one need feature level 4: see docs/reference/cores.md.',
+    what: 'The number of brokers that the server runs, each with its own event loop, write-ahead log and ports. auto takes one per CPU that the process may use, as far as each gets 512MiB of memory, and never fewer than the data directory has. See docs/reference/cores.md.',
     raising: 'uses more CPUs; takes more memory, ports and connections',
     lowering: 'is refused until the further cores are drained and removed',
   },

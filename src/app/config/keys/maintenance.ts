@@ -20,7 +20,7 @@ export const MAINTENANCE_KEYS = {
     least: 0,
     most: 2_592_000_000,
     section: 'Maintenance',
-    what: "How long a deleted topic, and the records that a lowered retention or another cleanup policy would remove, are kept for 'eg-cli undo'. 0 turns that off. Below feature level 5, a broker with a window refuses those changes.",
+    what: "How long a deleted topic, and the records that a lowered retention or another cleanup policy would remove, are kept for 'eg-cli undo'. 0 turns that off.",
     raising:
       "leaves more time to notice a mistake; disk and a deleted topic's name are freed later",
     lowering: 'frees them sooner; pending removals keep their deadlines',

@@ -5,17 +5,14 @@
 //            ── ask-load ──> the brokers that gained or lost a range
 //
 // Only the leader of metadata shard 0 gives turns, because independent planners would all choose
-// the same idle broker and overload it. It moves the system topics' ranges itself, and below
-// feature level 2 all ranges. The balancer stores nothing and no request waits for it.
+// the same idle broker and overload it. It moves the system topics' ranges itself. The balancer
+// stores nothing and no request waits for it.
 
 import { backoffMs } from '../../../base/timing.ts'
-import { featureLevel } from '../../../core/metadata/features.ts'
 import { coordinatorMoves, type Move } from '../../../core/placement/coordinator-moves.ts'
 import { COOLDOWN_MS } from '../../../core/placement/move-limits.ts'
-import { MovePlanner } from '../../../core/placement/move-planner.ts'
 import type { StripeBroker } from '../../../core/placement/striping.ts'
 import { TurnPlanner } from '../../../core/placement/turn-planner.ts'
-import { FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { BalanceResult, SegmentMessage } from '../../../wire/peer/segments.ts'
 import type { SegmentLoad } from '../../metadata/segment-load.ts'
@@ -50,7 +47,6 @@ export class Balancer {
   private readonly send: Send
   private readonly mover: RangeMover
   private readonly turns = new TurnPlanner()
-  private readonly levelOnePlanner: MovePlanner
   private round = IDLE
   private seq = 0
   private cooling: readonly (MoveOutcome['moves'][number] & { readonly atMs: number })[] = []
@@ -65,11 +61,6 @@ export class Balancer {
     this.cluster = cluster
     this.send = send
     this.mover = new RangeMover(options, load, send)
-    this.levelOnePlanner = new MovePlanner(load.table)
-  }
-
-  private get givesTurns(): boolean {
-    return featureLevel(this.options.metadata.state) >= FEATURE_LEVEL_2
   }
 
   /** `brokers` is empty unless the balancer runs here. */
@@ -83,13 +74,11 @@ export class Balancer {
       this.round = IDLE
       this.isSpreadingCoordinators = true
       this.turns.onBrokersChanged()
-      this.levelOnePlanner.onBrokersChanged()
       this.nextRoundMs = nowMs + BROKERS_STABLE_MS
     }
     this.advance(nowMs)
     if (brokers.length === 0 || this.round.step !== 'idle' || nowMs < this.nextRoundMs) return
     this.nextRoundMs = nowMs + BALANCER_ROUND_MS
-    if (!this.givesTurns) return this.move(this.levelOnePlanner.plan(brokers, nowMs), nowMs)
     const spread = this.isSpreadingCoordinators ? coordinatorMoves(this.load.table, brokers) : []
     this.isSpreadingCoordinators = spread.length > 0
     if (spread.length > 0) this.move(spread, nowMs)
@@ -116,7 +105,7 @@ export class Balancer {
 
   private giveTurn(brokers: readonly StripeBroker[], nowMs: number): void {
     const { cluster } = this
-    if (brokers.some(({ node }) => cluster.reportOf(node)?.totals === undefined)) return
+    if (brokers.some(({ node }) => cluster.reportOf(node) === undefined)) return
     this.cooling = this.cooling.filter(({ atMs }) => nowMs - atMs < COOLDOWN_MS)
     const turn = this.turns.next(cluster, brokers, nowMs)
     if (turn === undefined) return
@@ -168,7 +157,7 @@ export class Balancer {
           from.includes(node) !== to.includes(node) || (node === from[0]) !== (node === to[0]),
       ),
     )
-    this.round = this.givesTurns ? { step: 'moved', nodes: [...new Set(changed)] } : IDLE
+    this.round = { step: 'moved', nodes: [...new Set(changed)] }
     this.failedRounds = failed === 0 ? 0 : this.failedRounds + 1
     if (failed === 0) return
     const delayMs = backoffMs(this.failedRounds, BALANCER_BACKOFF_MS_MIN, BALANCER_BACKOFF_MS_MAX)

@@ -9,10 +9,8 @@ import {
   repairRoom,
   type ServerDisk,
 } from '../../../core/placement/disk-room.ts'
-import { FEATURE_LEVEL_5 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { BrokerStorage } from '../../../wire/peer/segments.ts'
-import { clusterLevel } from '../../metadata/feature-level.ts'
 import type { BrokerStatusTracker } from '../broker-status-tracker.ts'
 import type { ControlOptions } from '../types.ts'
 import { reportIntervalMs } from './load-reports.ts'
@@ -62,7 +60,7 @@ class Claims {
 }
 
 export class ClusterDisks {
-  /** The last report of each live broker, including this one. Empty below feature level 5. */
+  /** The last report of each live broker, including this one. */
   readonly reports: Map<NodeId, BrokerStorage> = new Map()
   /** By server. */
   disks: ReadonlyMap<NodeId, ServerDisk> = new Map()
@@ -83,10 +81,6 @@ export class ClusterDisks {
 
   private get now(): number {
     return this.options.ports.clock.monotonic()
-  }
-
-  get hasReports(): boolean {
-    return clusterLevel(this.options.metadata) >= FEATURE_LEVEL_5
   }
 
   /** The copies that a broker has ordered go uncounted from its stop until the disks' reports show them. */
@@ -174,9 +168,7 @@ export class ClusterDisks {
     const { live, intervalMs, brokers, options } = this
     const room = this.room(node, limit)
     if (room === undefined)
-      return (
-        !this.hasReports || this.now - brokers.stableSinceMs >= REPORT_LAG_INTERVALS * intervalMs
-      )
+      return this.now - brokers.stableSinceMs >= REPORT_LAG_INTERVALS * intervalMs
     const own = this.incoming.of(brokers.serverOf(node))
     if ((own + bytes) * live.length <= own + room) return true
     const interval = Math.floor(options.ports.clock.wall() / intervalMs)

@@ -15,7 +15,7 @@ import {
   NO_LOAD,
 } from '../../../core/placement/load-table.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { BrokerLoad, LoadReport, RangeRate } from '../../../wire/peer/segments.ts'
+import type { BrokerLoad, RangeRate } from '../../../wire/peer/segments.ts'
 import { hasAllTopics, rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
 import type { ControlOptions } from '../types.ts'
 
@@ -26,8 +26,7 @@ interface Report {
   readonly atMs: number
   readonly freeBytes: number
   readonly storedBytes: number
-  /** Undefined below feature level 2. */
-  readonly totals: BrokerTotals | undefined
+  readonly totals: BrokerTotals
   /** How many of the ranges that the sender led were not known here. */
   readonly unknownLed: number
   readonly silent: BrokerLoad['silent']
@@ -91,14 +90,13 @@ export class ClusterLoad implements BrokerLoads {
     }
   }
 
-  onReport(from: NodeId, report: LoadReport | BrokerLoad): void {
+  onReport(from: NodeId, report: BrokerLoad): void {
     if (!this.options.metadata.state.nodes.has(from)) return
     this.forget(from)
     this.expired.delete(from)
-    const { freeBytes, storedBytes } = report
-    const { totals, silent = [] } = report.kind === 'broker-load' ? report : {}
+    const { freeBytes, storedBytes, totals, silent } = report
     const atMs = this.options.ports.clock.monotonic()
-    const unknownLed = this.unknownLed(from, totals ?? NO_LOAD)
+    const unknownLed = this.unknownLed(from, totals)
     const rates = new Map<string, number>()
     this.reports.set(from, { atMs, freeBytes, storedBytes, totals, unknownLed, silent, rates })
     this.unknown = undefined
@@ -125,7 +123,7 @@ export class ClusterLoad implements BrokerLoads {
     for (const [node, { atMs, totals }] of this.reports) {
       if (nowMs - atMs < expiryMs) continue
       this.forget(node)
-      if (totals !== undefined) this.expired.set(node, totals)
+      this.expired.set(node, totals)
     }
     if (this.expired.size === 0) return
     const live = new Set(this.options.brokers().flatMap(({ node, alive }) => (alive ? node : [])))
@@ -133,8 +131,7 @@ export class ClusterLoad implements BrokerLoads {
   }
 
   private countUnknown(): number {
-    const hasTotals = (node: NodeId): boolean => this.reports.get(node)?.totals !== undefined
-    if (this.options.brokers().some(({ node, alive }) => alive && !hasTotals(node)))
+    if (this.options.brokers().some(({ node, alive }) => alive && !this.reports.has(node)))
       return Number.POSITIVE_INFINITY
     let ranges = 0
     for (const node of this.options.metadata.state.nodes.keys())

@@ -5,11 +5,9 @@
 // All brokers report at about the same wall-clock time. While load grows, totals of different ages
 // would make the broker with the oldest look idle.
 
-import { featureLevel } from '../../../core/metadata/features.ts'
 import type { ClusterView } from '../../../core/metadata/types.ts'
 import { LoadTotals } from '../../../core/placement/load-table.ts'
 import { shardOfTopic } from '../../../model/cluster/shards.ts'
-import { FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { SegmentKey } from '../../../model/segment/key.ts'
 import type { Clock } from '../../../ports/clock.ts'
@@ -35,7 +33,6 @@ type Send = (to: NodeId, message: SegmentMessage) => void
 
 /** The time between a broker's reports. */
 export function reportIntervalMs(state: ClusterView): number {
-  if (featureLevel(state) < FEATURE_LEVEL_2) return LOAD_SAMPLE_MS
   let peers = -1
   for (const { role } of state.nodes.values()) if (role !== 'removed') peers++
   return LOAD_SAMPLE_MS * Math.max(1, Math.ceil(peers / PEERS_PER_SAMPLE))
@@ -71,10 +68,6 @@ export class LoadReports {
     load.onMove((id, before, after) => this.onMove(id, before.replicas, after.replicas))
   }
 
-  private get sendsTotals(): boolean {
-    return featureLevel(this.options.metadata.state) >= FEATURE_LEVEL_2
-  }
-
   /** Returns the new sample of this broker's work, if one was due. */
   tick(nowMs: number): WorkSample | undefined {
     const { metadata, replicas } = this.options
@@ -90,12 +83,10 @@ export class LoadReports {
 
   private onRates(rates: readonly RangeRate[], nowMs: number, intervalMs: number): void {
     this.sampledMs = nowMs
-    this.nextSampleMs = nowMs + LOAD_SAMPLE_MS
-    if (!this.sendsTotals) return this.broadcastAllRates(rates)
     this.rates = new Map(rates.map((rate) => [rangeId(rate.key), rate]))
     const wallMs = this.options.ports.clock.wall()
     const dueMs = Math.round(wallMs / LOAD_SAMPLE_MS) * LOAD_SAMPLE_MS
-    this.nextSampleMs += dueMs - wallMs
+    this.nextSampleMs = nowMs + LOAD_SAMPLE_MS + dueMs - wallMs
     const period = Math.floor(dueMs / intervalMs)
     if (period === this.reportedPeriod && intervalMs > LOAD_SAMPLE_MS) return
     this.reportedPeriod = period
@@ -149,7 +140,7 @@ export class LoadReports {
     const nodes = [...metadata.state.nodes.keys()].filter(
       (node) =>
         cluster.hasExpired(node) ||
-        (cluster.reportOf(node)?.totals === undefined && load.committed.of(node).held > 0),
+        (cluster.reportOf(node) === undefined && load.committed.of(node).held > 0),
     )
     if (nodes.length === 0) return []
     const totals = new LoadTotals()
@@ -162,14 +153,6 @@ export class LoadReports {
     return nodes.flatMap((node) =>
       totals.of(node).held > 0 || cluster.hasExpired(node) ? { node, totals: totals.of(node) } : [],
     )
-  }
-
-  /** Below feature level 2, every broker sums the rates of all ranges itself. */
-  private broadcastAllRates(sampled: readonly RangeRate[]): void {
-    if (this.isStalled()) return
-    const rates = sampled.slice(0, RATES_MAX)
-    const report = { kind: 'load-report', ...this.options.diskUsage(), rates } as const
-    for (const node of this.liveBrokers()) this.send(node, report)
   }
 
   /** A broker with a stalled disk sends no report, so that no range moves to it. */

@@ -31,7 +31,6 @@ type PlacerMessage = Extract<
   SegmentMessage,
   {
     readonly kind:
-      | 'load-report'
       | 'broker-load'
       | 'range-rates'
       | 'ask-load'
@@ -100,7 +99,6 @@ export class Placer {
 
   receive(from: NodeId, message: PlacerMessage): void {
     switch (message.kind) {
-      case 'load-report':
       case 'broker-load':
         this.brokers.markRecovered(from)
         return this.cluster.onReport(from, message)

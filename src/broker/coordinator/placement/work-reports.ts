@@ -1,11 +1,9 @@
 // Exchanges the brokers' event loop loads, and the part of them that each led range causes. A broker
-// without a current report, as below feature level 4, is never given work because of its load.
+// without a current report is never given work because of its load.
 
-import { featureLevel } from '../../../core/metadata/features.ts'
 import type { Move } from '../../../core/placement/coordinator-moves.ts'
 import { totalWork } from '../../../core/placement/range-work.ts'
 import { BUSY, WORK_MIN } from '../../../core/placement/relief-planner.ts'
-import { FEATURE_LEVEL_4 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { BrokerWork } from '../../../wire/peer/segments.ts'
 import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
@@ -47,9 +45,8 @@ export class WorkReports {
 
   /** This broker's load. Undefined if it is not reported. */
   get ownLoad(): number | undefined {
-    const { metadata, nodeId } = this.options
-    if (this.load === undefined || featureLevel(metadata.state) < FEATURE_LEVEL_4) return undefined
-    return this.load + (this.expected.get(nodeId) ?? 0)
+    if (this.load === undefined) return undefined
+    return this.load + (this.expected.get(this.options.nodeId) ?? 0)
   }
 
   onSample({ utilization, load, scale, ranges }: WorkSample): void {

@@ -4,11 +4,9 @@
 import type { Segment, Topic } from '../../../core/metadata/types.ts'
 import { type Site, type ZoneMove, zoneMove } from '../../../core/placement/zone-spread.ts'
 import { isHistory } from '../../../core/segment/history.ts'
-import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import { keyText, type SegmentKey, storageNumber } from '../../../model/segment/key.ts'
 import { changedSegments } from '../../metadata/changed-segments.ts'
-import { clusterLevel } from '../../metadata/feature-level.ts'
 import type { BrokerStatusTracker } from '../broker-status-tracker.ts'
 import { BROKERS_STABLE_MS, DISK_SEARCH_PAUSE_MS, ZONE_MOVE_BEGIN_MS } from '../timings.ts'
 import type { ControlOptions } from '../types.ts'
@@ -78,8 +76,6 @@ export class ZoneSpreader {
       if (isDue) this.waiting.set(text, key)
     }
     if (nowMs - this.brokers.stableSinceMs < BROKERS_STABLE_MS) return
-    // An earlier release would drop the new replica instead of the crowded one.
-    if (clusterLevel(this.options.metadata) < FEATURE_LEVEL_3) return
     if (this.waiting.size === 0 && nowMs >= this.retryAtMs) {
       this.waiting = this.withoutRoom
       this.withoutRoom = new Map()

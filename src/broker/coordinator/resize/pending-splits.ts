@@ -2,11 +2,9 @@
 // It tracks only those topics.
 
 import { EastGuardError } from '../../../base/errors.ts'
-import { featureLevel } from '../../../core/metadata/features.ts'
 import { awaitsSplit, hasPendingSplits } from '../../../core/metadata/own-ranges.ts'
 import type { Range, Topic } from '../../../core/metadata/types.ts'
 import { backoffDelayMs } from '../../../core/segment/broker-backoff.ts'
-import { FEATURE_LEVEL_4 } from '../../../model/cluster/versions.ts'
 import type { TopicId } from '../../../model/ids.ts'
 import { ifPresent } from '../../metadata/topic-lookup.ts'
 import { RESIZE_RETRY_MS_MIN } from '../timings.ts'
@@ -49,8 +47,6 @@ export class PendingSplits {
   }
 
   tick(): void {
-    // A backup of such a topic can be restored at a lower level.
-    if (featureLevel(this.options.metadata.state) < FEATURE_LEVEL_4) return
     for (const [topicId, progress] of this.topics) {
       if (this.running >= TOPICS_AT_ONCE) return
       if (this.now < progress.retryAtMs || !this.resizer.canStart(topicId)) continue

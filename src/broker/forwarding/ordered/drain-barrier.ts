@@ -9,12 +9,11 @@
 // show that it is missing, the brokers are asked again when it has had the time to arrive. A pool
 // waits once: its further connections only ask whether another process on its host has written since.
 
-import type { ErrorCode } from '../../../base/errors.ts'
 import { nextTurn, sleep, waitAtMost } from '../../../base/timing.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import { toEastGuardError } from '../../common/errors.ts'
 import type { LeadershipTerm } from '../../range/leadership-terms.ts'
-import { DRAIN, DRAIN_AGAIN, DRAIN_AND_REPORT, type DrainedPartition } from '../record-methods.ts'
+import { DRAIN, DRAIN_AGAIN, type DrainedPartition } from '../record-methods.ts'
 import {
   CONSECUTIVE_DRAIN_MS,
   DRAIN_MS_MAX,
@@ -26,8 +25,6 @@ import {
 import type { OrderedDeps, ProducerConnection } from './types.ts'
 
 const PARTITIONS_MAX = 1000
-/** A broker that is down, or is of release 0.1.0, has nothing to forward. */
-const NOTHING_HELD: ReadonlySet<ErrorCode> = new Set(['CONNECTION_FAILED', 'UNKNOWN_OPERATION'])
 
 /** The parameters of one partition's drain. */
 interface Drain {
@@ -53,8 +50,6 @@ interface Round {
   /** Whether the client has lately written to one of the partitions through another broker. */
   hasRecentWrite: boolean
 }
-
-type DrainCall = (timeoutMs: number) => Promise<{ readonly hasRecentWrite?: boolean }>
 
 export class DrainBarrier {
   private readonly deps: OrderedDeps
@@ -171,38 +166,34 @@ export class DrainBarrier {
   private async ask(node: NodeId, client: number, round: Round): Promise<boolean> {
     const { clock } = this.deps
     const leftMs = (): number => round.startedMs + DRAIN_MS_MAX - clock.monotonic()
-    const calls = this.callsFor(node, client, round)
     while (leftMs() > 0) {
       try {
-        const report = await calls[0]?.(Math.ceil(leftMs()))
-        if (report?.hasRecentWrite === true) round.hasRecentWrite = true
+        const report = await this.call(node, client, round, Math.ceil(leftMs()))
+        if (report.hasRecentWrite) round.hasRecentWrite = true
         return true
       } catch (error) {
         const { code } = toEastGuardError(error)
-        if (code === 'UNKNOWN_OPERATION' && calls.length > 1) calls.shift()
-        else if (code === 'TOO_MANY_REQUESTS') await sleep(clock, DRAIN_RETRY_MS)
-        else return NOTHING_HELD.has(code)
+        // A broker that is down has nothing to forward.
+        if (code !== 'TOO_MANY_REQUESTS') return code === 'CONNECTION_FAILED'
+        await sleep(clock, DRAIN_RETRY_MS)
       }
     }
     return false
   }
 
-  /** The calls that can serve the round, best first. Earlier releases know only the last ones. */
-  private callsFor(node: NodeId, client: number, { drains, movedAtMs }: Round): DrainCall[] {
+  private call(
+    node: NodeId,
+    client: number,
+    { drains, movedAtMs }: Round,
+    timeoutMs: number,
+  ): Promise<{ readonly hasRecentWrite: boolean }> {
     const { calls, clock } = this.deps
     const drain = { client, movedAtMs, partitions: drains.map(({ partition }) => partition) }
-    const first: DrainCall[] = [
-      (ms) => calls.call(node, DRAIN_AND_REPORT, drain, ms),
-      (ms) => calls.call(node, DRAIN, drain, ms),
-    ]
     const host = drains[0]?.earlier?.host
-    if (host === undefined) return first
-    const again: DrainCall = (ms) => {
-      const nowMs = clock.monotonic()
-      const drainedAgoMs = drains.map(({ earlier }) => Math.ceil(nowMs - (earlier?.atMs ?? 0)))
-      return calls.call(node, DRAIN_AGAIN, { drain, host, drainedAgoMs }, ms)
-    }
-    return [again, ...first]
+    if (host === undefined) return calls.call(node, DRAIN, drain, timeoutMs)
+    const nowMs = clock.monotonic()
+    const drainedAgoMs = drains.map(({ earlier }) => Math.ceil(nowMs - (earlier?.atMs ?? 0)))
+    return calls.call(node, DRAIN_AGAIN, { drain, host, drainedAgoMs }, timeoutMs)
   }
 }
 

@@ -9,13 +9,7 @@ import { MIB } from '../../../model/topic/policy.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
 import type { CallInfo } from '../../rpc/method.ts'
-import {
-  DRAIN,
-  DRAIN_AGAIN,
-  DRAIN_AND_REPORT,
-  type DrainedPartition,
-  type DrainRequest,
-} from '../record-methods.ts'
+import { DRAIN, DRAIN_AGAIN, type DrainedPartition, type DrainRequest } from '../record-methods.ts'
 import { DRAIN_CHECK_MS, DRAIN_CYCLE_MS, RECENT_WRITER_MS } from '../timings.ts'
 import type { OrderedDeps, ProducerConnection } from './types.ts'
 
@@ -75,7 +69,6 @@ export function serveDrains(
     return { hasRecentWrite: writers.some((writer) => hasWrittenTo(writer, led, startMs)) }
   }
   calls.register(DRAIN, drain)
-  calls.register(DRAIN_AND_REPORT, drain)
   calls.register(DRAIN_AGAIN, async ({ drain: request, host, drainedAgoMs }, call) => {
     const { client, movedAtMs, partitions } = request
     const startMs = clock.monotonic()

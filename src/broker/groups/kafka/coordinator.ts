@@ -47,7 +47,7 @@ export type GroupStore = Pick<
   OffsetCoordinator,
   'load' | 'save' | 'commit' | 'put' | 'reset' | 'groupsIn' | 'localGroups' | 'membersOf'
 >
-type Topics = Pick<SystemTopics, 'leads' | 'requireLevel2'>
+type Topics = Pick<SystemTopics, 'leads'>
 type Ports = Pick<BrokerPorts, 'clock' | 'log' | 'metrics' | 'random'>
 
 export class KafkaGroupCoordinator {
@@ -269,7 +269,6 @@ export class KafkaGroupCoordinator {
     isLatest: () => boolean,
   ): Promise<HeartbeatResult> {
     const { group, mayDescribe = () => true } = request
-    this.topics.requireLevel2("Kafka's consumer group protocol")
     let stored = await this.read(group)
     const confirmed = new Set<string>()
     const lookups = this.resolver.prepare(request, stored, this.loaded.get(group), confirmed)

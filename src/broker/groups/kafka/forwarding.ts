@@ -97,7 +97,7 @@ export function atCoordinator<Q extends GroupCall, R>(
   }
   return async (context, request) => {
     const call = { user: context.principal?.name, ...request } as Q
-    if (context.hidesMoves !== true || !systemTopics.hasLevel3) return await serve(call)
+    if (context.hidesMoves !== true) return await serve(call)
     const partition = groupPartition(call.group)
     const leads = (): boolean => systemTopics.leads(OFFSETS_TOPIC, partition)
     if (!leads() && !systemTopics.hasRolled(OFFSETS_TOPIC, partition)) return await serve(call)

@@ -1,5 +1,4 @@
-// The calls through which a former coordinator of a Kafka group reaches the current one. They need
-// feature level 3.
+// The calls through which a former coordinator of a Kafka group reaches the current one.
 
 import * as z from 'zod'
 import * as s from '../../../base/schema.ts'

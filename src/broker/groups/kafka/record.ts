@@ -51,7 +51,7 @@ const RECORD = {
 
 const PARTITIONS = { topicId: 'uuid', partitions: 'int32[]' } as const
 const GRANTED = { ...PARTITIONS, epoch: 'int32' } as const
-/** The stored form of a consumer group, from feature level 2 on. */
+/** The stored form of a consumer group. */
 const CONSUMER_RECORD = {
   groupEpoch: 'int32',
   assignmentEpoch: 'int32',

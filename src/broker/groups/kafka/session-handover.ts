@@ -1,4 +1,4 @@
-// Passes the members' sessions to the next coordinator in a planned move, from feature level 4.
+// Passes the members' sessions to the next coordinator in a planned move.
 //
 //   the move commits ──> the former coordinator sends each member's silence ──> Session.resume
 //
@@ -8,8 +8,6 @@
 import * as s from '../../../base/schema.ts'
 import { nextTurn } from '../../../base/timing.ts'
 import type { Silences } from '../../../core/kafka-group/session.ts'
-import { featureLevel } from '../../../core/metadata/features.ts'
-import { FEATURE_LEVEL_4 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import { OFFSETS_TOPIC } from '../../../model/topic/system-topics.ts'
 import type { Clock } from '../../../ports/clock.ts'
@@ -87,7 +85,7 @@ export class SessionHandover {
       unloaded,
       ([group, silences]): LeftGroup => [group, () => silences],
     ).concat(loaded)
-    if (all.length === 0 || !isPlanned || featureLevel(metadata.state) < FEATURE_LEVEL_4) return
+    if (all.length === 0 || !isPlanned) return
     this.send(leader, { partition, segment }, all).catch((err: unknown) => {
       log.debug('could not hand over the sessions of Kafka groups', { partition, err })
     })

@@ -4,18 +4,16 @@
 //   non-member    partial view   ViewFollower <── a member's ViewSources
 //   non-member    full copy      FeedFollower <── a member's FeedSource
 //
-// The last applies to shard 0, below feature level 2, and with `metadata_feed: full`.
+// The last applies to shard 0, and with `metadata_feed: full`.
 
 import { assert } from '../../../base/assert.ts'
 import type { Scope } from '../../../base/scope.ts'
-import { featureLevel } from '../../../core/metadata/features.ts'
 import { isMember } from '../../../core/raft/members.ts'
 import { CLUSTER_SHARD } from '../../../model/cluster/shards.ts'
-import { FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { LeaseAnswer } from '../../../wire/peer/segments.ts'
 import type { PeerMessage, ShardLeader } from '../../../wire/peer/shards.ts'
-import { FEATURE_LEVEL_WAIT_MS, SHARD_JOINING_MS, SHARD_TOTALS_TTL_MS } from '../timings.ts'
+import { SHARD_JOINING_MS, SHARD_TOTALS_TTL_MS } from '../timings.ts'
 import { FeedFollower } from './feed-follower.ts'
 import type { RaftGroups } from './raft-groups.ts'
 import { ShardCopy } from './shard-copy.ts'
@@ -45,7 +43,6 @@ export class ShardCopies {
   totalsSource: (shard: number) => Uint8Array | undefined = () => undefined
   private readonly options: ShardsOptions
   private readonly host: ShardCopiesHost
-  private levelWaitEndMs: number
 
   constructor(options: ShardsOptions, host: ShardCopiesHost) {
     this.options = options
@@ -53,7 +50,6 @@ export class ShardCopies {
     const { nodeId, shards, timeoutMs, views } = options
     const { clock } = options.ports
     const { groups, initialId } = host
-    this.levelWaitEndMs = views === undefined ? 0 : clock.monotonic() + FEATURE_LEVEL_WAIT_MS
     const common = {
       clock,
       nodeId,
@@ -119,13 +115,6 @@ export class ShardCopies {
     return this.viewFollower.totalsOf(shard, SHARD_TOTALS_TTL_MS)
   }
 
-  /** Shard 0 has caught up, so the cluster's feature level is known. */
-  onLevelKnown(): void {
-    if (this.levelWaitEndMs === 0) return
-    this.levelWaitEndMs = 0
-    this.tick()
-  }
-
   /**
    * The index that a broker must have applied to use a lease. Commands for topics that it does not
    * hold do not count, so that its view need not hear of them.
@@ -145,18 +134,13 @@ export class ShardCopies {
 
   tick(): void {
     const now = this.options.ports.clock.monotonic()
-    const mayFilter =
-      this.options.views !== undefined &&
-      featureLevel(this.of(CLUSTER_SHARD).full.state) >= FEATURE_LEVEL_2
-    const mayFollowAll = mayFilter || now >= this.levelWaitEndMs
+    const mayFilter = this.options.views !== undefined
     for (const copy of this.all) {
       const { shard } = copy.full
-      const isClusterShard = shard === CLUSTER_SHARD
       if (this.host.groups.isReplicating(shard)) this.feedFollower.stop(shard)
-      else if (mayFilter && !isClusterShard && !this.mayBeMember(copy, now)) this.filter(copy)
-      else if (copy.view === undefined && (mayFollowAll || isClusterShard)) {
-        this.feedFollower.tick(copy.full)
-      }
+      else if (mayFilter && shard !== CLUSTER_SHARD && !this.mayBeMember(copy, now))
+        this.filter(copy)
+      else if (copy.view === undefined) this.feedFollower.tick(copy.full)
     }
     this.watches.tick(now)
     this.viewFollower.tick(now)

@@ -4,14 +4,12 @@
 //
 // A failed broker stays on the ring for a grace period, because most return and moving is costly.
 
-import { featureLevel } from '../../../core/metadata/features.ts'
 import { serverOf } from '../../../core/metadata/servers.ts'
 import type { ClusterView } from '../../../core/metadata/types.ts'
 import { drainsKeepVotes, votersPerZone } from '../../../core/metadata/voters.ts'
 import type { ShardRules } from '../../../core/placement/shard-step.ts'
 import { ledBy, type RingNode, shardPlan } from '../../../model/cluster/ring.ts'
 import { CLUSTER_SHARD } from '../../../model/cluster/shards.ts'
-import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 
 export interface ShardPlannerOptions {
@@ -80,9 +78,7 @@ export class ShardPlanner {
     const ring = Array.from(this.seen.values(), ({ broker }) => broker)
       .filter(({ node }) => registry.nodes.get(node)?.role === 'member')
       .sort((a, b) => (a.node < b.node ? -1 : 1))
-    // Leaders of two releases must agree, or they would move a shard back and forth.
-    const hasLevel3 = featureLevel(registry) >= FEATURE_LEVEL_3
-    const perZone = hasLevel3 ? this.perZone(voters) : undefined
+    const perZone = this.perZone(voters)
     const inputs = JSON.stringify([voters, perZone, ring])
     if (inputs === this.cached?.inputs) return this.cached.plan
     const plan: Plan = {
@@ -100,9 +96,7 @@ export class ShardPlanner {
         serverOf: (node) => serverOf(registry.nodes, node),
         mustLeave(node) {
           const role = registry.nodes.get(node)?.role
-          return (
-            role === 'removed' || (role === 'draining' && !(hasLevel3 && drainsKeepVotes(registry)))
-          )
+          return role === 'removed' || (role === 'draining' && !drainsKeepVotes(registry))
         },
       },
     }

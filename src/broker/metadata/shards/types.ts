@@ -44,7 +44,7 @@ export interface ShardsOptions extends ShardTiming {
   readonly snapshotBytesLeast: number
   /** Entries before a snapshot that stay in memory, for members and feeds that are a little behind. */
   readonly entriesKept: number
-  /** If set, a non-member keeps only a partial view of a shard, from feature level 2. */
+  /** If set, a non-member keeps only a partial view of a shard. */
   readonly views?: WatchLimits | undefined
   /** Sends to a peer, in order but best effort. */
   send(to: NodeId, messages: readonly PeerMessage[]): void

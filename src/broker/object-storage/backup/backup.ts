@@ -9,23 +9,17 @@ import { assert } from '../../../base/assert.ts'
 import { forEachConcurrently } from '../../../base/concurrently.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { backoffMs } from '../../../base/timing.ts'
-import { featureLevel } from '../../../core/metadata/features.ts'
 import { listGroupConfigs } from '../../../core/metadata/group-configs.ts'
 import { emptyState, putTopic } from '../../../core/metadata/machine.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
 import type { BackupGap } from '../../../model/cluster/backup.ts'
-import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
 import type { TopicId } from '../../../model/ids.ts'
 import { isCompacted } from '../../../model/topic/policy.ts'
 import type { TopicSummary } from '../../../model/topic/summary.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
 import type { BrokerOptions } from '../../common/options.ts'
 import type { WallClocks } from '../../common/wall-clocks.ts'
-import {
-  PAUSE_COMPACTION,
-  PAUSE_ONE_COMPACTION,
-  PAUSE_RETENTION,
-} from '../../maintenance/topic-pauses.ts'
+import { PAUSE_COMPACTION, PAUSE_RETENTION } from '../../maintenance/topic-pauses.ts'
 import { describeGaps, mergeGaps } from '../format/gaps.ts'
 import {
   type BackupObject,
@@ -133,7 +127,6 @@ class Backup {
   private readonly store: ObjectStore
   private readonly job: Job
   private readonly startedAtMs: number
-  private readonly hasLevel3: boolean
   private readonly chooser: CutChooser
   private readonly uploads: TopicUploads
   private readonly compaction: Pauses
@@ -144,14 +137,11 @@ class Backup {
     this.deps = deps
     this.store = store
     this.job = job
-    this.hasLevel3 = featureLevel(deps.metadata.state) >= FEATURE_LEVEL_3
-    this.chooser = new CutChooser(deps, job, this.hasLevel3)
-    this.uploads = new TopicUploads(deps, store, job, this.hasLevel3)
+    this.chooser = new CutChooser(deps, job)
+    this.uploads = new TopicUploads(deps, store, job)
     const { calls } = deps
     this.compaction = new Pauses(job.scope, (node, topicIds, timeoutMs) =>
-      this.hasLevel3
-        ? calls.call(node, PAUSE_COMPACTION, { backupId: job.backupId, topicIds }, timeoutMs)
-        : Promise.all(topicIds.map((id) => calls.call(node, PAUSE_ONE_COMPACTION, id, timeoutMs))),
+      calls.call(node, PAUSE_COMPACTION, { backupId: job.backupId, topicIds }, timeoutMs),
     )
     this.retention = new Pauses(job.scope, (node, topicIds, timeoutMs) =>
       calls.call(node, PAUSE_RETENTION, { backupId: job.backupId, topicIds }, timeoutMs),
@@ -191,8 +181,8 @@ class Backup {
 
   private async storeAnyCut(): Promise<Attempt> {
     const { job, chooser } = this
-    let why = 'not all brokers run a release that can choose one moment'
-    for (let failures = 0; this.hasLevel3 && failures < CUTS_MAX; failures++) {
+    let why = ''
+    for (let failures = 0; failures < CUTS_MAX; failures++) {
       job.step = 'choosing the moment of the backup'
       if (failures > 0) await job.pause(backoffMs(failures, CUT_RETRY_MS_MIN, CUT_RETRY_MS_MAX))
       const listed = await job.retry(() => chooser.list())
@@ -347,7 +337,6 @@ class Backup {
       new Set(topics.map(({ topicId }) => topicId)).size === topics.length,
       'a manifest names a topic once',
     )
-    assert(this.hasLevel3 || !cut.isConsistent, 'a consistent cut needs feature level 3')
     const groupPages = pagesOfGroups(cut.groups)
     for (const [page, groups] of groupPages.entries()) await this.write(groupsPage(page), groups)
     for (const [page, groups] of cut.progress.entries())

@@ -66,14 +66,12 @@ export class FailedCut extends Error {
 export class CutChooser {
   private readonly deps: CutDeps
   private readonly job: Job
-  private readonly allowsGaps: boolean
   /** The topics with a range that has had no leader for too long. They are not waited for again. */
   private readonly unavailable = new Set<TopicId>()
 
-  constructor(deps: CutDeps, job: Job, allowsGaps: boolean) {
+  constructor(deps: CutDeps, job: Job) {
     this.deps = deps
     this.job = job
-    this.allowsGaps = allowsGaps
   }
 
   async list(): Promise<readonly TopicSummary[]> {
@@ -82,7 +80,7 @@ export class CutChooser {
     return (await topicList.read()).filter(({ name }) => !isSystemTopic(name))
   }
 
-  /** Rejects with FailedCut. Needs feature level 3. */
+  /** Rejects with FailedCut. */
   async consistent(topics: readonly TopicSummary[]): Promise<Cut> {
     const { coordinators, ports } = this.deps
     // Transaction commits wait during the hold, so it begins only after the leaders and
@@ -180,11 +178,7 @@ export class CutChooser {
   }
 
   private async availableEnds(topics: readonly TopicSummary[]): Promise<Ends> {
-    const { ends, failure } = await this.read(
-      topics,
-      this.allowsGaps ? LEADERLESS_MS : BACKUP_WAIT_MS,
-    )
-    if (failure !== undefined && !this.allowsGaps) throw failure
+    const { ends } = await this.read(topics, LEADERLESS_MS)
     for (const [topicId, { why }] of ends) if (why !== undefined) this.unavailable.add(topicId)
     return ends
   }

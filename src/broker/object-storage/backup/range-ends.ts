@@ -3,11 +3,9 @@
 import * as z from 'zod'
 import { appendTo } from '../../../base/collections/maps.ts'
 import { EastGuardError, messageOf } from '../../../base/errors.ts'
-import { featureLevel } from '../../../core/metadata/features.ts'
 import { lastSegment } from '../../../core/metadata/topic.ts'
 import type { Range, Topic } from '../../../core/metadata/types.ts'
 import { SOURCES_SECTION } from '../../../core/producers/source-positions.ts'
-import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
 import type { SegmentKey } from '../../../model/segment/key.ts'
 import type { RangeSummary, TopicSummary } from '../../../model/topic/summary.ts'
@@ -26,19 +24,14 @@ const ENDS = z.object({
   /** By partition of the range: the high watermark and the last stable offset. */
   committed: OFFSETS,
   stable: OFFSETS,
-  /** Release 0.2.0 does not send this field or the following ones. */
-  firstPartition: z.int().optional(),
-  logStarts: OFFSETS.default([]),
-  positions: z.array(PIPELINE_POSITION).readonly().default([]),
+  firstPartition: z.int(),
+  logStarts: OFFSETS,
+  positions: z.array(PIPELINE_POSITION).readonly(),
 })
 type Ends = z.infer<typeof ENDS>
 
-const RANGE_ENDS = { name: 'backup.ends', request: json(PARTITION), response: json(ENDS) }
-/**
- * Asks for the ends of several ranges, and needs feature level 3. A string in the response says why
- * that range has no answer.
- */
-const MANY_RANGE_ENDS = {
+/** Asks for the ends of several ranges. A string in the response says why that range has no answer. */
+const RANGE_ENDS = {
   name: 'backup.manyEnds',
   bulk: true as const,
   request: json(z.array(PARTITION)),
@@ -63,7 +56,7 @@ export interface TopicEnds {
 }
 
 interface Question extends Partition {
-  readonly range: RangeSummary | Range
+  readonly range: RangeSummary
   readonly topic: TopicEnds
 }
 
@@ -77,14 +70,13 @@ export class RangeEnds {
 
   constructor(deps: Dependencies) {
     this.deps = deps
-    deps.calls.register(RANGE_ENDS, (partition) => this.localEnds(partition))
-    deps.calls.register(MANY_RANGE_ENDS, (partitions) =>
+    deps.calls.register(RANGE_ENDS, (partitions) =>
       Promise.all(partitions.map((partition) => this.localEnds(partition).catch(messageOf))),
     )
     deps.calls.register(ROLL, (key) => this.rollLocally(key))
   }
 
-  /** Asks all leaders at once. Below feature level 3 it needs whole topics, not summaries. */
+  /** Asks all leaders at once. */
   async of(topics: readonly TopicSummary[]): Promise<ReadonlyMap<TopicId, TopicEnds>> {
     const found = new Map<TopicId, TopicEnds>()
     const byLeader = new Map<NodeId, Question[]>()
@@ -128,15 +120,10 @@ export class RangeEnds {
   }
 
   private ask(leader: NodeId, questions: readonly Question[]): Promise<readonly (Ends | string)[]> {
-    const { calls, metadata } = this.deps
     const partitions = questions.map(({ topicId, partition }) => ({ topicId, partition }))
-    if (featureLevel(metadata.state) >= FEATURE_LEVEL_3)
-      return calls
-        .call(leader, MANY_RANGE_ENDS, partitions, CALL_MS)
-        .catch((error: unknown) => partitions.map(() => messageOf(error)))
-    return Promise.all(
-      partitions.map((each) => calls.call(leader, RANGE_ENDS, each, CALL_MS).catch(messageOf)),
-    )
+    return this.deps.calls
+      .call(leader, RANGE_ENDS, partitions, CALL_MS)
+      .catch((error: unknown) => partitions.map(() => messageOf(error)))
   }
 
   private async localEnds({ topicId, partition }: Partition): Promise<Ends> {
@@ -187,8 +174,7 @@ function record({ range, topic }: Question, answer: Ends | string): void {
   for (const position of answer.positions) topic.positions.push(position)
 }
 
-function isOf(range: RangeSummary | Range, ends: Ends): boolean {
-  if (ends.firstPartition === undefined) return 'range' in range && range.range === ends.range
+function isOf(range: RangeSummary, ends: Ends): boolean {
   return (
     ends.firstPartition === range.firstPartition &&
     ends.committed.length === range.endPartition - range.firstPartition

@@ -46,7 +46,7 @@ export async function storeOnce(
     .put(backupKey(manifest.id, record), encodeObject(record, { token, warnings }))
   const pins = await pinsOfToken(job.reader(store), 'backup', token)
   const rivals = await recordedBackups(store, job)
-  // A rival that has not reached its end, or that runs on release 0.3.0, has only a pin.
+  // A rival that has not reached its end has only a pin.
   for (const { backupId } of pins.values()) rivals.set(backupId, rivals.get(backupId) ?? [])
   rivals.delete(manifest.id)
   const manifestOf = (id: string) => findObject(job.reader(store), id, MANIFEST)

@@ -3,10 +3,8 @@
 import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { backoffMs } from '../../../base/timing.ts'
-import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
 import type { ObjectStoreSettings } from '../../common/options.ts'
 import { isPlausibleTime } from '../../common/wall-clocks.ts'
-import { clusterLevel } from '../../metadata/feature-level.ts'
 import type { Uses } from '../../rpc/service-parts.ts'
 import type { BackupService } from '../backup-service.ts'
 import { readablePins, removeBackups, restoredBackups } from '../deletion/deletion.ts'
@@ -35,8 +33,6 @@ export class Schedule {
    * Set after a failed backup. The retries back off, because each attempt rolls all open segments.
    */
   private retry: { failures: number; error: unknown; atMs: number } | undefined
-  /** The latest backup that this broker began at feature level 3. */
-  private ownId: string | undefined
 
   constructor(deps: ScheduleDeps) {
     this.deps = deps
@@ -68,11 +64,10 @@ export class Schedule {
   }
 
   private async backUpAndPrune(): Promise<void> {
-    const { backups, metadata, ports } = this.deps
+    const { backups, ports } = this.deps
     // Another leader may have taken the backup that seems due.
     await this.list()
     if (this.isDue()) {
-      const mustBeConsistent = clusterLevel(metadata) >= FEATURE_LEVEL_3
       const before = this.known.at(-1)?.id
       const failure = await backups.runScheduled(toHex(ports.random.bytes(8))).then(
         () => undefined,
@@ -81,9 +76,7 @@ export class Schedule {
       // A backup with gaps fails although it is stored.
       if (failure !== undefined && !isUnreadable(failure.error)) throw failure.error
       await this.list()
-      const latest = this.known.at(-1)?.id
-      if (failure !== undefined && latest === before) throw failure.error
-      if (mustBeConsistent) this.ownId = latest
+      if (failure !== undefined && this.known.at(-1)?.id === before) throw failure.error
     }
     await this.prune()
   }
@@ -93,15 +86,13 @@ export class Schedule {
     return wallClocks.latest() - (this.latestMs ?? -Infinity) >= settings.backupIntervalMs
   }
 
-  /** A backup from before feature level 3 could not be consistent, which is no failure. */
   private checkLatest(): void {
     const latest = this.known.at(-1)
-    if (latest === undefined || clusterLevel(this.deps.metadata) < FEATURE_LEVEL_3) return
+    if (latest === undefined) return
     const hint = 'the last good backup is kept; the log of the backup has the cause'
     if (!latest.isComplete)
       throw new EastGuardError('DAMAGED', `the backup ${latest.id} lacks some records`, { hint })
-    const isOfLevel3 = latest.id === this.ownId || this.known.some((each) => each.isConsistent)
-    if (isOfLevel3 && !latest.isConsistent)
+    if (!latest.isConsistent)
       throw new EastGuardError('NOT_READY', `the backup ${latest.id} is not consistent`, { hint })
   }
 

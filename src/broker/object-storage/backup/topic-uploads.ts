@@ -67,7 +67,6 @@ export class TopicUploads {
   private readonly deps: TopicUploadsDeps
   private readonly store: ObjectReader
   private readonly job: Job
-  private readonly allowsGaps: boolean
   private verifiedEarlier = new Map<string, number>()
   /** The keys of the segments that no replica can upload, by topic. */
   private readonly failed = new Map<TopicId, Set<string>>()
@@ -75,11 +74,10 @@ export class TopicUploads {
   /** The directories of the damaged uploads that cannot be repaired. */
   private readonly damaged = new Set<string>()
 
-  constructor(deps: TopicUploadsDeps, store: ObjectReader, job: Job, allowsGaps: boolean) {
+  constructor(deps: TopicUploadsDeps, store: ObjectReader, job: Job) {
     this.deps = deps
     this.store = job.reader(store)
     this.job = job
-    this.allowsGaps = allowsGaps
   }
 
   async loadVerified(): Promise<void> {
@@ -218,13 +216,12 @@ export class TopicUploads {
   }
 
   /**
-   * Leaves the segments out of the backup as gaps. Throws the error instead if gaps are not
-   * allowed, or if it concerns more than these segments.
+   * Leaves the segments out of the backup as gaps. Throws the error instead if it concerns
+   * more than these segments.
    */
   private giveUp(topic: Topic, segments: readonly SegmentOfRange[], error: unknown): void {
     this.job.throwIfInterrupted()
-    if (!this.allowsGaps || !hasCode(error, 'DAMAGED', 'DISK_FAILED', 'NOT_READY', 'NOT_REPLICA'))
-      throw error
+    if (!hasCode(error, 'DAMAGED', 'DISK_FAILED', 'NOT_READY', 'NOT_REPLICA')) throw error
     const keys = this.failed.get(topic.topicId) ?? new Set()
     if (keys.size === 0) this.job.warn((error as Error).message)
     for (const of of segments) keys.add(keyText(keyOf(topic, of)))
@@ -275,7 +272,6 @@ export class TopicUploads {
     if (!isOffloaded(of.segment) && attempts <= REPAIRS_MAX)
       return await this.uploadSegment(topic, of)
     await this.deps.reportDamage(error)
-    if (!this.allowsGaps) throw error
     this.job.warn(error.message)
     this.damaged.add(dir)
   }

@@ -3,7 +3,6 @@
 
 import { isObsolete } from '../../../core/metadata/lookup.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
-import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
 import type { TopicId } from '../../../model/ids.ts'
 import { RESTORED_ID_PREFIX } from '../../../model/segment/upload.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
@@ -13,7 +12,6 @@ import {
   type UploadLocation,
   uploadOfKey,
 } from '../../../storage/remote/keys.ts'
-import { clusterLevel } from '../../metadata/feature-level.ts'
 import type { MetadataLog } from '../../metadata/types.ts'
 import { isUnreadable } from '../format/catalog.ts'
 import { uploadsOf } from '../format/topic-cut.ts'
@@ -69,7 +67,7 @@ export async function surveyUploads(store: ObjectStore, metadata: MetadataLog): 
     if (stored !== undefined && (await correct(store, topicId, topic, stored))) return
     if (stored?.isDeleted === true) survey.deleted.push(topicId)
     const found = unreferenced(topic, uploads)
-    if (topic !== undefined && clusterLevel(metadata) >= FEATURE_LEVEL_3)
+    if (topic !== undefined)
       for (const spare of spareUploadsOf(topic)) found.set(spare.dir, { topicId, spare })
     if (topic !== undefined && stored !== undefined)
       await excludeDescribed(store, topic, stored, found)

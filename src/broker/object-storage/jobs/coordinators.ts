@@ -1,4 +1,4 @@
-// The calls of backups and restores to the coordinators of groups and transactions. They need feature level 3.
+// The calls of backups and restores to the coordinators of groups and transactions.
 
 import { forEachConcurrently } from '../../../base/concurrently.ts'
 import * as s from '../../../base/schema.ts'
@@ -31,7 +31,6 @@ const READ_OFFSETS = {
   response: s.list(GROUP),
 }
 const RESTORE_OFFSETS = { name: 'backup.restoreOffsets', request: GROUP, response: s.empty }
-/** READ_PROGRESS and RESTORE_PROGRESS need feature level 4. */
 const READ_PROGRESS = {
   name: 'backup.readProgress',
   bulk: true as const,
@@ -117,14 +116,14 @@ export function coordinators(deps: CoordinatorsDeps): Coordinators {
       return (await Promise.all(partitions.map((partition) => read(partition, partition)))).flat()
     },
     async readProgress() {
-      const partitions = systemTopics.hasLevel4 ? await partitionsOf(OFFSETS_TOPIC) : []
+      const partitions = await partitionsOf(OFFSETS_TOPIC)
       const pages = await Promise.all(
         partitions.map((partition) => readProgress(partition, partition)),
       )
       return pages.filter(({ length }) => length > 0)
     },
     restoreOffsets: (group, progress) =>
-      systemTopics.hasLevel4 && progress.some(({ length }) => length > 0)
+      progress.some(({ length }) => length > 0)
         ? restoreProgress(groupPartition(group.group), { progress, ...group })
         : restore(groupPartition(group.group), group),
   }

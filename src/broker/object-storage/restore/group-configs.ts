@@ -1,12 +1,7 @@
 // Restores the group configs of a backup.
 
 import { forEachConcurrently } from '../../../base/concurrently.ts'
-import {
-  GROUP_CONFIG_KEYS,
-  GROUP_CONFIG_REQUIREMENT,
-  type NamedGroupConfig,
-} from '../../../model/group/config.ts'
-import { clusterLevel } from '../../metadata/feature-level.ts'
+import { GROUP_CONFIG_KEYS, type NamedGroupConfig } from '../../../model/group/config.ts'
 import { IN_CLUSTER_SHARD } from '../../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../../metadata/types.ts'
 import { GROUPS_AT_ONCE } from '../backup/groups.ts'
@@ -20,9 +15,6 @@ export async function restoreGroupConfigs(
 ): Promise<void> {
   if (saved.length === 0) return
   await job.retry(() => metadata.readBarrier(IN_CLUSTER_SHARD))
-  const { level } = GROUP_CONFIG_REQUIREMENT
-  if (clusterLevel(metadata) < level)
-    return job.warn(`the group configs were not restored, because they need feature level ${level}`)
   await forEachConcurrently(saved, GROUPS_AT_ONCE, async ({ group, config }) => {
     if (metadata.state.groupConfigs.has(group)) return
     const changes = GROUP_CONFIG_KEYS.map((key) => ({ key, value: config[key] }))

@@ -26,7 +26,6 @@ const COMMIT_METADATA = /(?<=^output )[0-9a-f]{32}(?= \d+$)/
 const TOKEN_BYTES = 16
 const STAGE_MS = 30_000
 
-/** Needs feature level 3. */
 const STAGE = {
   name: 'backup.stage',
   bulk: true as const,

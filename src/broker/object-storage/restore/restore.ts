@@ -4,7 +4,7 @@
 //   pin ──> reserve the names ──> per topic: copy ──> offsets ──> pipeline positions ──> create ──> users
 //
 // A topic appears whole or not at all. Its creation token names the backup, so that a repeated
-// restore skips it. Below feature level 3 nothing is reserved, and the offsets follow the topic.
+// restore skips it.
 
 import { forEachConcurrently } from '../../../base/concurrently.ts'
 import { EastGuardError } from '../../../base/errors.ts'
@@ -13,23 +13,17 @@ import { PrioritySemaphore } from '../../../base/limits/priority-semaphore.ts'
 import { featureLevel } from '../../../core/metadata/features.ts'
 import type { Placement, Segment, Topic } from '../../../core/metadata/types.ts'
 import { type BackupGap, type RestoreJobRequest, UPLOADS } from '../../../model/cluster/backup.ts'
-import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
 import type { TopicId } from '../../../model/ids.ts'
 import { transfersAtOnce } from '../../../model/memory-limits.ts'
 import { defaultMode } from '../../../model/topic/deduplication-mode.ts'
 import { checkTopicName, isSystemTopic } from '../../../model/topic/name.ts'
 import { minInsyncDefault, type TopicPolicy } from '../../../model/topic/policy.ts'
 import { checkPolicy } from '../../../model/topic/policy-check.ts'
-import {
-  alteredPolicy,
-  type StoredPolicy,
-  storedRequirement,
-} from '../../../model/topic/stored-policy.ts'
+import { alteredPolicy, type StoredPolicy } from '../../../model/topic/stored-policy.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
 import type { ObjectReader } from '../../../storage/remote/remote-segment.ts'
 import type { OffsetsApi } from '../../api/offsets.ts'
 import type { WallClocks } from '../../common/wall-clocks.ts'
-import { requireFeatureLevel } from '../../metadata/feature-level.ts'
 import { refused } from '../../metadata/refused.ts'
 import type { PeerCalls } from '../../rpc/peer-calls.ts'
 import {
@@ -83,7 +77,6 @@ export class Restore {
   private readonly deps: RestoreDeps
   private readonly request: RestoreJobRequest
   private readonly job: Job
-  private readonly hasLevel3: boolean
   private readonly copyJob: CopyJob
   private readonly pin: JobPin
   private readonly names: TopicNames
@@ -107,18 +100,16 @@ export class Restore {
     this.deps = deps
     this.request = request
     this.job = job
-    this.hasLevel3 = featureLevel(deps.metadata.state) >= FEATURE_LEVEL_3
     this.copyJob = {
       job,
       source: job.reader(stores.source),
       target: stores.target,
       large: new PrioritySemaphore(transfersAtOnce(deps.memory.limits, COPY_BYTES)),
-      isResumable: this.hasLevel3,
       allowsGaps: request.allowGaps,
       onDamage: (error) => void (request.from === '' && deps.reportDamage(error)),
     }
     this.pin = new JobPin(deps, stores.target, job, 'restore')
-    this.names = new TopicNames(deps, job, this.hasLevel3)
+    this.names = new TopicNames(deps, job)
   }
 
   /** A restore that fails keeps its pin and its names, so that it can be resumed. */
@@ -140,8 +131,6 @@ export class Restore {
     const backup = await openBackup(this.copyJob.source, request, job, () => this.pin.write())
     const others = await this.otherRestores()
     if (request.backupId === '') await this.checkNoOtherIsMeant(others)
-    if (job.isConsistent || request.allowGaps)
-      requireFeatureLevel(deps.metadata, { feature: 'this restore', level: FEATURE_LEVEL_3 })
     await warnOfEarlierTopics(this.copyJob.source, job, backup.entries, request.topics)
     const wanted = selectEntries(backup, request.topics, job.backupId).map((entry) => ({
       entry,
@@ -264,7 +253,6 @@ export class Restore {
       ...defaultMode(saved.policy, saved.policy, level),
     }
     checkPolicy(policy)
-    requireFeatureLevel(this.deps.metadata, storedRequirement(policy))
     try {
       this.deps.creator.checkBrokers(policy.replicationFactor)
     } catch (error) {
@@ -286,11 +274,10 @@ export class Restore {
       const topicId = await this.newIdOf(entry.topicId)
       const copy = new TopicCopy(this.deps, this.copyJob, loaded.saved, topicId)
       const copies = await copy.run(plan)
-      if (this.hasLevel3) await this.restoreOffsets(loaded.saved, 'before')
+      await this.restoreOffsets(loaded.saved, 'before')
       await this.create(wanted, { ...loaded, plan, copies, topicId, copy })
       for (const gap of [...entry.gaps, ...copy.gaps]) this.gaps.push(gap)
-    }
-    if (!(isMissing && this.hasLevel3)) await this.restoreOffsets(loaded.saved, 'after')
+    } else await this.restoreOffsets(loaded.saved, 'after')
     this.job.topicsDone++
   }
 
@@ -333,15 +320,15 @@ export class Restore {
       })
       const topic = restoredTopic(saved, plan, { ...parts, placements })
       await deps.connection.verify()
-      copy.deadline.check()
       this.pin.check()
-      const result = await deps.metadata.propose(
-        this.hasLevel3
-          ? { kind: 'RestoreReservedTopic', topicId, topic, token: job.ref.token }
-          : { kind: 'RestoreTopic', topicId, topic },
-      )
+      const result = await deps.metadata.propose({
+        kind: 'RestoreReservedTopic',
+        topicId,
+        topic,
+        token: job.ref.token,
+      })
       if (result.ok) return result.answer.topic
-      // Without reservations, another restore of this backup can come first.
+      // An earlier attempt, or a restore that took over the name, may have created it.
       const existing = await deps.metadata.readBarrier({ name })
       if (existing?.creationToken === creationToken) return existing
       throw refused(

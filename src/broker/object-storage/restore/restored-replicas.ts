@@ -11,14 +11,12 @@ import { awaitsReplicas, isRestored } from '../../../core/metadata/restored-segm
 import type { Topic } from '../../../core/metadata/types.ts'
 import { placeSegment } from '../../../core/placement/segment-placement.ts'
 import { countServers, serverId } from '../../../model/cluster/servers.ts'
-import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
 import { storageNumber } from '../../../model/segment/key.ts'
 import { MIB } from '../../../model/topic/policy.ts'
 import { brokerStopping, toEastGuardError } from '../../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../../common/options.ts'
 import { type BrokerLocation, eligibleLocations } from '../../coordinator/placement/new-ranges.ts'
-import { clusterLevel } from '../../metadata/feature-level.ts'
 import { ifPresent } from '../../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../../metadata/types.ts'
 import type { PeerCalls } from '../../rpc/peer-calls.ts'
@@ -80,7 +78,6 @@ export class RestoredReplicas {
    */
   private async turn(topic: Topic, failures: number): Promise<void> {
     const { metadata, ports } = this.deps
-    if (clusterLevel(metadata) < FEATURE_LEVEL_3) return
     const requests = this.requestsOf(topic)
     const request = requests[failures % requests.length]
     if (request === undefined) return

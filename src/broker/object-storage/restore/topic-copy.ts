@@ -26,7 +26,6 @@ import type { BackgroundBudget } from '../../common/background-budget.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import { encodeObject, findObjectAt, jsonObject } from '../format/manifest.ts'
 import type { Job } from '../jobs/job.ts'
-import { UploadDeadline } from '../store/upload-deadline.ts'
 import type { PlannedSegment, RestorePlan } from './restore-plan.ts'
 import { asDamage, SavedTopic } from './saved-topic.ts'
 
@@ -65,8 +64,6 @@ export interface CopyJob {
   readonly target: ObjectStore
   /** Limits the large segments that all topics copy at once. */
   readonly large: PrioritySemaphore
-  /** Whether the topic's id is reserved, and all collectors respect the job's pin. */
-  readonly isResumable: boolean
   readonly allowsGaps: boolean
   /** Gets each damaged object of the source. */
   onDamage(error: EastGuardError): void
@@ -75,8 +72,6 @@ export interface CopyJob {
 export class TopicCopy {
   /** The offsets that could not be read, and became holes. */
   readonly gaps: BackupGap[] = []
-  /** Check it just before the topic is created. */
-  readonly deadline: UploadDeadline
   private readonly deps: TopicCopyDeps
   private readonly of: CopyJob
   private readonly topicId: TopicId
@@ -87,10 +82,6 @@ export class TopicCopy {
     this.deps = deps
     this.of = of
     this.topicId = topicId
-    this.deadline = new UploadDeadline(
-      deps.ports.clock,
-      of.isResumable ? Infinity : deps.abandonedMs,
-    )
     this.records = new SavedTopic(of.source, saved, {
       onRead: (bytes) => of.job.pace(deps.budget, bytes),
       warn: (text) => of.job.warn(text),
@@ -104,10 +95,9 @@ export class TopicCopy {
 
   /** Returns one segment for each of the plan's. Rejects with DAMAGED. */
   async run(plan: RestorePlan): Promise<readonly Segment[]> {
-    const { job, target, large, isResumable } = this.of
-    if (isResumable)
-      for await (const { key } of listAll(job.reader(target), this.progressDir))
-        this.recorded.add(key)
+    const { job, target, large } = this.of
+    for await (const { key } of listAll(job.reader(target), this.progressDir))
+      this.recorded.add(key)
     await large.run(() => this.records.loadOutcomes())
     const copies = plan.segments.map(({ range, from, generation }) => ({
       ...(range.segments[from] as Segment),
@@ -131,7 +121,7 @@ export class TopicCopy {
   }
 
   private async resumeOrCopy(planned: PlannedSegment, key: SegmentKey): Promise<Contents> {
-    const { job, target, isResumable } = this.of
+    const { job, target } = this.of
     const progressKey = `${this.progressDir}${key.range}-${key.segment}`
     const earlier = this.recorded.has(progressKey)
       ? await findObjectAt(job.reader(target), progressKey, PROGRESS).catch((error: unknown) => {
@@ -145,7 +135,7 @@ export class TopicCopy {
     const contents = await this.soundCopy(planned, key)
     // A copy with gaps is not recorded as finished, because a later attempt may find the damaged
     // objects repaired.
-    if (isResumable && this.gaps.length === 0)
+    if (this.gaps.length === 0)
       await job.writer(target).put(progressKey, encodeObject(PROGRESS, contents))
     return contents
   }
@@ -182,7 +172,7 @@ export class TopicCopy {
       key,
       id: RESTORED_ID_PREFIX + toHex(this.deps.ports.random.bytes(UPLOAD_ID_BYTES)),
       expectedBytes: bytes,
-      put: (name, part) => this.deadline.extendBy(() => job.writer(target).put(name, part)),
+      put: (name, part) => job.writer(target).put(name, part),
     })
     const digest = new EntryDigest(segmentRefOf(key))
     let endEntry = 0

@@ -1,5 +1,5 @@
-// Gives the topics of a restore their names and ids in this cluster. From feature level 3 on, it
-// reserves them (core/metadata/reservations.ts).
+// Gives the topics of a restore their names and ids in this cluster, and reserves them
+// (core/metadata/reservations.ts).
 
 import { forEachConcurrently } from '../../../base/concurrently.ts'
 import { EastGuardError } from '../../../base/errors.ts'
@@ -38,14 +38,12 @@ export class TopicNames {
   readonly incomplete: Set<Wanted> = new Set()
   private readonly deps: TopicNamesDeps
   private readonly job: Job
-  private readonly mayReserve: boolean
   private readonly held = new Map<string, TopicId>()
   private readonly others = new Map<TopicId, Promise<TopicId>>()
 
-  constructor(deps: TopicNamesDeps, job: Job, mayReserve: boolean) {
+  constructor(deps: TopicNamesDeps, job: Job) {
     this.deps = deps
     this.job = job
-    this.mayReserve = mayReserve
   }
 
   /**
@@ -123,7 +121,6 @@ export class TopicNames {
         return topic.creationToken.replace(WITH_GAPS, '') === creationToken
           ? topic.topicId
           : topicId
-      if (!this.mayReserve) return topicId
       const reservation = { name, topicId: this.randomId(name), creationToken }
       const result = await metadata.propose({ kind: 'ReserveTopic', ...reservation, replaces: '' })
       if (result.ok) return result.answer.topicId
@@ -188,7 +185,7 @@ export class TopicNames {
     const reserve = async ({ name, entry }: Wanted): Promise<void> => {
       const topicId = this.randomId(name)
       this.ids.set(entry.topicId, topicId)
-      if (!this.mayReserve || !isComplete) return
+      if (!isComplete) return
       const { creationToken } = entry
       const command = {
         name,

@@ -3,11 +3,9 @@
 import { equalBytes } from '../../../base/bytes.ts'
 import * as s from '../../../base/schema.ts'
 import { type AccessChange, CREDENTIAL } from '../../../model/access/codec.ts'
-import { userRequirement } from '../../../model/access/levels.ts'
 import { isRole } from '../../../model/access/oidc.ts'
 import type { User } from '../../../model/access/types.ts'
 import type { WallClocks } from '../../common/wall-clocks.ts'
-import { clusterLevel } from '../../metadata/feature-level.ts'
 import { refused } from '../../metadata/refused.ts'
 import type { MetadataLog } from '../../metadata/types.ts'
 import { encodeBody } from '../../rpc/method.ts'
@@ -29,13 +27,6 @@ export async function restoreUsers(
   const ordered = [...users].sort((a, b) => Number(isRole(a.name)) - Number(isRole(b.name)))
   for (const saved of ordered) {
     const { name: user, credentials, grants, quota, isLocked } = saved
-    const { feature, level } = userRequirement(saved)
-    if (level > clusterLevel(metadata)) {
-      job.warn(
-        `the user '${user}' was not restored, because ${feature} needs feature level ${level}`,
-      )
-      continue
-    }
     const isBare = (): boolean => {
       const found = metadata.state.access.users.get(user)
       return (

@@ -1,17 +1,15 @@
 // Proves that the live brokers use one store: this broker writes an object, and the others read it.
 // Equal URLs and equal `cluster.json` files do not show that, since a directory may be local to each
-// machine. Dead brokers, those of release 0.2.0 and those without a store are left out.
+// machine. Dead brokers and those without a store are left out.
 
 import * as z from 'zod'
 import { EMPTY } from '../../../base/bytes.ts'
 import { EastGuardError, messageOf } from '../../../base/errors.ts'
 import { backoffMs } from '../../../base/timing.ts'
-import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
 import { toEastGuardError } from '../../common/errors.ts'
 import type { BrokerOptions, PeerInfo } from '../../common/options.ts'
-import { recordedLevel } from '../../metadata/feature-level.ts'
 import { json } from '../../rpc/json.ts'
 import type { Uses } from '../../rpc/service-parts.ts'
 import { getIfPresent, probeKey } from './exclusive-put.ts'
@@ -55,12 +53,8 @@ interface Finding {
   readonly expiresMs: number
 }
 
-/** The live brokers that know the calls about the object store. */
-export function storePeers({ options, metadata }: PeerDependencies): PeerInfo[] {
-  return options
-    .others()
-    .filter(({ state }) => state === 'alive' || state === 'suspect')
-    .filter(({ nodeId }) => recordedLevel(metadata, nodeId) >= FEATURE_LEVEL_3)
+export function livePeers({ options }: PeerDependencies): PeerInfo[] {
+  return options.others().filter(({ state }) => state === 'alive' || state === 'suspect')
 }
 
 export class SharingProof {
@@ -86,7 +80,7 @@ export class SharingProof {
 
   /** Whether a broker has started since the last check. */
   get isIncomplete(): boolean {
-    return storePeers(this.deps).some((peer) => this.findingOf(peer) === undefined)
+    return livePeers(this.deps).some((peer) => this.findingOf(peer) === undefined)
   }
 
   /**
@@ -95,7 +89,7 @@ export class SharingProof {
    * has seen a probe.
    */
   async check(store: ObjectStore, storeId: string): Promise<void> {
-    const peers = storePeers(this.deps)
+    const peers = livePeers(this.deps)
     const nowMs = this.deps.ports.clock.monotonic()
     const due = peers.filter((peer) => nowMs >= (this.findingOf(peer)?.expiresMs ?? nowMs))
     if (due.length > 0) await this.ask(store, storeId, due)
@@ -125,7 +119,9 @@ export class SharingProof {
     const { calls, ports } = this.deps
     const key = probeKey(ports)
     const askOne = async ({ nodeId, boot }: PeerInfo): Promise<void> => {
-      const answer = await calls.call(nodeId, FIND_PROBE, { key, storeId }, CALL_MS).catch(answerTo)
+      const answer = await calls
+        .call(nodeId, FIND_PROBE, { key, storeId }, CALL_MS)
+        .catch(toEastGuardError)
       const isFinal = answer === 'seen' || answer === 'no-store'
       const failures = isFinal ? 0 : (this.findings.get(nodeId)?.failures ?? 0) + 1
       const validMs = isFinal ? PROOF_MS : backoffMs(failures, RETRY_MS_MIN, RETRY_MS_MAX)
@@ -146,13 +142,6 @@ export class SharingProof {
     if ((await getIfPresent(store, key)) !== undefined) return 'seen'
     return (await this.connection.readStoreId(store)) === storeId ? 'copy' : 'other'
   }
-}
-
-function answerTo(thrown: unknown): Answer | EastGuardError {
-  const error = toEastGuardError(thrown)
-  // A broker that was rolled back lacks this call, although the metadata may still record its newer
-  // feature level.
-  return error.code === 'UNKNOWN_OPERATION' ? 'no-store' : error
 }
 
 function unshared({ url }: ObjectStore, peers: readonly PeerInfo[]): EastGuardError {

@@ -7,13 +7,11 @@ import * as z from 'zod'
 import { fromUtf8, toHex, utf8 } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import type { Scope } from '../../../base/scope.ts'
-import { FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
 import type { Metrics } from '../../../ports/metrics.ts'
 import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts'
 import { OWNER_KEY, SEGMENTS_DIR } from '../../../storage/remote/keys.ts'
 import type { ObjectReader } from '../../../storage/remote/remote-segment.ts'
 import { toEastGuardError } from '../../common/errors.ts'
-import { requireFeatureLevel } from '../../metadata/feature-level.ts'
 import {
   getIfPresent,
   honoursConditions,
@@ -130,10 +128,9 @@ export class StoreConnection {
     return this.peerStore.reader(this.conflict)
   }
 
-  /** Throws if there is no store, or the feature level is too low. */
+  /** Throws if there is no store. */
   checkConfigured(): ObjectStore {
     if (this.store === undefined) throw noStore()
-    requireFeatureLevel(this.deps.metadata, { feature: 'the object store', level: FEATURE_LEVEL_2 })
     return this.store
   }
 

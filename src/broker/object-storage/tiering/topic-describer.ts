@@ -1,16 +1,14 @@
 // Keeps the descriptions of tiered topics (uploaded-topics.ts) up to date. The leader of a metadata
-// shard writes those of its topics, from feature level 3: an older collector would not honour them.
+// shard writes those of its topics.
 // It also reads them back in turn, and writes again one that it cannot read, whatever the cause.
 
 import { forEachConcurrently } from '../../../base/concurrently.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
-import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
 import type { TopicId } from '../../../model/ids.ts'
 import { hasRemoteStorage } from '../../../model/topic/policy.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
 import type { ObjectReader } from '../../../storage/remote/remote-segment.ts'
 import { Pacer } from '../../listing/sorted.ts'
-import { clusterLevel } from '../../metadata/feature-level.ts'
 import { ifPresent } from '../../metadata/topic-lookup.ts'
 import type { Uses } from '../../rpc/service-parts.ts'
 import { isTiered, lacksCompacted } from '../format/uploaded-cut.ts'
@@ -93,7 +91,7 @@ export class TopicDescriber {
   /** Also forgets the shards that this broker no longer leads. */
   private shardsToCompare(): ReadonlySet<number> {
     const { metadata, options, ports } = this.deps
-    const mayWrite = clusterLevel(metadata) >= FEATURE_LEVEL_3 && !metadata.isCollectionSuspended
+    const mayWrite = !metadata.isCollectionSuspended
     const due = new Set<number>()
     let hasLost = false
     for (const [shard, { leader }] of options.shards().entries()) {

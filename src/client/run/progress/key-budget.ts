@@ -13,7 +13,7 @@ export class KeyBudget {
   /** The keys in the consumer's backlogs, now and at their last stored commits. */
   keys = 0
   storedKeys = 0
-  /** From the latest commit. Undefined below feature level 5. */
+  /** From the latest commit. Undefined before the first. */
   freeBytes: number | undefined
 
   /** `share` is the consumer's part of the group's partitions. */

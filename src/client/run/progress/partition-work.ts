@@ -35,8 +35,6 @@ export interface SharedWork {
   readonly isOverBudget: boolean
   readonly watchedStarts: WatchedStarts
   readonly partitions: Set<PartitionWork>
-  /** Whether the brokers store the fields of progress that need feature level 5. */
-  readonly storesDetails: boolean
   /** The numbers of deliveries in the task queue, without those of paused partitions. */
   readonly queued: { fromLog: number; fromBacklog: number }
   /** The handler calls that have succeeded. */
@@ -219,10 +217,6 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     return this.owned.phase === 'ended' || !this.host.hasLease()
   }
 
-  get storesDetails(): boolean {
-    return this.shared.storesDetails
-  }
-
   onCallEnded(span: RecordSpan): void {
     if (this.isLost) this.survived.push(span)
   }
@@ -354,23 +348,10 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   }
 
   tick(nowMs: number): void {
-    if (
-      this.watch.crashes > 0 &&
-      !this.needsCrashCount &&
-      this.watch.clearIfPassed(nowMs, this.isIdle)
-    )
-      this.sequence++
+    if (this.watch.crashes > 0 && this.watch.clearIfPassed(nowMs, this.isIdle)) this.sequence++
     if (this.host.hasLease()) this.survived.length = 0
     this.checkLimit()
     if (this.isFull && !this.hasWarned) this.warnOfStop()
-  }
-
-  /** Without a total for each record, only the partition's count lengthens a suspect's time alone. */
-  private get needsCrashCount(): boolean {
-    return (
-      !this.storesDetails &&
-      [...this.tracked.values()].some((record) => record.state === 'suspect' || isRunning(record))
-    )
   }
 
   private get isIdle(): boolean {
@@ -418,7 +399,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
       crashes: this.watch.crashes,
       suspectsEnd: tracked.suspectsEnd > finished ? tracked.suspectsEnd : 0,
       appliedRequest: tracked.appliedRequest,
-      ...(this.shared.storesDetails && { claimEpoch: this.owned.epoch }),
+      claimEpoch: this.owned.epoch,
     }
   }
 

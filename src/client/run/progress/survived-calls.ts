@@ -22,10 +22,10 @@ export async function reportSurvivedCalls(
   if (partitions.length === 0) return
   const stored = await fetchProgress(cluster, { group, partitions }, deadline)
   const requests = partitions.flatMap(({ topicId, partition, epoch, survived }, i) =>
-    (stored?.[i]?.progress?.records ?? [])
+    (stored[i]?.progress?.records ?? [])
       .filter(
         ({ state, crashes }) =>
-          crashes > 0 || (state === 'alone' && stored?.[i]?.progress?.epoch === epoch),
+          crashes > 0 || (state === 'alone' && stored[i]?.progress?.epoch === epoch),
       )
       .filter(({ offset }) => isWithin(survived, offset))
       .map(({ offset }) => ({ group, topicId, partition, action: 'retry' as const, offset })),

@@ -19,7 +19,6 @@ export interface SuspectPartition {
   readonly tracked: TrackedRecords
   readonly watch: CrashWatch
   readonly lock: StartLock
-  readonly storesDetails: boolean
   /** Resolves when a commit has included all changes so far, or the partition is given up. */
   untilCommitted(): Promise<void>
   /** Whether there are several suspects, and no call has succeeded since the claim. */
@@ -70,10 +69,8 @@ export class SuspectCall {
     this.release()
   }
 
-  /** Without a stored total of crashes, rounds of several suspects would never become smaller. */
   private request(): SuspectRequest {
-    const { host, tracked, watch, storesDetails } = this.partition
-    if (!storesDetails) return { sizeMax: 1, limitMs: roundLimitMs(watch.crashes - 1) }
+    const { host, tracked } = this.partition
     const record = tracked.get(this.span.offset)
     return {
       sizeMax: roundSizeMax(host.run, record),

@@ -39,7 +39,7 @@ export function waitsWithoutSlot(run: RunSettings): boolean {
   return !isUnlimited(run) && (run.deadLetterTopic !== undefined || run.onFailure !== 'error')
 }
 
-/** For a suspect outside this consumer. Release 0.4.0 stores no total, and does not renew the due time. */
+/** For a suspect outside this consumer. Its due time is renewed only once it has a total of crashes. */
 export function takesTurns(
   { dueAtMs, totalCrashes = 0 }: TrackedRecord,
   hasOwner: boolean,

@@ -27,8 +27,6 @@ import { type Ownership, reportSurvivedCalls } from './survived-calls.ts'
 import { takesTurns } from './suspect-rules.ts'
 
 const TICK_MS = 1000
-const NOT_STORED =
-  'the cluster is below feature level 4 and cannot store the progress of run(), so a restart or a rebalance repeats the records after the first one that waits'
 
 export class WorkQueue implements SharedWork {
   readonly host: WorkHost
@@ -38,7 +36,6 @@ export class WorkQueue implements SharedWork {
   readonly watchedStarts: WatchedStarts = { count: 0 }
   readonly partitions: Set<PartitionWork> = new Set()
   readonly queued: SharedWork['queued'] = { fromLog: 0, fromBacklog: 0 }
-  storesDetails = false
   successes = 0
   private readonly tasks: KeyedQueue
   private readonly taskOf: (record: ConsumerRecord, keyId: number) => Task
@@ -49,7 +46,6 @@ export class WorkQueue implements SharedWork {
   /** Gives the handlers of the backlogs the `AsyncLocalStorage` context in which `run` was called. */
   private readonly scope = new AsyncResource('EastGuardRun')
   private isFeeding = false
-  private hasWarned = false
 
   constructor(host: WorkHost, tasks: KeyedQueue, taskOf: WorkQueue['taskOf']) {
     this.host = host
@@ -68,16 +64,9 @@ export class WorkQueue implements SharedWork {
     return this.queued.fromLog === 0 && this.queued.fromBacklog > 0 && !this.tasks.hasFailed
   }
 
-  /** Starts the progress of a claimed partition. `stored` is undefined below feature level 4. */
-  restore(owned: OwnedPartition, stored: StoredProgress | undefined): PartitionWork {
-    const { cluster, settings, run } = this.host
-    if (stored === undefined && run.nonBlockingRetries && !this.hasWarned) {
-      this.hasWarned = true
-      cluster.ports.log.warn(NOT_STORED, { group: settings.group })
-    }
-    this.storesDetails ||= stored?.storesDetails === true
+  /** Starts the progress of a claimed partition. */
+  restore(owned: OwnedPartition, { progress, requests }: StoredProgress): PartitionWork {
     const work = new PartitionWork(this, owned)
-    const { progress, requests = [] } = stored ?? {}
     const { epoch, survived = [] } = this.earlier.get(partitionKey(owned)) ?? {}
     // A consumer that was evicted could not release the partition, but it has not crashed.
     const isOwn = progress?.epoch === epoch

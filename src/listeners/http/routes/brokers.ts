@@ -24,10 +24,7 @@ async function listBrokers({ api, context }: Call): Promise<ApiBrokers> {
     api.cluster.describe(context),
     api.cluster.usage(context),
     api.cluster.resources(context),
-    api.cluster.moves(context).catch((error: unknown) => {
-      if (error instanceof EastGuardError && error.code === 'UNSUPPORTED_VERSION') return null
-      throw error
-    }),
+    api.cluster.moves(context),
   ])
   const brokers = cluster.brokers.flatMap((broker) => {
     const used = usage.find(({ nodeId }) => nodeId === broker.nodeId)

@@ -149,10 +149,8 @@ async function produce(call: Call, records: readonly NewRecord[]): Promise<Writt
   throw new EastGuardError('DEDUPLICATION_DISABLED', message)
 }
 
-/** A leader of release 0.3.0 answers UNSUPPORTED_BATCH. */
 function foundNoWindow({ outcome }: Written): boolean {
-  const code = outcome instanceof EastGuardError ? outcome.code : undefined
-  return code === 'DEDUPLICATION_DISABLED' || code === 'UNSUPPORTED_BATCH'
+  return outcome instanceof EastGuardError && outcome.code === 'DEDUPLICATION_DISABLED'
 }
 
 function windowInDoubt(name: string): EastGuardError {

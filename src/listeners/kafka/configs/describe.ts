@@ -29,7 +29,7 @@ export function impliedValue(config: TopicConfig, policy: TopicPolicy): string |
 
 /**
  * The config's text if it is set on the topic. Without a stored text, a value that differs from
- * the default counts as set: it came through another protocol, or before feature level 2.
+ * the default counts as set: it came through another protocol, or from release 0.1.0.
  */
 export function topicText(
   config: TopicConfig,

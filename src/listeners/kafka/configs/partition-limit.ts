@@ -2,7 +2,6 @@
 // partitions of a range, so the limit needs a range per partition and `retention_scope=range`.
 
 import { EastGuardError } from '../../../base/errors.ts'
-import { FEATURE_LEVEL_3, FEATURE_LEVEL_4 } from '../../../model/cluster/versions.ts'
 import {
   hasOwnRanges,
   OWN_RANGE_PARTITIONS_MAX,
@@ -52,11 +51,9 @@ export function needsOwnRanges(
   changes: StoredChanges,
   before: StoredPolicy,
 ): boolean {
-  const { broker, context } = session
   if (hasOwnRanges(before)) return false
   const after = alteredPolicy(before, changes)
-  if (!setsLimit(after) || broker.cluster.featureLevels(context).current < FEATURE_LEVEL_4)
-    return false
+  if (!setsLimit(after)) return false
   const config = TOPIC_CONFIGS.get(NAME) as TopicConfig
   const limitOf = (policy: StoredPolicy): string | undefined => {
     const text = topicText(config, policy, defaultsFor(session, policy))
@@ -73,12 +70,7 @@ export function needsOwnRanges(
 }
 
 /** Adds the scope that the changes imply for a topic with this policy. */
-export function withRetentionScope(
-  { broker, context }: KafkaClientSession,
-  changes: StoredChanges,
-  policy: TopicPolicy,
-): StoredChanges {
-  if (broker.cluster.featureLevels(context).current < FEATURE_LEVEL_3) return changes
+export function withRetentionScope(changes: StoredChanges, policy: TopicPolicy): StoredChanges {
   if (setsLimit(changes) && hasOwnRanges(policy)) return { ...changes, retentionScope: 'range' }
   // The broker's default is a limit for the whole topic. Without one the scope stays, so that added
   // partitions still get their own ranges.

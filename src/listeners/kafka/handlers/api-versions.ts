@@ -1,4 +1,4 @@
-import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
+import { OLDEST_SERVED_LEVEL } from '../../../model/cluster/versions.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { encodeResponse, type RequestHeader } from '../../../wire/kafka/frame.ts'
 import { API_VERSIONS } from '../../../wire/kafka/messages/api-versions.ts'
@@ -29,16 +29,14 @@ export function apiVersions(others: readonly Handler[]): Handler {
     return {
       apiKeys: apis.map(versionRange),
       supportedFeatures: [
-        { name: FEATURE, minVersion: BASE_FEATURE_LEVEL, maxVersion: supported },
-        ...(supported >= FEATURE_LEVEL_2 ? [{ name, minVersion: 1, maxVersion: version }] : []),
+        { name: FEATURE, minVersion: OLDEST_SERVED_LEVEL, maxVersion: supported },
+        { name, minVersion: 1, maxVersion: version },
       ],
       // The level never falls, so it orders the responses of different brokers.
       finalizedFeaturesEpoch: current,
       finalizedFeatures: [
         { name: FEATURE, minVersionLevel: current, maxVersionLevel: current },
-        ...(current >= FEATURE_LEVEL_2
-          ? [{ name, minVersionLevel: version, maxVersionLevel: version }]
-          : []),
+        { name, minVersionLevel: version, maxVersionLevel: version },
       ],
     }
   })

@@ -1,4 +1,3 @@
-import { FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
 import {
   type ConsumerGroupSnapshot,
   isConsumerGroup,
@@ -41,8 +40,6 @@ async function describe(
   { broker, context }: KafkaClientSession,
   group: string,
 ): Promise<Described> {
-  if (broker.cluster.featureLevels(context).current < FEATURE_LEVEL_2)
-    return failure('UNSUPPORTED_VERSION', 'the consumer group protocol needs feature level 2')
   if (group === '') return failure('INVALID_GROUP_ID', 'the group id is empty')
   const found = await broker.kafkaGroups.describe(context, group)
   if (found === undefined || !isConsumerGroup(found))

@@ -134,7 +134,7 @@ async function create(
   const defaults = broker.topics.resolvePolicy(context, layout.policy)
   const changes = parseConfigs(configs, defaults, defaults)
   const shaped = { ...defaults, ...rangesFor(changes, defaults.partitions) }
-  const policy = withChanges(shaped, withRetentionScope(session, changes, shaped))
+  const policy = withChanges(shaped, withRetentionScope(changes, shaped))
   const described = {
     numPartitions: policy.partitions,
     replicationFactor: policy.replicationFactor,

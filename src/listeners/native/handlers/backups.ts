@@ -20,7 +20,6 @@ export const BACKUP_HANDLERS: readonly HandlerEntry[] = [
   handler(wire.describeBackups, (api, context, { from }) => api.backups.list(context, from)),
   handler(wire.describeBackupJob, (api, context, job) => api.backups.status(context, job)),
   handler(wire.cancelBackupJob, (api, context, job) => api.backups.cancel(context, job)),
-  handler(wire.listBackups, (api, context, { from }) => api.backups.list(context, from)),
   handler(wire.deleteBackup, async (api, context, { backupId }) => {
     await api.backups.delete(context, backupId)
     return {}

@@ -19,12 +19,7 @@ import {
   unlockRestarts,
 } from '../../../wire/native/cluster.ts'
 import { alterConfig, describeConfig, finalizeUpgrade } from '../../../wire/native/config.ts'
-import {
-  readOrphans,
-  recoverAndReport,
-  recoverMetadata,
-  resumeCollection,
-} from '../../../wire/native/recovery.ts'
+import { readOrphans, recoverAndReport, resumeCollection } from '../../../wire/native/recovery.ts'
 import { resizeRanges } from '../../../wire/native/topics.ts'
 import { type HandlerEntry, handler } from './handler.ts'
 
@@ -68,9 +63,6 @@ export const CLUSTER_HANDLERS: readonly HandlerEntry[] = [
   handler(resizeRanges, async (api, context, { topic, change }) => ({
     ranges: await api.cluster.resizeRanges(context, topic, change),
   })),
-  handler(recoverMetadata, (api, context, { brokers, dryRun }) =>
-    api.cluster.recoverMetadata(context, brokers, dryRun),
-  ),
   handler(recoverAndReport, (api, context, { brokers, dryRun }) =>
     api.cluster.recoverMetadata(context, brokers, dryRun),
   ),

@@ -11,7 +11,6 @@ import {
   commitOffsets,
   commitProgress,
   deleteGroup,
-  describeProgress,
   describeProgressDetails,
   fetchOffsets,
   fetchProgress,
@@ -58,7 +57,10 @@ export const GROUP_HANDLERS: readonly HandlerEntry[] = [
   handler(fetchProgress, async (api, context, query) => {
     checkDistinct('the request', query.partitions)
     const { isSupported, partitions } = await api.offsets.fetchProgress(context, query)
-    return { isSupported, partitions: partitions.map(inFormat1) }
+    return {
+      isSupported,
+      partitions: partitions.map((each) => ({ ...each, progress: withoutDetails(each.progress) })),
+    }
   }),
   handler(fetchRecordRequests, async (api, context, { group }) => ({
     requests: await api.offsets.fetchRecordRequests(context, group),
@@ -67,9 +69,6 @@ export const GROUP_HANDLERS: readonly HandlerEntry[] = [
     checkDistinct('the request', query.inputs)
     return { outputs: await api.offsets.findOutputs(context, query) }
   }),
-  handler(describeProgress, async (api, context, { group }) => ({
-    partitions: (await api.offsets.describeProgress(context, group)).map(inFormat1),
-  })),
   handler(describeProgressDetails, async (api, context, { group }) => ({
     partitions: await api.offsets.describeProgress(context, group),
   })),
@@ -78,10 +77,6 @@ export const GROUP_HANDLERS: readonly HandlerEntry[] = [
     return {}
   }),
 ]
-
-function inFormat1<T extends { readonly progress: Uint8Array }>(partition: T): T {
-  return { ...partition, progress: withoutDetails(partition.progress) }
-}
 
 /** The response would repeat the partition's commit metadata or progress. */
 function checkDistinct(what: string, partitions: readonly TopicPartition[]): void {

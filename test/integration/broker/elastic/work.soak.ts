@@ -5,7 +5,6 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { Resizer } from '../../../../src/broker/coordinator/resize/resizer.ts'
 import { numbers } from '../../../support/groups/records.ts'
-import { atLevel } from '../../../support/setups.ts'
 import {
   assertHandedOver,
   assertNoChanges,
@@ -137,14 +136,6 @@ test('a new coordinator keeps the ranges of a split by work apart', () =>
     cluster.kill(cluster.logs.find(({ message }) => message === SPLIT)?.broker ?? assert.fail())
     await cluster.sleep(45_000)
     assert.equal(load.count('merged two ranges'), 0)
-  }))
-
-test('below feature level 4, work splits nothing', () =>
-  withLoad({ settings: (broker) => (broker === 0 ? atLevel(3) : {}) }, async (load) => {
-    await load.create('t')
-    load.produce({ topic: 't', rate: SATURATING })
-    await assertNoChanges(load, 60_000)
-    assert.ok(Math.max(...load.loads) > 0.85)
   }))
 
 test('a broker that leads all the busy ones of 400 topics hands some over for good', () =>

@@ -226,13 +226,3 @@ test('equal minimum and maximum compaction lags roll the segment twenty times pe
       assert.equal((await segmentsIn(cluster)).length, 3)
     },
   ))
-
-test('at feature level 1, max_compaction_lag_ms is refused unless it is the default', () =>
-  withCluster({ featureLevel: 1 }, async ({ admin }) => {
-    const refusal = { code: 'UNSUPPORTED_VERSION', message: /max_compaction_lag_ms needs/ }
-    await assert.rejects(admin.alterTopic(TOPIC, { maxCompactionLagMs: 5 }), refusal)
-    await assert.rejects(admin.createTopic('u', { policy: { maxCompactionLagMs: 5 } }), refusal)
-    await admin.createTopic('u', { policy: { maxCompactionLagMs: -1 } })
-    const { policy } = await admin.alterTopic('u', { maxCompactionLagMs: -1, retentionMs: 5000 })
-    assert.deepEqual([policy.maxCompactionLagMs, policy.retentionMs], [undefined, 5000])
-  }))

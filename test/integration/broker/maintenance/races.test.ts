@@ -17,23 +17,21 @@ async function fiveSegments(cluster: Cluster): Promise<void> {
   })
 }
 
-for (const featureLevel of [1, 2, 3]) {
-  test(`deleteRecords keeps the output of a running compaction job (feature level ${featureLevel})`, () =>
-    withCluster({ featureLevel, policy: { segmentEntries: 1 } }, async (cluster) => {
-      await fiveSegments(cluster)
-      const commit = holdNext('CommitCompaction')
-      await cluster.admin.alterTopic(TOPIC, { cleanupPolicy: 'compact' })
-      await cluster.until('the job', () => commit.isHeld)
-      const drop = holdNext('DropSegments')
-      await cluster.admin.deleteRecords(TOPIC, 1)
-      await cluster.until('the drop', () => drop.isHeld)
-      commit.release()
-      await cluster.until('the commit', () => commit.isAnswered)
-      drop.release()
-      await cluster.sleep(5000)
-      assert.equal(await contentsOf(cluster), 'b=2 c=3 d=4 e=5')
-    }))
-}
+test('deleteRecords keeps the output of a running compaction job', () =>
+  withCluster({ policy: { segmentEntries: 1 } }, async (cluster) => {
+    await fiveSegments(cluster)
+    const commit = holdNext('CommitCompaction')
+    await cluster.admin.alterTopic(TOPIC, { cleanupPolicy: 'compact' })
+    await cluster.until('the job', () => commit.isHeld)
+    const drop = holdNext('DropSegments')
+    await cluster.admin.deleteRecords(TOPIC, 1)
+    await cluster.until('the drop', () => drop.isHeld)
+    commit.release()
+    await cluster.until('the commit', () => commit.isAnswered)
+    drop.release()
+    await cluster.sleep(5000)
+    assert.equal(await contentsOf(cluster), 'b=2 c=3 d=4 e=5')
+  }))
 
 test('a delayed segment drop keeps the output of a compaction job that started later', () =>
   withCluster(
@@ -116,8 +114,8 @@ test('a compaction commit is refused after a replica of its output was removed',
     )
   }))
 
-test('compaction aborts if a replica of its output is removed before the commit (feature level 1)', () =>
-  withCluster({ ...DRAIN, featureLevel: 1 }, (cluster) => {
+test('compaction aborts if a replica of its output is removed before the commit', () =>
+  withCluster(DRAIN, (cluster) => {
     let release: (() => void) | undefined
     const finish: OutputWriter['finish'] = Reflect.get(OutputWriter.prototype, 'finish')
     mock.method(OutputWriter.prototype, 'finish', async function (this: OutputWriter) {

@@ -70,7 +70,7 @@ test('a topic is adaptive only if neither it nor the broker sets an age, even th
       (await client.admin().createTopic(name, { policy, ifNotExists: true })).policy.segmentMsMode
     assert.equal(await modeOf('a', {}), 'default_segment_ms' in config ? undefined : 'adaptive')
     assert.equal(await modeOf('b', { segmentMs: HOUR_MS }), undefined)
-    assert.equal(await modeOf('c', { segmentMsMode: 'exact' }), undefined)
+    assert.equal(await modeOf('c', { segmentMsMode: 'exact' }), 'exact')
     // Topics of an older release have no mode either, and must still count as equal.
     assert.equal(await modeOf('b', {}), undefined)
   }
@@ -93,13 +93,8 @@ test("Kafka's segment.ms is exact", () =>
     const views = await cluster.admin.describeTopics(['a', 'b'])
     assert.deepEqual(
       views.map(({ policy }) => policy.segmentMsMode),
-      ['adaptive', undefined],
+      ['adaptive', 'exact'],
     )
-  }))
-
-test('a topic is created without the mode while a broker could not read it', () =>
-  withCluster({ featureLevel: 1, settings: ADAPTIVE_BY_DEFAULT }, async ({ admin }) => {
-    assert.equal((await admin.describeTopic(TOPIC)).policy.segmentMsMode, undefined)
   }))
 
 for (const [cause, policy, isStriped] of [

@@ -8,7 +8,6 @@ import { MIB } from '../../../../src/model/topic/policy.ts'
 import type { Cluster, Settings } from '../../../../src/sim/cluster.ts'
 import type { Machine } from '../../../../src/sim/machine.ts'
 import { readValues } from '../../../support/client/read.ts'
-import { atLevel } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
 import { deferred } from '../../../support/time.ts'
 import { background, segmentFile, segmentFiles } from './support.ts'
@@ -314,17 +313,3 @@ test('a copy that no longer fits frees its space for writes, and waits for room 
     await repaired(scene, target)
     assert.ok(hasFileOf(scene, target, source, other))
   }))
-
-test('beside a broker with the feature level of 0.4.0, a segment is copied by entries [long]', () =>
-  withHistory(
-    (broker) => (broker === 0 ? atLevel(4) : {}),
-    async (scene) => {
-      const { cluster } = scene
-      const target = await loseCopy(scene)
-      await repaired(scene, target)
-      await cluster.stop(2)
-      await cluster.start(2)
-      assert.ok(!hasFileOf(scene, target, cluster.machine(0), cluster.machine(1)))
-      await assertIntact(scene)
-    },
-  ))

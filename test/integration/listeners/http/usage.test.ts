@@ -16,7 +16,7 @@ import type {
 import type { TopicUsage } from '../../../../src/model/topic/usage.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../../src/sim/settings.ts'
-import { atLevel, unsecured, WITH_HTTP } from '../../../support/setups.ts'
+import { unsecured, WITH_HTTP } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
 import { cutOff } from '../../links.ts'
 import { HTTP_CLUSTER, HttpClient, withHttp } from './client.ts'
@@ -153,39 +153,6 @@ test('figures that depend on an unreachable broker are absent and sort last; a f
     const { brokers } = await http.ok<ApiBrokers>('GET /v1/brokers')
     for (const { nodeId, resources } of brokers)
       assert.equal(resources === null, nodeId === cluster.broker(leader).nodeId)
-  }))
-
-test('a broker of release 0.1.0 gets no new call, and its figures are absent', (t) =>
-  simulate(unsecured(0), async (cluster) => {
-    const settings = (i: number) => ({ ...WITH_HTTP, ...(i === 2 && atLevel(1)) })
-    await cluster.start(0, { settings: { ...settings(0), ...atLevel(1) } })
-    await Promise.all([1, 2].map((i) => cluster.start(i, { settings: settings(i) })))
-    await cluster.sleep(10_000)
-    await cluster.start(0, { settings: settings(0) })
-    await cluster.sleep(10_000)
-    const call = t.mock.method(PeerCalls.prototype, 'call')
-    const http = new HttpClient(cluster)
-    const leaders = new Set<number>()
-    const splits = new Set<string>()
-    // The children of the splits count as load too, so a broker may lead no new topic for a while.
-    for (let i = 0; i < 12 || (leaders.size < 3 && i < 48); i++) {
-      const name = `t${i.toString(16)}`
-      await http.createTopic(name)
-      await write(http, name, 3)
-      const leader = await leaderOf(cluster, http, name)
-      leaders.add(leader)
-      assert.equal((await usageOf(http, name)).records, leader === 2 ? null : 3)
-      splits.add((await http.send(`POST /v1/topics/${name}/split`, { range: 0 })).outcome)
-    }
-    assert.deepEqual([leaders.size, splits], [3, new Set(['ok', 'UNSUPPORTED_VERSION'])])
-    const { brokers } = await http.ok<ApiBrokers>('GET /v1/brokers')
-    assert.equal(brokers.filter(({ resources }) => resources === null).length, 1)
-    assert.equal((await http.send('GET /v1/groups?topic=t0')).outcome, 'UNSUPPORTED_VERSION')
-    const toOld = call.mock.calls.filter(({ arguments: [to] }) => to === cluster.broker(2).nodeId)
-    assert.deepEqual(
-      toOld.filter(({ arguments: [, { name }] }) => /^(monitor|ranges)\./.test(name)),
-      [],
-    )
   }))
 
 test('a page measures only its topics, and listings sorted by size share one measurement', (t) =>

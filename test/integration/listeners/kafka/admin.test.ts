@@ -13,7 +13,7 @@ import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { ConfigClient, documentedBrokerConfigs } from '../../../support/kafka/config-client.ts'
 import { batchOfSize, first, poll, send, withTopic } from '../../../support/kafka/partition.ts'
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
-import { atLevel, KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
 import { assertError } from './support.ts'
 
@@ -76,36 +76,32 @@ test('retention.bytes is per partition, and only AlterConfigs resets other keys'
     assert.deepEqual(await retention(), [-1, 5000])
   }))
 
-for (const featureLevel of [1, 2, 3]) {
-  const settings = atLevel(featureLevel)
-
-  test(`a failed CreatePartitions leaves retention.bytes as it was (level ${featureLevel})`, () =>
-    simulate(KAFKA_CLUSTER, { settings }, async (cluster) => {
-      const client = await connectKafka(cluster)
-      await cluster.admin.createTopic('t', {
-        policy: {
-          partitions: 2,
-          replicationFactor: 3,
-          minInsyncReplicas: 3,
-          retentionBytes: 4_000_000,
-        },
+test('a failed CreatePartitions leaves retention.bytes as it was', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await connectKafka(cluster)
+    await cluster.admin.createTopic('t', {
+      policy: {
+        partitions: 2,
+        replicationFactor: 3,
+        minInsyncReplicas: 3,
+        retentionBytes: 4_000_000,
+      },
+    })
+    const grow = async (): Promise<number[]> => {
+      const { results } = await client.call(CREATE_PARTITIONS, {
+        topics: [{ name: 't', count: 5 }],
       })
-      const grow = async (): Promise<number[]> => {
-        const { results } = await client.call(CREATE_PARTITIONS, {
-          topics: [{ name: 't', count: 5 }],
-        })
-        const { policy } = await cluster.admin.describeTopic('t')
-        return [first(results).errorCode, policy.partitions, policy.retentionBytes]
-      }
-      await cluster.broker(2).stop()
-      await cluster.sleep(5000)
-      for (let attempt = 0; attempt < 2; attempt++)
-        assert.deepEqual(await grow(), [KAFKA_ERROR.NOT_ENOUGH_REPLICAS, 2, 4_000_000])
-      await cluster.admin.alterTopic('t', { minInsyncReplicas: 2 })
-      assert.deepEqual(await grow(), [KAFKA_ERROR.NONE, 5, 10_000_000])
-      assert.deepEqual(await grow(), [KAFKA_ERROR.INVALID_PARTITIONS, 5, 10_000_000])
-    }))
-}
+      const { policy } = await cluster.admin.describeTopic('t')
+      return [first(results).errorCode, policy.partitions, policy.retentionBytes]
+    }
+    await cluster.broker(2).stop()
+    await cluster.sleep(5000)
+    for (let attempt = 0; attempt < 2; attempt++)
+      assert.deepEqual(await grow(), [KAFKA_ERROR.NOT_ENOUGH_REPLICAS, 2, 4_000_000])
+    await cluster.admin.alterTopic('t', { minInsyncReplicas: 2 })
+    assert.deepEqual(await grow(), [KAFKA_ERROR.NONE, 5, 10_000_000])
+    assert.deepEqual(await grow(), [KAFKA_ERROR.INVALID_PARTITIONS, 5, 10_000_000])
+  }))
 
 test('Metadata auto-creates a topic only if allowed, and reports a deleted topic id as unknown', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {

@@ -19,7 +19,7 @@ import {
 } from '../../../support/kafka/config-client.ts'
 import { batchAt, first, locate, poll, send } from '../../../support/kafka/partition.ts'
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
-import { atLevel, KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate, type TestSetup } from '../../../support/simulate.ts'
 import { connectAnew, scram, securedKafka } from '../../auth/kafka-support.ts'
 import { connectTo } from './support.ts'
@@ -324,28 +324,6 @@ test('the size of each value and of all values is limited', () =>
     })
   }))
 
-test('at feature level 1, values take effect without being stored, and new limits are refused', () =>
-  simulate(KAFKA_CLUSTER, { settings: atLevel(1) }, async (cluster) => {
-    const topic = await newTopic(cluster, { 'compression.type': 'lz4', 'retention.ms': '5' })
-    assert.deepEqual(await topic.explicit(), { 'retention.ms': '1000' })
-    for (const [name, limit, none] of [
-      ['max.compaction.lag.ms', '2000', LONG_MAX],
-      ['message.timestamp.before.max.ms', '2000', LONG_MAX],
-      ['message.timestamp.after.max.ms', '2000', LONG_MAX],
-      ['max.decompressed.message.bytes', '2000', '2147483639'],
-      ['cleanup.policy', '', 'delete'],
-    ] as const) {
-      for (const validateOnly of [true, false]) {
-        assert.equal(await topic.edit([[SET, name, limit]], validateOnly), INVALID_CONFIG, name)
-        assert.equal(await topic.edit([[SET, name, none]], validateOnly), NONE, name)
-      }
-      const other = new ConfigClient(await connectKafka(cluster), 'other')
-      assert.equal((await other.create({ [name]: limit })).errorCode, INVALID_CONFIG, name)
-    }
-    assert.equal(await topic.edit(DEFAULTS.map(([name]): Edit => [DELETE, name])), NONE)
-    assert.deepEqual(await topic.explicit(), {})
-  }))
-
 test('an empty cleanup.policy keeps records beyond retention.ms, until it is deleted', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const values = { 'cleanup.policy': '', 'retention.ms': '0', 'segment.ms': '1' }
@@ -375,7 +353,7 @@ test('validateOnly needs the permission to alter the topic', () =>
     }
   }))
 
-test('a null value in CreateTopics or AlterConfigs means the default, as in 0.1.0', () =>
+test('a null value in CreateTopics or AlterConfigs means the default', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     const topic = await newTopic(cluster, { 'retention.ms': null, 'segment.ms': '5000' })
     assert.deepEqual(await topic.explicit(), { 'segment.ms': '5000' })

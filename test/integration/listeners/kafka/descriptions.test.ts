@@ -56,7 +56,7 @@ async function committed(client: RawClient): Promise<number[]> {
   return [committedOffset, committedLeaderEpoch]
 }
 
-for (const featureLevel of [1, 2, 3]) {
+for (const featureLevel of [5, 6]) {
   const settings = atLevel(featureLevel)
 
   test(`ApiVersions and DescribeQuorum describe the cluster from every broker (level ${featureLevel})`, () =>
@@ -67,11 +67,15 @@ for (const featureLevel of [1, 2, 3]) {
       for (const client of await connectAll(cluster)) {
         const { supportedFeatures, finalizedFeatures } = await client.call(API_VERSIONS, {})
         const name = 'eastguard.version'
-        const features = featureLevel === 1 ? [name] : [name, 'transaction.version']
+        const features = [name, 'transaction.version']
         const levelOf = (each: string): number => (each === name ? featureLevel : 2)
         assert.deepEqual(
           supportedFeatures,
-          features.map((each) => ({ name: each, minVersion: 1, maxVersion: levelOf(each) })),
+          features.map((each) => ({
+            name: each,
+            minVersion: each === name ? 5 : 1,
+            maxVersion: levelOf(each),
+          })),
         )
         assert.deepEqual(
           finalizedFeatures,
@@ -92,17 +96,17 @@ for (const featureLevel of [1, 2, 3]) {
         assert.ok(highWatermark > 0)
         if (currentVoters.every(({ logEndOffset }) => logEndOffset === highWatermark)) complete++
       }
-      assert.deepEqual([leaders.size, complete], [1, featureLevel === 1 ? 1 : 3])
-    }))
-
-  test(`a commit's leader epoch is returned by every broker from level 2 on (level ${featureLevel})`, () =>
-    simulate(KAFKA_CLUSTER, { settings }, async (cluster) => {
-      await withTopic(cluster)
-      await commit(cluster, 5, 3)
-      for (const client of await connectAll(cluster))
-        assert.deepEqual(await committed(client), [5, featureLevel === 1 ? -1 : 3])
+      assert.deepEqual([leaders.size, complete], [1, 3])
     }))
 }
+
+test("a commit's leader epoch is returned by every broker", () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    await withTopic(cluster)
+    await commit(cluster, 5, 3)
+    for (const client of await connectAll(cluster))
+      assert.deepEqual(await committed(client), [5, 3])
+  }))
 
 test("a commit's leader epoch survives the loss of each broker, and still validates its offset", async () => {
   for (const stopped of [0, 1, 2]) {

@@ -6,7 +6,6 @@ import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { DELETE_GROUPS } from '../../../../src/wire/kafka/messages/delete-groups.ts'
 import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
-import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
 import { LIST_CONFIG_RESOURCES } from '../../../../src/wire/kafka/messages/list-config-resources.ts'
 import { addUser, groupGrant, REQUIRED } from '../../../support/access.ts'
 import {
@@ -28,7 +27,6 @@ import {
   settle,
 } from '../../../support/kafka/raw-consumer.ts'
 import {
-  atLevel,
   KAFKA_CLUSTER,
   kafkaListener,
   SLOW_HEARTBEATS,
@@ -211,23 +209,7 @@ test('group configs need grants on their group, and a change is audited', () =>
     assert.match(JSON.stringify(changes), /sessionTimeoutMs.*60000/)
   }))
 
-test('below feature level 5, a group has the defaults, and a change is refused with the reason', () =>
-  simulate(oneBroker(), { settings: atLevel(4) }, async (cluster) => {
-    const client = await connectKafka(cluster)
-    const configs = [{ name: TIMEOUT, value: '50000' }]
-    const resources = [{ resourceType: GROUP_RESOURCE, resourceName: groupId, configs }]
-    for (const validateOnly of [true, false]) {
-      const { responses } = await client.call(INCREMENTAL_ALTER_CONFIGS, {
-        resources,
-        validateOnly,
-      })
-      assertErrorIn(responses, 'INVALID_CONFIG')
-      assert.match(first(responses).errorMessage ?? '', /a group config needs feature level 5/)
-    }
-    assert.equal(first((await configsOf(client).describe()).configs).value, '45000')
-  }))
-
-test('a restore brings back the configs of the groups that have none, from feature level 5', async () => {
+test('a restore brings back the configs of the groups that have none', async () => {
   const setup = {
     ...withStore({}, { kafka: kafkaListener(0), defaultReplicationFactor: 1 }),
     brokers: 1,
@@ -250,8 +232,5 @@ test('a restore brings back the configs of the groups that have none, from featu
     await restore(cluster)
     assert.deepEqual(await configsOf(client).explicit(), BOTH)
     assert.deepEqual(await configsOf(client, 'changed').explicit(), { [TIMEOUT]: '50000' })
-  })
-  await simulate(setup, { settings: atLevel(4) }, async (cluster) => {
-    assert.match((await restore(cluster)).warnings.join(), /group configs were not restored/)
   })
 })

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { DRAIN_AND_REPORT } from '../../../../src/broker/forwarding/record-methods.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import {
   batchAt,
@@ -15,7 +14,7 @@ import {
 import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
-import { afterMove, assertError, connectTo, delayed, withoutPeerMethod } from './support.ts'
+import { afterMove, assertError, connectTo, delayed } from './support.ts'
 
 const PARTITIONS = 8
 
@@ -156,16 +155,3 @@ test('an idempotent producer does not wait for the network when no batch is miss
     )
     assert.ok(tookMs < 100, `${tookMs} ms`)
   }))
-
-test('a former leader of release 0.2.0 is still drained', (t) => {
-  withoutPeerMethod(t, DRAIN_AND_REPORT)
-  return simulate(KAFKA_CLUSTER, async (cluster) => {
-    const { former, formerHost, leader, leaderHost } = await afterMove(cluster)
-    cluster.world.network.change(formerHost, leaderHost, { latencyMs: [40, 40] })
-    const answers = await Promise.all([send(former, batchAt([1])), send(leader, batchAt([2]))])
-    assert.deepEqual(
-      answers.map(({ baseOffset }) => baseOffset),
-      [1, 2],
-    )
-  })
-})

@@ -11,7 +11,7 @@ import { ConfigClient, DELETE, SET } from '../../../support/kafka/config-client.
 import { locate, poll } from '../../../support/kafka/partition.ts'
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
 import { repeating } from '../../../support/repeating.ts'
-import { atLevel, KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate, type TestSetup, timed, warningsIn } from '../../../support/simulate.ts'
 import { holdNext } from '../../broker/maintenance/support.ts'
 import { OBJECT_STORE, segmentFilesOf, untilOffloaded } from '../../object-storage/support.ts'
@@ -188,24 +188,6 @@ test('only a limit that newly takes effect on up to 256 partitions gives them ra
         name,
       )
     }
-  }))
-
-test('an upgrade converts no topic, nor does the same value afterwards, but a new one does [long]', () =>
-  simulate(KAFKA_CLUSTER, { settings: atLevel(3) }, async (cluster) => {
-    await crowdedTopic(cluster)
-    await setLimit(cluster, '9000000')
-    for (const broker of [0, 1, 2]) {
-      await cluster.stop(broker)
-      await cluster.start(broker, { settings: atLevel(4) })
-    }
-    await cluster.admin.finalizeUpgrade()
-    await cluster.sleep(2000)
-    await (await configsOf(cluster)).replace({ [NAME]: '9000000', 'segment.ms': '60000' })
-    await cluster.sleep(5000)
-    assert.equal(await activeCount(cluster), 1)
-    await setLimit(cluster)
-    await untilRanges(cluster, 3)
-    await assertIsolated(cluster)
   }))
 
 test('a drop that was decided under an equal shared limit deletes nothing afterwards [long]', () =>

@@ -3,7 +3,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { DRAIN_AGAIN } from '../../../../src/broker/forwarding/record-methods.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../../src/sim/settings.ts'
 import { requestFrame } from '../../../../src/sim/workloads/kafka-client.ts'
@@ -23,14 +22,7 @@ import { simulate, timed } from '../../../support/simulate.ts'
 import { connectAs } from '../../auth/kafka-support.ts'
 import { delayBrokerLinks } from '../../links.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
-import {
-  afterMove,
-  assertError,
-  connectTo,
-  delayed,
-  sendWithin,
-  withoutPeerMethod,
-} from './support.ts'
+import { afterMove, assertError, connectTo, delayed, sendWithin } from './support.ts'
 
 const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
 
@@ -175,20 +167,6 @@ test("a batch with acks=0 is not given up after its request's time-out", () =>
     assert.equal(former.isEnded, false)
     assert.deepEqual(timestampsIn(await poll(leader, 1)), [1, 1])
   }))
-
-test('a pool keeps its order if the former leader is of release 0.3.0', (t) => {
-  withoutPeerMethod(t, DRAIN_AGAIN)
-  return simulate(KAFKA_CLUSTER, async (cluster) => {
-    const { former, formerHost, leader, leaderHost } = await afterMove(cluster)
-    await sendMs(cluster, leader, 1)
-    const secondLeader = await connectTo(cluster, leaderHost)
-    await Promise.all([
-      delayed(cluster, formerHost, 450, () => send(former, batchAt([2]))),
-      send(secondLeader, batchAt([3])),
-    ])
-    assert.deepEqual(timestampsIn(await poll(leader, 1)), [1, 2, 3])
-  })
-})
 
 async function leaderHostOf({ admin, brokers }: Cluster): Promise<string> {
   const leader = (await admin.describeTopic('t')).ranges[0]?.segments.at(-1)?.replicas[0]

@@ -11,7 +11,7 @@ import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import { batchAt, first, locate, poll, send, withTopic } from '../../../support/kafka/partition.ts'
-import { atLevel, KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
 import { assertError, connectTo, listOffset } from './support.ts'
 
@@ -69,12 +69,6 @@ test('brokers that did not see the deletion report the same epoch, also in a lis
         assert.equal(first(partitions).leaderEpoch, last + 1)
       }
     }
-  }))
-
-test('below feature level 3 a deletion works and reserves no epochs', () =>
-  simulate(KAFKA_CLUSTER, { settings: atLevel(2) }, async (cluster) => {
-    await rollAndDelete(cluster)
-    assert.equal((await withTopic(cluster)).epoch, 1)
   }))
 
 test('a consumer that keeps its topic id and then its offset is led to the start of the new topic', () =>

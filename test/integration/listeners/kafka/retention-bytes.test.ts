@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { topicId as asTopicId } from '../../../../src/model/ids.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { CREATE_PARTITIONS } from '../../../../src/wire/kafka/messages/create-partitions.ts'
@@ -9,7 +10,7 @@ import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics
 import { readAll } from '../../../support/client/read.ts'
 import { ConfigClient, DELETE, SET } from '../../../support/kafka/config-client.ts'
 import { connectKafka } from '../../../support/kafka/raw-client.ts'
-import { atLevel, KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate, warningsIn } from '../../../support/simulate.ts'
 
 const topic = 't'
@@ -125,11 +126,22 @@ test('a limit that more than 256 partitions would share is refused, unless it is
     assert.equal((await configs.explicit())['retention.ms'], '5000000')
   }))
 
-test('at feature level 3 a later limit is shared, and warns once when it empties a partition, but not when age does [long]', () =>
-  simulate(KAFKA_CLUSTER, { settings: atLevel(3) }, async (cluster) => {
+test('a limit that an earlier release stored is shared, and warns once when it empties a partition, but not when age does [long]', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const configs = new ConfigClient(await connectKafka(cluster))
     await configs.create()
-    await configs.edit([[SET, NAME, LIMIT[NAME]]])
+    const { topicId } = await cluster.admin.describeTopic(topic)
+    const changes = {
+      retentionBytes: 3 * Number(LIMIT[NAME]),
+      kafkaConfigs: { [NAME]: LIMIT[NAME] },
+    }
+    await cluster
+      .machine(0)
+      .internals.parts.metadata.propose({
+        kind: 'AlterTopic',
+        topicId: asTopicId(topicId),
+        changes,
+      })
     assert.equal((await crowd(cluster, 0, 1)).quiet, 0)
     assert.equal(warningsOf(cluster), 1)
     await configs.edit([[SET, 'retention.ms', '1000']])
@@ -145,12 +157,4 @@ test('the native limit is for the whole topic, even with a range per partition',
     const { quiet, busy } = await crowd(cluster, 0, 1)
     assert.ok(busy * RECORD_BYTES >= policy.retentionBytes)
     assert.deepEqual([quiet, warningsOf(cluster)], [0, 0])
-  }))
-
-test('at feature level 2 the topic gets its ranges, but they share the limit [long]', () =>
-  simulate(KAFKA_CLUSTER, { settings: atLevel(2) }, async (cluster) => {
-    await new ConfigClient(await connectKafka(cluster)).create({ ...LIMIT, 'segment.ms': '1000' })
-    assert.equal((await cluster.admin.describeTopic(topic)).ranges.length, 3)
-    assert.equal((await crowd(cluster, 0, 1)).quiet, 0)
-    assert.notEqual(warningsOf(cluster), 0)
   }))

@@ -1,9 +1,8 @@
 // The last stable offset while an open transaction begins in a segment that a former leader holds.
 
 import assert from 'node:assert/strict'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
 import { ABORT_INDEX } from '../../../../src/broker/forwarding/record-methods.ts'
-import { StableOffsets } from '../../../../src/broker/forwarding/stable-offsets.ts'
 import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
 import { topicId as asTopicId } from '../../../../src/model/ids.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
@@ -59,21 +58,6 @@ async function afterDrain(cluster: Cluster) {
   await cluster.sleep(100)
   const { leader, node } = await locate(cluster)
   return { former, formerHost: before.node.host, leader, leaderHost: node.host, transaction }
-}
-
-/** Without the range state, release 0.4.0 takes the end of the sealed segments for the last stable offset. */
-function actAsOldRelease(t: TestContext, cluster: Cluster, host: string): void {
-  const { runtimes } = cluster.machineAt(host).internals
-  const known = Reflect.get(StableOffsets.prototype, 'known')
-  t.mock.method(
-    StableOffsets.prototype,
-    'known',
-    function (this: StableOffsets, ref: Parameters<typeof known>[0]) {
-      return runtimes.get(ref.runtime.topic.topicId) === ref.runtime
-        ? Infinity
-        : known.call(this, ref)
-    },
-  )
 }
 
 async function damageOpenSegment(cluster: Cluster, machine = cluster.machine()) {
@@ -160,11 +144,10 @@ test('a sole replica whose open segment is damaged serves its sealed ones to rea
     assert.equal(replica.status, 'broken')
   }))
 
-test('a fetch waits at the open transaction although a broker of 0.4.0 holds the sealed segment', (t) =>
+test('a fetch waits at the open transaction although a former leader holds the sealed segment', (t) =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     stallCopies(t)
     const { leader, formerHost, leaderHost, transaction } = await afterDrain(cluster)
-    actAsOldRelease(t, cluster, formerHost)
     const { brokers } = await leader.call(METADATA, { topics: [] })
     const third = await connectKafka(
       cluster,
@@ -180,11 +163,10 @@ test('a fetch waits at the open transaction although a broker of 0.4.0 holds the
     assert.deepEqual(timestampsIn(await fetch()), [20, 30])
   }))
 
-test('a search by time stops at the open transaction although a broker of 0.4.0 holds the sealed segment', (t) =>
+test('a search by time stops at the open transaction although a former leader holds the sealed segment', (t) =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     stallCopies(t)
     const { leader, formerHost, transaction } = await afterDrain(cluster)
-    actAsOldRelease(t, cluster, formerHost)
     const search = () => Promise.all([10, 20, 30].map((at) => offsetAt(leader, at)))
     assert.deepEqual(await search(), [0, -1, -1])
     assert.equal(await transaction.end('commit', 5), 'NONE')
@@ -192,12 +174,11 @@ test('a search by time stops at the open transaction although a broker of 0.4.0 
     assert.deepEqual(await search(), [0, 1, 2])
   }))
 
-test('a fetch that waits for the open transaction is refused when a leader of 0.4.0 loses its range state', (t) =>
+test('a fetch that waits for the open transaction is refused when the leader loses its range state', (t) =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     stallCopies(t)
     const { former, leader, leaderHost } = await afterDrain(cluster)
     await send(leader, batchAt([40]))
-    actAsOldRelease(t, cluster, leaderHost)
     const waiting = poll(former, 2, { ...READ_COMMITTED, maxWaitMs: 3000 })
     await cluster.sleep(100)
     await damageOpenSegment(cluster, cluster.machineAt(leaderHost))

@@ -67,7 +67,7 @@ export function delayed<T>({ world, sleep }: Cluster, host: string, ms: number, 
   return write()
 }
 
-/** Makes every broker answer UNKNOWN_OPERATION to the method, as an earlier release does. */
+/** Makes every broker answer UNKNOWN_OPERATION to the method. */
 export function withoutPeerMethod(t: TestContext, { name }: { name: string }): void {
   const register = Reflect.get(PeerCalls.prototype, 'register')
   t.mock.method(

@@ -19,12 +19,11 @@ import type { Encodable } from '../../../../src/wire/kafka/schema.ts'
 import { batchAt, first, poll, send, withTopic } from '../../../support/kafka/partition.ts'
 import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import {
-  allVia,
   type Connections,
   errorName,
   RawTransaction,
 } from '../../../support/kafka/raw-transaction.ts'
-import { atLevel, KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
 import { simulate, type TestSetup } from '../../../support/simulate.ts'
 import { assertError, connectTo } from './support.ts'
 
@@ -344,16 +343,6 @@ test('DescribeTransactions, ListTransactions and DescribeProducers show an open 
     assert.deepEqual(await list({}), ['billing CompleteCommit'])
     assert.deepEqual((await describe(ID)).topics, [])
     assert.equal(await startOffset(), -1)
-  }))
-
-test('below feature level 2, a transactional producer gets an error that clients do not retry', () =>
-  simulate(KAFKA_CLUSTER, { settings: atLevel(1) }, async (cluster) => {
-    const client = await connectKafka(cluster)
-    const via = allVia(client, 't', async () => {})
-    const found = await client.call(FIND_COORDINATOR, { keyType: 1, key: ID }, 3)
-    const init = await new RawTransaction(via, { transactionalId: ID, ...FRESH }).init()
-    for (const name of [errorName(found.errorCode), init])
-      assert.equal(name, 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
   }))
 
 for (const outcome of ['commit', 'abort'] as const) {

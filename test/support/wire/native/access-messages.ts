@@ -11,8 +11,6 @@ import {
   authenticate,
   checkAccess,
   describeAccounts,
-  describeUsers,
-  listUsers,
   whoami,
 } from '../../../../src/wire/native/access.ts'
 import { fc } from '../../fast-check.ts'
@@ -73,18 +71,6 @@ export const ACCESS_MESSAGES: readonly MessageCase[] = [
     message: alterAccess,
     request: fc.oneof(...changes),
     response: fc.boolean(),
-  },
-  {
-    name: 'LIST_USERS',
-    message: listUsers,
-    request: fc.record({ after: text }),
-    response: fc.record({ users: few(user), more: fc.boolean() }),
-  },
-  {
-    name: 'DESCRIBE_USERS',
-    message: describeUsers,
-    request: fc.record({ after: text }),
-    response: fc.record({ users: few(user), more: fc.boolean() }),
   },
   {
     name: 'DESCRIBE_ACCOUNTS',

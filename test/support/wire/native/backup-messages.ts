@@ -98,12 +98,6 @@ export const BACKUP_MESSAGES: readonly MessageCase[] = [
   },
   { name: 'CANCEL_BACKUP_JOB', message: wire.cancelBackupJob, request: fc.record(job), response },
   {
-    name: 'LIST_BACKUPS',
-    message: wire.listBackups,
-    request: fc.record({ from: text }),
-    response: fc.record({ backups: fc.array(fc.record(summary), { maxLength: 2 }) }),
-  },
-  {
     name: 'DELETE_BACKUP',
     message: wire.deleteBackup,
     request: fc.record({ backupId: text }),

@@ -132,14 +132,9 @@ export const OFFSET_MESSAGES: readonly MessageCase[] = [
       ),
     }),
   },
-  ...(
-    [
-      ['DESCRIBE_PROGRESS', wire.describeProgress],
-      ['DESCRIBE_PROGRESS_DETAILS', wire.describeProgressDetails],
-    ] as const
-  ).map(([name, message]) => ({
-    name,
-    message,
+  {
+    name: 'DESCRIBE_PROGRESS_DETAILS',
+    message: wire.describeProgressDetails,
     request: fc.record({ group: text }),
     response: fc.record({
       partitions: list(
@@ -154,5 +149,5 @@ export const OFFSET_MESSAGES: readonly MessageCase[] = [
         }),
       ),
     }),
-  })),
+  },
 ]

@@ -19,23 +19,18 @@ const loss = { topic: text, partition: count, offset, nextOffset: offset, isExac
 const report = {
   isNeeded: fc.boolean(),
   brokers: fc.array(fc.record({ nodeId: id, nodeNumber: count, name: text })),
-  shards: fc.array(fc.record(shard)),
-  losses: fc.array(fc.record(loss)),
+  shards: fc.array(fc.record({ ...shard, completeAsOfMs: offset })),
+  losses: fc.array(fc.record({ ...loss, isStateLost: fc.boolean() })),
   omittedLosses: count,
   orphanedSegments: count,
 }
 
 export const RECOVERY_MESSAGES = [
-  { name: 'RECOVER_METADATA', message: wire.recoverMetadata, request, response: fc.record(report) },
   {
     name: 'RECOVER_AND_REPORT',
     message: wire.recoverAndReport,
     request,
-    response: fc.record({
-      ...report,
-      shards: fc.array(fc.record({ ...shard, completeAsOfMs: offset })),
-      losses: fc.array(fc.record({ ...loss, isStateLost: fc.boolean() })),
-    }),
+    response: fc.record(report),
   },
   {
     name: 'READ_ORPHANS',

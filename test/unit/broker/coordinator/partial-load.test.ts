@@ -11,8 +11,6 @@ import { Placer } from '../../../../src/broker/coordinator/placement/placer.ts'
 import type { ControlOptions } from '../../../../src/broker/coordinator/types.ts'
 import { rangeId, SegmentLoad } from '../../../../src/broker/metadata/segment-load.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
-import { LoadTable } from '../../../../src/core/placement/load-table.ts'
-import { MovePlanner } from '../../../../src/core/placement/move-planner.ts'
 import { RecentPlacements } from '../../../../src/core/placement/recent-placements.ts'
 import { newTopicId, shardOfTopic } from '../../../../src/model/cluster/shards.ts'
 import type { NodeId, TopicId } from '../../../../src/model/ids.ts'
@@ -29,8 +27,6 @@ class Cluster {
   readonly dead = new Set<NodeId>()
   /** Brokers with a stalled disk, which send no reports. */
   readonly stalled = new Set<NodeId>()
-  /** Brokers that are at feature level 1, and so have every topic. */
-  readonly levelOne = new Set<NodeId>()
   readonly kinds = new Set<string>()
   readonly nodes: readonly NodeId[]
   /** Called for each message. It is lost if the result is false. */
@@ -72,12 +68,6 @@ class Cluster {
     const listeners: ((changed: TopicId[]) => void)[] = []
     const nodes = new Map(this.nodes.map((id, number) => [id, { number, role: 'member' as const }]))
     const isComplete = (shard: number) => this.coordinator(shard) === nodeId
-    const level = () => (this.levelOne.has(nodeId) ? 1 : 2)
-    const cluster = {
-      get featureLevel() {
-        return level()
-      },
-    }
     const options = {
       nodeId,
       ports: {
@@ -86,7 +76,7 @@ class Cluster {
         metrics: simMetrics(),
       },
       metadata: {
-        state: { nodes, cluster },
+        state: { nodes },
         localTopics: () => topics,
         topic: (topicId: TopicId) => topics.get(topicId) ?? 'unknown',
         isComplete,
@@ -142,7 +132,7 @@ class Cluster {
     const topic = { topicId, name: 't', policy: policy(), ranges, active: ranges }
     const coordinator = this.coordinator(shardOfTopic(topicId, SHARDS))
     for (const { nodeId, topics, listeners } of this.brokers) {
-      if (![coordinator, ...replicas, ...previous, ...this.levelOne].includes(nodeId)) {
+      if (![coordinator, ...replicas, ...previous].includes(nodeId)) {
         if (!topics.delete(topicId)) continue
       } else topics.set(topicId, topic as unknown as Topic)
       for (const listener of listeners) listener([topicId])
@@ -229,13 +219,6 @@ for (const size of [10, 50]) {
     t.diagnostic(`${cluster.moves} moves; gaps: ${cluster.gap(3)}, ${cluster.gap(1)}`)
     // The margin is 10 % of the mean write rate, which is that of 60 replicas.
     assertEven(cluster)
-    const table = new LoadTable()
-    for (const [id, { replicas }] of cluster.open)
-      table.set(id, { replicas, rate: RATE, rotates: false })
-    const planner = new MovePlanner(table)
-    const all = cluster.nodes.map((node) => ({ node, host: node, rack: '', freeBytes: 1 }))
-    for (let round = 0; round < 4; round++)
-      assert.deepEqual(planner.plan(all, 0), [], 'a planner that sees every range finds a move')
     const { moves } = cluster
     cluster.sent = { messages: 0, bytes: 0 }
     cluster.run(60_000)
@@ -268,31 +251,6 @@ function grown(size: number, prepare?: (cluster: Cluster) => void): Cluster {
 function assertEven(cluster: Cluster): void {
   assert.ok(cluster.gap(3) <= 6 && cluster.gap(1) <= 2, cluster.shares(3).join())
 }
-
-test('at feature level 1 the balancer uses only the messages of release 0.1.0 [long]', () => {
-  const cluster = grown(10, ({ nodes, levelOne }) => {
-    for (const nodeId of nodes) levelOne.add(nodeId)
-  })
-  cluster.run(60_000)
-  assertEven(cluster)
-  assert.deepEqual([...cluster.kinds].sort(), ['ask-end', 'load-report', 'move-range'])
-})
-
-test('a broker that has not reached feature level 2 yet does not look idle [long]', () => {
-  const cluster = grown(10, ({ levelOne }) => levelOne.add(node(5)))
-  cluster.run(20_000)
-  // The other coordinators count its segments, which leaves out the shards that it leads itself.
-  const counted = [...cluster.open].filter(
-    ([topicId, { replicas }]) =>
-      replicas.includes(node(5)) && cluster.coordinator(shardOfTopic(topicId, SHARDS)) !== node(5),
-  )
-  assert.ok(counted.length > 50)
-  assert.equal(cluster.sharesSeenBy(node(2))[4], counted.length)
-  assert.equal(cluster.moves, 0)
-  cluster.levelOne.clear()
-  cluster.run(60_000)
-  assertEven(cluster)
-})
 
 test('a broker that never reports gets no moves, and does not look idle [long]', () => {
   const cluster = grown(10)

@@ -24,7 +24,6 @@ const ALL = numbers(12)
 /** Broker A. Each topic has one range of twelve partitions. */
 class Leader {
   load = 0.95
-  readonly cluster = { featureLevel: 4 }
   autoBalance = true
   readonly others = new Map([
     [B, 0.2],
@@ -42,7 +41,7 @@ class Leader {
     const options = {
       nodeId: A,
       ports: { clock: { monotonic: () => this.nowMs }, log: simLog(), metrics: simMetrics() },
-      metadata: { state: { nodes: new Set([A, B, C, D]), cluster: this.cluster } },
+      metadata: { state: { nodes: new Set([A, B, C, D]) } },
       shards: { count: 1, leaderOf: () => ({ node: C }) },
       autoBalance: () => this.autoBalance,
     } as unknown as ControlOptions
@@ -131,7 +130,6 @@ for (const [what, change] of Object.entries<(leader: Leader) => Partial<TopicPol
   'max_ranges is reached': () => ({ maxRanges: 1 }),
   'split_window_ms has not passed': () => ({ splitWindowMs: 600_000 }),
   'the leader has spare capacity': (leader) => void Object.assign(leader, { load: 0.7 }),
-  'the feature level is 3': (leader) => void Object.assign(leader.cluster, { featureLevel: 3 }),
   'no other broker has room': (leader) => void leader.others.set(B, 0.8).set(C, 0.8),
   'no other broker reports its load': (leader) => leader.others.clear(),
 })) {

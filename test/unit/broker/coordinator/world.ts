@@ -104,6 +104,8 @@ export class Machine {
           const segment = world.open(key)
           const end = this.entries.get(keyText(key)) ?? 0
           const nextOffsets = (segment?.firstOffsets ?? []).map((offset) => offset + end + gap)
+          // Only large states are staged in turn, because small ones share their syncs.
+          if (this.stageMs > 0) this.control?.hooks.onStaged(key, token, { moved: 2 ** 24 })
           this.control?.hooks.onStaged(key, token, { nextOffsets, stateDigest: 'digest' })
         })
       },

@@ -127,7 +127,6 @@ class Brokers {
     clusterId: clusterId('c'.repeat(32)),
     shards: SHARDS,
     foundedAtMs: 0,
-    featureLevel: 2,
   }
   readonly leaders: (number | undefined)[] = [1, 1, 1, 2]
   readonly topics = new Map<string, Topic>()
@@ -319,14 +318,6 @@ for (const fault of ['stops', 'leaves one shard'] as const) {
       assert.ok(world.topics.has(created) && world.takeCalls().includes(3))
     }))
 }
-
-test('below feature level 2, an incomplete shard fails the listing and nothing is sent', () =>
-  withBrokers(50, async (world) => {
-    world.cluster.featureLevel = 1
-    await assert.rejects(world.listed(), UNAVAILABLE)
-    assert.equal((await world.at(1).list.read()).length, 50)
-    assert.deepEqual(world.takeCalls(), [])
-  }))
 
 test('100,000 topics are listed in small pages and short turns [long]', () =>
   withBrokers(100_000, async (world) => {

@@ -5,22 +5,17 @@ import { LeaderTicker } from '../../../../src/broker/range/leader-ticker.ts'
 import { FollowerFailureDetector } from '../../../../src/core/segment/follower-failure-detector.ts'
 import { manualClock } from '../../../support/storage/ports.ts'
 
-function tickerAt(featureLevel: number) {
+function startTicker() {
   const clock = manualClock()
   const detector = new FollowerFailureDetector(750)
   return {
     clock,
-    ticker: new LeaderTicker(
-      new Scope(clock),
-      detector,
-      () => 0,
-      () => featureLevel,
-    ),
+    ticker: new LeaderTicker(new Scope(clock), detector, () => 0),
   }
 }
 
 test('a late tick reports how long the broker stalled, and a slightly late tick reports no stall', () => {
-  const { clock, ticker } = tickerAt(2)
+  const { clock, ticker } = startTicker()
   const told: [number, number][] = []
   ticker.add({
     tick: (nowMs, stalledMs) => {
@@ -38,7 +33,7 @@ test('a late tick reports how long the broker stalled, and a slightly late tick 
 })
 
 test('a tick visits every replicating leader but only a few frozen ones, each in its turn', () => {
-  const { clock, ticker } = tickerAt(2)
+  const { clock, ticker } = startTicker()
   const leaders = Array.from({ length: 1010 }, () => ({
     ticks: 0,
     tick(): boolean {
@@ -51,12 +46,4 @@ test('a tick visits every replicating leader but only a few frozen ones, each in
   for (let tick = 0; tick < 125; tick++) clock.advance(25)
   assert.deepEqual(new Set(leaders.slice(0, 10).map(({ ticks }) => ticks)), new Set([125]))
   assert.deepEqual(new Set(leaders.slice(10).map(({ ticks }) => ticks)), new Set([2]))
-})
-
-test('at feature level 1 every frozen leader gets a tick in each half second', () => {
-  const { clock, ticker } = tickerAt(1)
-  const ticked = new Set<number>()
-  for (let n = 0; n < 3000; n++) ticker.addFrozen({ tick: () => ticked.add(n).has(n) })
-  for (let tick = 0; tick < 20; tick++) clock.advance(25)
-  assert.equal(ticked.size, 3000)
 })

@@ -162,8 +162,8 @@ for (const [situation, given, restartedWaits, newWaits] of [
 }
 
 test('an unfinished copy that a move has added counts only against added copies', () => {
-  const isComplete = (set: readonly number[], gap: readonly number[], showsAdded = true) => {
-    const survey = { ...surveyOf({ zones: 'abcd', replicas: gap, copying: [3] }), showsAdded }
+  const isComplete = (set: readonly number[], gap: readonly number[]) => {
+    const survey = surveyOf({ zones: 'abcd', replicas: gap, copying: [3] })
     const [counted = assert.fail()] = surveyOf({ replicas: set }).sets
     return completeCopies(survey, counted).includes(node(3))
   }
@@ -172,5 +172,4 @@ test('an unfinished copy that a move has added counts only against added copies'
   assert.ok(!isComplete([0, 1, 2, 3], [0, 1, 2, 3]))
   assert.ok(!isComplete([0, 1, 2, 3], [1, 2, 3]), 'a drop between the reports')
   assert.ok(!isComplete([0, 1, 3], [0, 1, 3, 2]), 'an addition between the reports')
-  assert.ok(!isComplete([0, 1, 3], [0, 1, 2, 3], false), 'the sorted reports of 0.4.0')
 })

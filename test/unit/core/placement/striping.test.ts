@@ -2,9 +2,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { xxh32 } from '../../../../src/base/checksum.ts'
-import { LoadTable, type RangeLoad } from '../../../../src/core/placement/load-table.ts'
-import { MovePlanner } from '../../../../src/core/placement/move-planner.ts'
+import { getOrAdd } from '../../../../src/base/collections/maps.ts'
+import { coordinatorMoves, type Move } from '../../../../src/core/placement/coordinator-moves.ts'
+import { LoadTable, LoadTotals, type RangeLoad } from '../../../../src/core/placement/load-table.ts'
+import { COOLDOWN_MS } from '../../../../src/core/placement/move-limits.ts'
+import { OwnMoves } from '../../../../src/core/placement/own-moves.ts'
 import { type StripeBroker, Striping } from '../../../../src/core/placement/striping.ts'
+import { TurnPlanner } from '../../../../src/core/placement/turn-planner.ts'
 import { type NodeId, nodeId } from '../../../../src/model/ids.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
 
@@ -31,9 +35,48 @@ function tableOf(ranges: readonly RangeLoad[]): LoadTable {
   return table
 }
 
+/** Plans the rounds of a balancer whose brokers all see the same table. */
+class Planner {
+  readonly turns = new TurnPlanner()
+  private readonly table: LoadTable
+  private readonly own = new Map<NodeId, OwnMoves>()
+  private readonly movedMs = new Map<string, number>()
+
+  constructor(table: LoadTable) {
+    this.table = table
+  }
+
+  plan(brokers: readonly StripeBroker[], nowMs: number): readonly Move[] {
+    const { table, turns, movedMs } = this
+    for (const [id, atMs] of movedMs) if (nowMs - atMs >= COOLDOWN_MS) movedMs.delete(id)
+    for (;;) {
+      const turn = turns.next(table, brokers, nowMs)
+      if (turn === undefined) return []
+      const loads = new LoadTotals()
+      for (const { node } of brokers) loads.set(node, table.of(node))
+      const own = getOrAdd(this.own, turn.node, () => new OwnMoves(table, turn.node))
+      const { moves, examined } = own.plan({
+        ...turn,
+        brokers,
+        loads,
+        cooling: new Set(movedMs.keys()),
+      })
+      for (const { id, replicas } of moves) {
+        table.update(id, { replicas })
+        movedMs.set(id, nowMs)
+      }
+      if (moves.length > 0) {
+        turns.onMoved(turn.node, nowMs)
+        return moves
+      }
+      turns.onNothingMoved(turn.node, examined > 0 ? examined : undefined)
+    }
+  }
+}
+
 /** Runs one round a second and returns the number of moves. */
 function balance(table: LoadTable, brokers: readonly StripeBroker[], seconds: number): number {
-  const planner = new MovePlanner(table)
+  const planner = new Planner(table)
   let moves = 0
   for (let second = 0; second < seconds; second++) {
     const { length } = planner.plan(brokers, second * 1000)
@@ -70,7 +113,6 @@ test('100 brokers share 10,000 skewed ranges within 20 % and then stop moving th
       assert.ok(off <= 0.2, `${load} deviates by ${off}`)
     }
   }
-  // Forty rounds examine every range once.
   let passes = 0
   let moves = balance(table, brokers, 120)
   assertEven()
@@ -136,8 +178,8 @@ test('the balancer skips ranges with a rotating leader or a lost replica', () =>
 })
 
 /** A planner that has found three brokers even, and a function that runs it for some seconds. */
-function steady(table: LoadTable): { planner: MovePlanner; run: (seconds: number) => number } {
-  const planner = new MovePlanner(table)
+function steady(table: LoadTable): { planner: Planner; run: (seconds: number) => number } {
+  const planner = new Planner(table)
   let second = 0
   const run = (seconds: number): number => {
     let moves = 0
@@ -163,7 +205,7 @@ test('a small imbalance moves nothing until the brokers change', () => {
   const { planner, run } = steady(table)
   addLedByFirst(table, 4, 1000)
   assert.equal(run(300), 0)
-  planner.onBrokersChanged()
+  planner.turns.onBrokersChanged()
   assert.equal(run(60), 2)
 })
 
@@ -190,19 +232,19 @@ test('a few busy ranges on one leader are spread', () => {
   assert.ok(brokersOf(3).every(({ node }) => table.of(node).stickyLedRate === 5 * MIB))
 })
 
-test('group coordinators move only to spread them after the brokers have changed', () => {
-  const ranges = Array.from({ length: 12 }, () => ({
-    ...rangeOn([0, 1, 2]),
-    coordinates: 'offsets',
-  }))
-  const table = tableOf(ranges)
-  const brokers = brokersOf(4)
-  assert.equal(balance(table, brokers, 120), 9)
-  assert.deepEqual(
-    brokers.map(({ node }) => table.of(node).led),
-    [3, 3, 3, 3],
+test('group coordinators are spread over the brokers, and then stay', () => {
+  const table = tableOf(
+    Array.from({ length: 12 }, () => ({ ...rangeOn([0, 1, 2]), coordinates: 'offsets' })),
   )
-  assert.equal(balance(table, brokers, 120), 0)
+  const brokers = brokersOf(4)
+  const spread = (): number => {
+    const moves = coordinatorMoves(table, brokers)
+    for (const { id, replicas } of moves) table.update(id, { replicas })
+    return moves.length
+  }
+  let moves = 0
+  for (let round = 0; round < 120; round++) moves += spread()
+  assert.deepEqual([moves, ...brokers.map(({ node }) => table.of(node).led)], [9, 3, 3, 3, 3])
 })
 
 test('load does not move group coordinators', () => {

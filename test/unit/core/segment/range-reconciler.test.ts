@@ -388,7 +388,6 @@ test('an operator can force-seal a segment with an uncertain end, and the loss i
 
 test('a damaged replica is not asked to read its copy while the segment has a safe end', () => {
   const script = fenced()
-  script.canCountIntact = true
   script.answers('A', 9, { unsure: 'damage', highWatermark: 7 })
   script.answers('B', 9)
   script.passes(2000)
@@ -398,7 +397,6 @@ test('a damaged replica is not asked to read its copy while the segment has a sa
 
 test('the live damaged replicas of a stuck segment are asked until each has counted in its current boot', () => {
   const script = fenced()
-  script.canCountIntact = true
   const damaged = { unsure: 'damage', highWatermark: 7 }
   const ends = () => script.reconciler.forceable?.answers.map(({ end }) => end)
   for (const name of ['A', 'B', 'C']) script.answers(name, 9, damaged)

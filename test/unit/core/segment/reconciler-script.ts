@@ -42,7 +42,6 @@ export class ReconcilerScript {
   /** All that was ever wanted. */
   readonly effects: ReconcilerEffect[] = []
   nowMs = 0
-  canCountIntact = false
   reconciler: RangeReconciler
   view: ReconcilerView
   private readonly names: string[]
@@ -80,7 +79,6 @@ export class ReconcilerScript {
       timing: SEGMENT_TIMING,
       confirmedMs: this.nowMs,
       token: () => `token${++this.tokens}`,
-      canCountIntact: () => this.canCountIntact,
     })
     reconciler.updateBrokers(this.candidates())
     return reconciler

@@ -6,59 +6,8 @@ import { EastGuardError } from '../../../../src/base/errors.ts'
 import { type BrokerApi, requestContext } from '../../../../src/broker/api.ts'
 import type { ResponseWriter } from '../../../../src/listeners/native/response-writer.ts'
 import { StreamHandler } from '../../../../src/listeners/native/stream-handler.ts'
-import { batchesIn } from '../../../../src/model/batch/decode.ts'
-import { SparseBatchBuilder } from '../../../../src/model/batch/sparse.ts'
 import { topicId } from '../../../../src/model/ids.ts'
-import { readConsumeData } from '../../../../src/wire/native/consume-data.ts'
 import { clientMemory } from '../../../support/broker/memory.ts'
-
-test('a batch with gaps ends its frame, so that SDK 0.0.1 gets its end offset', async () => {
-  const ends = [1, 10, 20, 21, 22]
-  const entries = ends.map((end, i) => {
-    const baseOffset = ends[i - 1] ?? 0
-    const builder = new SparseBatchBuilder(baseOffset)
-    builder.append(
-      { offset: end - 1, timestamp: 0, logAppendTime: false, fields: new Uint8Array(3) },
-      100,
-    )
-    return {
-      baseOffset,
-      recordCount: end - baseOffset,
-      batch: builder.finish(end, 1, 'none', builder.records()),
-    }
-  })
-  const reader = {
-    offset: 22,
-    logStart: 0,
-    highWatermark: () => 22,
-    committedEnd: () => 22,
-    offsetError: () => undefined,
-    next: () => entries,
-    advance: () => {},
-  }
-  const parts: Uint8Array[] = []
-  const broker = {
-    records: { openReader: () => reader, newReadPacer() {} },
-  } as unknown as BrokerApi
-  const writer = {
-    push: (part: Uint8Array) => parts.push(part),
-    waitingBytes: 0,
-  } as unknown as ResponseWriter
-  const partitions = [{ topicId: topicId('ab'.repeat(16)), partition: 0, offset: 0 }]
-  await new StreamHandler(broker, writer, requestContext(), clientMemory()).open(1, {
-    creditBytes: 1,
-    keySpan: undefined,
-    partitions,
-  })
-  const frames: string[] = []
-  for (let rest = Buffer.concat(parts.slice(1)); rest.length > 0; ) {
-    const end = 4 + rest.readUInt32BE(0)
-    const { batches, nextOffset } = readConsumeData(rest.subarray(4, end))
-    frames.push(`${batchesIn(batches).length} up to ${nextOffset}`)
-    rest = rest.subarray(end)
-  }
-  assert.deepEqual(frames, ['2 up to 10', '1 up to 20', '2 up to 22'])
-})
 
 test('streamed partitions are limited per connection, and closing streams frees capacity [long]', async () => {
   const unknown = new EastGuardError('UNKNOWN_TOPIC', 'there is no such topic')

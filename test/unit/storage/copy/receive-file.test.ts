@@ -239,7 +239,7 @@ test('a crash of the digest thread neither accepts a file nor blames its source'
 test('a copy with entries in the WAL or in a pack is neither sent nor replaced as a file', async () => {
   const disk = simDisk()
   const options = { blockBytes: 1 << 16, packSegmentsMin: 1 }
-  const store = await open(disk, { options, featureLevel: () => 5 })
+  const store = await open(disk, { options })
   await install(store, END)
   for (const packs of [0, 1]) {
     assert.equal(disk.paths().filter((path) => path.endsWith('.pack')).length, packs)

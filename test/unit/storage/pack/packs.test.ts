@@ -83,17 +83,12 @@ test('tiny segments that are sealed together share a pack, apart from the first 
   await assertAllServed(sim, 100)
 })
 
-test('a few tiny segments, and any number at feature level 1, get a file each', async () => {
-  for (const [count, level] of [
-    [7, 2],
-    [30, 1],
-  ] as const) {
-    const sim = simDisk()
-    const { store } = await open(sim, count, level)
-    await write(store, count)
-    await store.close()
-    assert.deepEqual([filesOf(sim, '.pack').length, filesOf(sim, '.log').length], [0, count])
-  }
+test('a few tiny segments get a file each', async () => {
+  const sim = simDisk()
+  const { store } = await open(sim, 7)
+  await write(store, 7)
+  await store.close()
+  assert.deepEqual([filesOf(sim, '.pack').length, filesOf(sim, '.log').length], [0, 7])
 })
 
 test('no entry is lost and no deletion undone by a crash while segments are packed, grown, truncated and dropped [long]', async () => {
@@ -292,7 +287,7 @@ test('full blocks of a deleted topic that a pack leaves out are not offered to p
     assert.ok(++lookups < 10_000, 'the flusher is in a loop')
     return lookups < 0 ? 't' : undefined
   }
-  const { store } = await open(sim, 0, 2, { blockBytes: 1, topicName })
+  const { store } = await open(sim, 0, { blockBytes: 1, topicName })
   await write(store, 20)
   lookups = 0
   await store.close()
@@ -347,19 +342,17 @@ test('the bytes of format 1 do not change, and a later format is refused', () =>
 
 test('a shutdown whose flush runs out of time closes at any point without losing an entry', async () => {
   const count = 40
-  for (const level of [1, 2]) {
-    const fileCounts = new Set<number>()
-    for (let steps = 1; steps <= 4096; steps *= 2) {
-      const sim = simDisk()
-      const { store, clock, lines } = await open(sim, count, level)
-      await write(store, count)
-      const closed = store.close(1000)
-      for (let step = 0; step < steps; step++) await Promise.resolve()
-      clock.advance(1000)
-      await closed
-      if (lines.join().includes('did not finish')) fileCounts.add(filesOf(sim, '.log').length)
-      await assertAllServed(sim, count)
-    }
-    assert.ok(Math.min(...fileCounts) < count, `no flush was cut short at level ${level}`)
+  const fileCounts = new Set<number>()
+  for (let steps = 1; steps <= 4096; steps *= 2) {
+    const sim = simDisk()
+    const { store, clock, lines } = await open(sim, count)
+    await write(store, count)
+    const closed = store.close(1000)
+    for (let step = 0; step < steps; step++) await Promise.resolve()
+    clock.advance(1000)
+    await closed
+    if (lines.join().includes('did not finish')) fileCounts.add(filesOf(sim, '.log').length)
+    await assertAllServed(sim, count)
   }
+  assert.ok(Math.min(...fileCounts) < count, 'no flush was cut short')
 })

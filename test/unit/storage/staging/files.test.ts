@@ -41,12 +41,13 @@ function counting(disk: Disk, busy: Busy): Disk {
   }
 }
 
-test('staged states of many ranges are written and removed with bounded disk concurrency', async () => {
+test('staged states of many ranges are written and removed with bounded disk concurrency', async (t) => {
   const busy = { now: 0, most: 0 }
   const disk = counting(simDisk().mount(), busy)
   const catalog = { topicName: () => 't', segments: () => [] }
   const { ports } = simWorld(1).process('broker')
-  const log = new StagedLog({ ...ports, disk, isEnabled: () => false, failed: assert.ifError })
+  const log = new StagedLog({ ...ports, disk, failed: assert.ifError })
+  t.mock.method(log, 'accepts', () => false)
   const states = new StagedStates(new StagedFiles(disk, catalog, new DurableDirs(disk)), log)
   const keys = Array.from({ length: RANGES }, (_, range): SegmentKey => {
     return { topicId: topicId('66'.repeat(16)), range, segment: 2 }

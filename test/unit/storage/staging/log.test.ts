@@ -38,7 +38,6 @@ async function open(sim: SimDisk = simDisk()) {
     clock,
     random: seededRandom(sim.crashes + 1),
     log: simLog(),
-    isEnabled: () => true,
     failed: (error) => failures.push(error),
   })
   await log.open()

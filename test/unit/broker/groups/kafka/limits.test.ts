@@ -120,7 +120,6 @@ test("one user's unfinished joins leave room for the groups of others", async ()
     store,
     {
       leads: () => true,
-      requireLevel2: () => {},
     },
     new MemoryMetadata(),
     { isAllLocal: () => true, read: async () => [] },

@@ -24,7 +24,7 @@ class ViewCluster {
     this.world.views = LIMITS
   }
 
-  static async start(brokers: number, level = 2): Promise<ViewCluster> {
+  static async start(brokers: number): Promise<ViewCluster> {
     const cluster = new ViewCluster(brokers)
     const { world } = cluster
     for (const broker of world.brokers) world.start(broker)
@@ -33,14 +33,8 @@ class ViewCluster {
     const found = { clusterId: clusterId('c'.repeat(32)), shards: SHARDS, timeMs: 1 }
     await cluster.finish(log.propose({ kind: 'FoundCluster', ...found }))
     await cluster.finish(log.propose({ kind: 'AddNode', nodeId: cluster.broker(0).id }))
-    await cluster.setLevel(level)
+    await world.run(2000)
     return cluster
-  }
-
-  async setLevel(level: number): Promise<void> {
-    const nodeId = this.broker(0).id
-    await this.finish(this.log(0).propose({ kind: 'SetSupportedLevel', nodeId, level }))
-    await this.world.run(2000)
   }
 
   broker(i: number): Broker {
@@ -114,8 +108,8 @@ class ViewCluster {
 }
 
 /** Two brokers, and the log of the one that is no member of the shards. */
-async function withView(level?: number) {
-  const cluster = await ViewCluster.start(2, level)
+async function withView() {
+  const cluster = await ViewCluster.start(2)
   return { cluster, log: cluster.log(1) }
 }
 
@@ -355,54 +349,35 @@ test('a broker has the whole shard while it is a member, each time that it becom
   assert.deepEqual([...lookups], ['object'])
 })
 
-for (const level of [1, 2]) {
-  test(`a removed member frees its log entries, and can join again (feature level ${level})`, async () => {
-    const cluster = await ViewCluster.start(2, level)
-    const { world } = cluster
-    const raftLog = () => cluster.log(1).shards.groups.logOf(SHARD) ?? assert.fail()
-    // It may not have learned that its last entry is committed.
-    const isFreed = () => raftLog().lastIndex - raftLog().firstIndex < 1
-    await cluster.change('add-learner', 1)
-    for (let i = 0; i < 10; i++) await cluster.create()
-    const last = cluster.log(0).appliedOf(SHARD)
-    await cluster.until('the learner has the entries', () => raftLog().lastIndex === last)
-    await cluster.change('remove', 1)
-    await cluster.create()
-    const { end } = raftLog()
-    assert.ok(!isFreed())
-    await cluster.until('the entries are freed', isFreed, 15_000)
-    await world.run(100)
+test('a removed member frees its log entries, and can join again', async () => {
+  const cluster = await ViewCluster.start(2)
+  const { world } = cluster
+  const raftLog = () => cluster.log(1).shards.groups.logOf(SHARD) ?? assert.fail()
+  // It may not have learned that its last entry is committed.
+  const isFreed = () => raftLog().lastIndex - raftLog().firstIndex < 1
+  await cluster.change('add-learner', 1)
+  for (let i = 0; i < 10; i++) await cluster.create()
+  const last = cluster.log(0).appliedOf(SHARD)
+  await cluster.until('the learner has the entries', () => raftLog().lastIndex === last)
+  await cluster.change('remove', 1)
+  await cluster.create()
+  const { end } = raftLog()
+  assert.ok(!isFreed())
+  await cluster.until('the entries are freed', isFreed, 15_000)
+  await world.run(100)
 
-    world.crash(cluster.broker(1))
-    world.start(cluster.broker(1))
-    await world.run(2000)
-    assert.ok(isFreed())
-    assert.deepEqual(raftLog().end, end)
-    assert.equal(stateAtEnd(SHARD, raftLog()).topics.size, 10)
+  world.crash(cluster.broker(1))
+  world.start(cluster.broker(1))
+  await world.run(2000)
+  assert.ok(isFreed())
+  assert.deepEqual(raftLog().end, end)
+  assert.equal(stateAtEnd(SHARD, raftLog()).topics.size, 10)
 
-    cluster.log(1).finishRecovery(() => false)
-    await cluster.change('add-learner', 1)
-    await cluster.until('it is complete', () => cluster.log(1).isComplete(SHARD))
-    await cluster.finish(cluster.log(1).shards.readBarrier(SHARD))
-    assert.deepEqual(cluster.log(1).localTopics(), cluster.log(0).localTopics())
-  })
-}
-
-test('below feature level 2 a broker has every topic, and sends no new message', async () => {
-  const { cluster, log } = await withView(1)
-  log.finishRecovery(() => false)
-  const kinds = new Set<string>()
-  cluster.world.filter = ({ kind }) => kinds.add(kind).size > 0
-  const [held, other] = [await cluster.create({ holder: 1 }), await cluster.create()]
-  await cluster.world.run(2 * LIMITS.expiryMs)
-  assert.deepEqual(log.topic(other.topicId), other)
-  assert.deepEqual(
-    [...kinds].filter((kind) => kind.startsWith('view')),
-    [],
-  )
-  await cluster.setLevel(2)
-  await cluster.until('the other topic leaves', () => log.topic(other.topicId) === 'unknown')
-  assert.deepEqual(log.topic(held.topicId), held)
+  cluster.log(1).finishRecovery(() => false)
+  await cluster.change('add-learner', 1)
+  await cluster.until('it is complete', () => cluster.log(1).isComplete(SHARD))
+  await cluster.finish(cluster.log(1).shards.readBarrier(SHARD))
+  assert.deepEqual(cluster.log(1).localTopics(), cluster.log(0).localTopics())
 })
 
 test('a topic on disk whose shard does not answer stays unknown until it does', async () => {

@@ -109,7 +109,6 @@ export class Brokers {
       this.store(node),
       {
         leads: (_topic, partition) => this.leads(node) && partition === groupPartition(GROUP),
-        requireLevel2: () => {},
       },
       (this.views[node] as TopicView).source,
       (this.views[node] as TopicView).listing,
