@@ -82,13 +82,9 @@ async function backup(context: CommandContext): Promise<void> {
 
 function checkConsistent({ backupId, isConsistent }: BackupJobResult, advice: string): void {
   if (isConsistent) return
-  const isUploads = backupId === UPLOADS
-  const message = isUploads
-    ? 'there is no backup, so only the uploads of tiered topics were used'
-    : `the backup ${backupId} is inconsistent`
-  throw withContext(new Error(message), {
+  throw withContext(new Error(`the backup ${backupId} is inconsistent`), {
     where: '',
-    advice: isUploads ? 'add --uploads if that is what you want' : advice,
+    advice,
     detail: { backup_id: backupId },
   })
 }

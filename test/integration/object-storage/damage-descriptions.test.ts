@@ -39,7 +39,7 @@ test('a description that is empty, corrupt, missing or archived is written again
       plant(c, key, tap)
       await c.sleep(10_000)
       assert.equal(tap.requests.put.filter((each) => each === key).length, 1, newName)
-      await c.admin.restore({ from: 'own', topic: 't', newName })
+      await c.admin.restore({ from: 'own', backupId: 'uploads', topic: 't', newName })
       assert.deepEqual(await valuesOf(c.client, newName), values)
     }
   }))

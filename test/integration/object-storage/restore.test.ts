@@ -182,7 +182,7 @@ test('a restore keeps to its rate', () =>
     assert.ok(ms > 2000 * (SEGMENTS - 1) && ms < 2000 * (SEGMENTS + 2), `${ms} ms`)
   }))
 
-test('without a backup, a new cluster restores what the tiered topics had uploaded', async () => {
+test('without a backup, a new cluster restores what the tiered topics had uploaded, but only on request', async () => {
   let written: string[] = []
   await acrossClusters(
     async (c) => {
@@ -193,8 +193,13 @@ test('without a backup, a new cluster restores what the tiered topics had upload
       await c.sleep(15_000)
     },
     async (c) => {
-      assert.equal((await c.admin.verifyBackup({ from: 'old' })).topicsDone, 1)
-      const { backupId, warnings } = await c.admin.restore({ from: 'old' })
+      const refusal = { code: 'UNKNOWN_BACKUP', hint: /--uploads/ }
+      await assert.rejects(c.admin.restore({ from: 'old' }), refusal)
+      await assert.rejects(c.admin.verifyBackup({ from: 'old' }), refusal)
+      assert.deepEqual(await c.admin.listTopics(), [])
+      const uploads = { from: 'old', backupId: 'uploads' }
+      assert.equal((await c.admin.verifyBackup(uploads)).topicsDone, 1)
+      const { backupId, warnings } = await c.admin.restore(uploads)
       assert.equal(backupId, 'uploads')
       assert.match(warnings.join(), /^this is no backup/)
       assert.deepEqual(await valuesOf(c.client, 't'), written)

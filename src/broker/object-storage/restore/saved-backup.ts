@@ -52,10 +52,7 @@ export interface SavedBackup {
   users(): Promise<readonly User[]>
 }
 
-/**
- * Finds and pins the backup. If another cluster's store has no backup, the uploads of its tiered
- * topics are used instead.
- */
+/** Finds and pins the backup. The id `uploads` selects what the tiered topics have uploaded instead. */
 export async function openBackup(
   source: ObjectReader,
   { backupId, from, verifyOnly }: RestoreJobRequest,
@@ -63,19 +60,18 @@ export async function openBackup(
   pin: () => Promise<void>,
 ): Promise<SavedBackup> {
   job.step = 'reading the manifest'
-  let missing: unknown = new EastGuardError(
-    'UNKNOWN_BACKUP',
-    `there is no tiered topic in ${source.url}`,
-  )
   if (backupId !== UPLOADS) {
-    try {
-      const { id, isConsistent } = await findBackup(source, backupId)
-      if (!isConsistent && backupId === '' && !verifyOnly) throw await choiceNeeded(source, id)
-      job.backupId = id
-    } catch (error) {
-      if (!hasCode(error, 'UNKNOWN_BACKUP') || backupId !== '' || from === '') throw error
-      missing = error
-    }
+    const { id, isConsistent } = await findBackup(source, backupId).catch(
+      async (error: unknown) => {
+        if (!hasCode(error, 'UNKNOWN_BACKUP') || backupId !== '' || from === '') throw error
+        await checkIsStore(source)
+        throw new EastGuardError('UNKNOWN_BACKUP', `there is no backup in ${source.url}`, {
+          hint: "check the URL. If that cluster had tiered topics, --uploads, or the id 'uploads', selects what they had uploaded",
+        })
+      },
+    )
+    if (!isConsistent && backupId === '' && !verifyOnly) throw await choiceNeeded(source, id)
+    job.backupId = id
   }
   job.backupId ||= UPLOADS
   await pin()
@@ -86,7 +82,7 @@ export async function openBackup(
   const uploaded = await readUploadedTopics(source)
   if (uploaded.topics.length + uploaded.damaged.length === 0) {
     await checkIsStore(source)
-    throw missing
+    throw new EastGuardError('UNKNOWN_BACKUP', `there is no tiered topic in ${source.url}`)
   }
   job.warn(
     'this is no backup, but what the tiered topics had uploaded: their newest records, the other topics, the committed offsets and the users are missing, and transactions can be there in part',
