@@ -3,9 +3,11 @@
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import type { UpgradeStatus } from '../../model/cluster/upgrade.ts'
+import { lacksMode } from '../../model/topic/deduplication-mode.ts'
 import type { CommandContext } from '../context.ts'
 import { ifAvailable } from './broker-survey.ts'
 import { requireConsent } from './consent.ts'
+import { startLookups } from './lookup.ts'
 
 interface Flags {
   readonly yes?: true
@@ -37,6 +39,7 @@ async function finalize(context: CommandContext, flags: Flags): Promise<void> {
       ]),
     )
   }
+  if (isPending) await warnOfStrictTopics(context)
   let after = before
   if (isPending && flags.dryRun !== true) {
     const question = `raise the feature level from ${before.featureLevel} to ${level}? No broker can be rolled back afterwards`
@@ -62,6 +65,18 @@ async function finalize(context: CommandContext, flags: Flags): Promise<void> {
   else if (isReady)
     await out.line(`the feature level is ${featureLevel}; it can be raised to ${level}`)
   if (isPending && !isReady) throw notReady(before, level)
+}
+
+/** Level 6 stores the mode `strict` in each topic that has a deduplication window but no mode. */
+async function warnOfStrictTopics(context: CommandContext): Promise<void> {
+  const topics = await startLookups(context)((admin, call) => admin.describeTopics(undefined, call))
+  const names = topics?.filter(({ policy }) => lacksMode(policy)).map(({ name }) => name)
+  if (names?.length === 0) return
+  const which =
+    names === undefined ? '' : `. Among the topics that you may describe: ${names.join(', ')}`
+  context.out.warn(
+    `topics with a deduplication window become strict, so a known id and key with another value fails with DEDUPLICATION_CONFLICT, unless you set deduplication_mode=id${which}`,
+  )
 }
 
 /** Reminds the operator of an upgrade that only waits for finalize-upgrade. */
