@@ -575,6 +575,12 @@ export const ERRORS = {
     meaning: 'a restore is reading the backup',
     hint: 'wait for the restore to end, or stop it',
   },
+  BACKUP_INCONSISTENT: {
+    number: 136,
+    retriable: false,
+    meaning: 'the backup is stored, but can have parts of transactions',
+    hint: 'it is restored only by its id; take another when eg-cli health reports no alerts',
+  },
 
   // A program that cannot start or continue.
   INVALID_CONFIG: {

@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
+import { inconsistentJob } from '../../client/admin/backups.ts'
 import type { BackupOptions, VerifyBackupOptions } from '../../client/admin/backups-api.ts'
 import {
   type BackupJobResult,
@@ -153,6 +154,7 @@ async function follow(
   }
   const result = await run({ ...call, onProgress })
     .finally(() => bar?.stop())
+    .catch(inconsistentJob)
     .catch((error: unknown) => {
       const job =
         error instanceof EastGuardError

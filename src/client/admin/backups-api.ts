@@ -34,12 +34,13 @@ export interface RestoreOptions extends VerifyBackupOptions, Partial<RestoreRequ
 export interface BackupAdmin {
   /**
    * Backs the cluster up to its object store, and resolves when that is done. If a job fails, the
-   * error has its result as `detail.job`. A job whose broker is lost is started again.
+   * error has its result as `detail.job`; so has BACKUP_INCONSISTENT. A job whose broker is lost
+   * is started again.
    */
   backup(options?: BackupOptions): Promise<BackupJobResult>
   /** Restores a backup, by default all of the latest one. An inconsistent one needs its `backupId`. */
   restore(options?: RestoreOptions): Promise<BackupJobResult>
-  /** Reads a backup as a restore would. Rejects with DAMAGED if a part of it is missing. */
+  /** Reads a backup as a restore would. Rejects with DAMAGED or BACKUP_INCONSISTENT. */
   verifyBackup(options?: VerifyBackupOptions): Promise<BackupJobResult>
   /** Oldest first. `from` is another cluster's `object_store_url`. */
   listBackups(

@@ -9,6 +9,7 @@ import {
   type BackupOutcome,
   type BackupSummary,
   type RestoreJobRequest,
+  UPLOADS,
 } from '../../model/cluster/backup.ts'
 import type { RemoteStorageStatus } from '../../model/topic/remote-storage.ts'
 import * as wire from '../../wire/native/backups.ts'
@@ -53,9 +54,10 @@ export abstract class ClusterBackups implements BackupAdmin {
     const input = this.cluster.callOptions.check('backup', options, JOB_OPTIONS)
     // Every start has the same token, for which the brokers store only one backup.
     const token = this.newToken()
-    return await this.runJob('backing up', input, (what) =>
+    const result = await this.runJob('backing up', input, (what) =>
       this.send(what, wire.startBackup, { token }, input),
     )
+    return unlessInconsistent(result)
   }
 
   async restore(options: RestoreOptions = {}): Promise<BackupJobResult> {
@@ -72,9 +74,13 @@ export abstract class ClusterBackups implements BackupAdmin {
     const input = this.cluster.callOptions.read('verifyBackup', options, VERIFY_OPTIONS)
     const request = { ...restoreRequest(input), verifyOnly: true }
     const token = this.newToken()
-    return await this.runJob('verifying a backup', input, (what, backupId = request.backupId) =>
-      this.send(what, wire.startRestoreJob, { ...request, backupId, token }, input),
+    const result = await this.runJob(
+      'verifying a backup',
+      input,
+      (what, backupId = request.backupId) =>
+        this.send(what, wire.startRestoreJob, { ...request, backupId, token }, input),
     )
+    return request.backupId === UPLOADS ? result : unlessInconsistent(result)
   }
 
   async listBackups(options: object = {}): Promise<readonly BackupSummary[]> {
@@ -230,6 +236,18 @@ function unlessFailed(result: BackupJobResult): BackupJobResult {
   if (result.error === undefined) return result
   const { code, message, hint } = result.error
   throw new EastGuardError(code, message, { detail: { job: result }, ...(hint !== '' && { hint }) })
+}
+
+function unlessInconsistent(job: BackupJobResult): BackupJobResult {
+  if (job.isConsistent) return job
+  const message = `the backup ${job.backupId} is inconsistent`
+  throw new EastGuardError('BACKUP_INCONSISTENT', message, { detail: { job } })
+}
+
+/** For a caller that also handles the result of an inconsistent backup. Throws any other error. */
+export function inconsistentJob(error: unknown): BackupJobResult {
+  if (!(error instanceof EastGuardError) || error.code !== 'BACKUP_INCONSISTENT') throw error
+  return error.detail['job'] as BackupJobResult
 }
 
 /** Throws `cause` if it does not mean that the job's broker is lost. */

@@ -3,6 +3,7 @@
 // New clusters restore the consistent ones, and the workloads check their applications there.
 
 import { prng } from '../../base/prng.ts'
+import { inconsistentJob } from '../../client/admin/backups.ts'
 import type { Client } from '../../client/api.ts'
 import { RESTORED_ID_PREFIX } from '../../model/segment/upload.ts'
 import { uploadOfKey } from '../../storage/remote/keys.ts'
@@ -194,7 +195,7 @@ export class Backups implements Workload {
     )
     const checks = this.others.flatMap((workload) => workload.onBackup?.() ?? [])
     try {
-      const { backupId, isConsistent } = await this.client.admin().backup()
+      const { backupId, isConsistent } = await this.client.admin().backup().catch(inconsistentJob)
       const endMs = context.nowMs()
       this.taken.push({
         backupId,

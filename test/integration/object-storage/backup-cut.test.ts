@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { inconsistentJob } from '../../../src/client/admin/backups.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { newestTopics } from '../../../src/sim/newest-topics.ts'
 import { repeating } from '../../support/repeating.ts'
@@ -213,6 +214,8 @@ test('a backup whose every cut is overtaken is stored as inconsistent, and resto
     await write()
     let step = ''
     const backup = c.admin.backup({ onProgress: (status) => void (step = status.step) })
+    // It can fail while the last round still sleeps.
+    backup.catch(() => {})
     for (let failed = 0; failed < 5; failed++) {
       await c.until('it has cut', () => step === 'uploading')
       await write()
@@ -221,7 +224,8 @@ test('a backup whose every cut is overtaken is stored as inconsistent, and resto
       await c.sleep(600)
       step = ''
     }
-    const { backupId, isConsistent, warnings } = await backup
+    await assert.rejects(backup, { code: 'BACKUP_INCONSISTENT' })
+    const { backupId, isConsistent, warnings } = await backup.catch(inconsistentJob)
     assert.equal(isConsistent, false)
     assert.match(
       warnings.join(),

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { EastGuardError } from '../../../src/base/errors.ts'
 import { Rig } from '../../support/cli/rig.ts'
 
 for (const command of ['backup', 'verify-backup', 'restore']) {
@@ -9,8 +10,13 @@ for (const command of ['backup', 'verify-backup', 'restore']) {
     const run = (isConsistent: boolean, ...flags: string[]) => {
       const rig = new Rig()
       const counts = { topicsDone: 1, groups: 0, users: 0, bytesDone: 0 }
-      const job = async () => ({ backupId: 'b1', ...counts, warnings: [], isConsistent })
-      const admin = { ...rig.client.admin(), backup: job, verifyBackup: job, restore: job }
+      const job = { backupId: 'b1', ...counts, warnings: [], isConsistent }
+      const restore = async () => job
+      const backup = async () => {
+        if (isConsistent) return job
+        throw new EastGuardError('BACKUP_INCONSISTENT', 'inconsistent', { detail: { job } })
+      }
+      const admin = { ...rig.client.admin(), backup, verifyBackup: backup, restore }
       t.mock.method(rig.client, 'admin', () => admin)
       return rig.run([command, ...flags])
     }

@@ -10,6 +10,7 @@ import { systemClock } from '../../../src/io/clock/system-clock.ts'
 import { operationName } from '../../../src/wire/native/operations.ts'
 
 const RUNNING = { broker: 'b', token: 't', state: 'running', error: undefined }
+const DONE = { ...RUNNING, state: 'done', backupId: 'b1' }
 
 function scripted(...answers: readonly object[]) {
   const sent: string[] = []
@@ -54,12 +55,22 @@ test('a job that was lost ten times fails, and says that running it again is saf
 
 test('a job that its stopping broker has failed is started again, and reports no failure', async () => {
   const error = { code: 'BROKER_STOPPED', message: 'stopped', hint: '' }
-  const { admin } = scripted(
-    RUNNING,
-    { ...RUNNING, state: 'failed', error },
-    { ...RUNNING, state: 'done' },
-  )
+  const { admin } = scripted(RUNNING, { ...RUNNING, state: 'failed', error }, DONE, {
+    isConsistent: true,
+    gaps: [],
+  })
   const states: string[] = []
   await admin.backup({ onProgress: ({ state }) => void states.push(state) })
   assert.deepEqual(states, ['running', 'done'])
+})
+
+test('an inconsistent backup fails its call and its verification, but can be restored by its id', async () => {
+  const outcome = { isConsistent: false, gaps: [] }
+  const job = { ...DONE, ...outcome }
+  const admin = () => scripted(DONE, outcome).admin
+  const refusal = { code: 'BACKUP_INCONSISTENT', message: /b1/, detail: { job } }
+  await assert.rejects(admin().backup(), refusal)
+  await assert.rejects(admin().verifyBackup(), refusal)
+  assert.deepEqual(await admin().restore({ backupId: 'b1' }), job)
+  assert.deepEqual(await admin().verifyBackup({ backupId: 'uploads' }), job)
 })

@@ -2,6 +2,7 @@
 // every acknowledged record and committed offset must be there. After a purge, no segment file is.
 
 import type { ErrorCode } from '../../../base/errors.ts'
+import { inconsistentJob } from '../../../client/admin/backups.ts'
 import type { Admin, PolicyChanges } from '../../../client/api.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
 import { CHANGE_MS_MAX } from '../../../model/limits.ts'
@@ -132,7 +133,7 @@ export class UndoRun extends ScenarioRun<UndoPlan> {
   private async cause(event: Step['during'][number], step: Step): Promise<void> {
     this.count(event)
     const { machines } = this.cluster
-    if (event === 'backup') await retry(this, () => this.admin.backup())
+    if (event === 'backup') await retry(this, () => this.admin.backup().catch(inconsistentJob))
     else if (event === 'drain') await this.drain(this.machineOf(step))
     else if (event === 'split') await this.unless(['UNKNOWN_TOPIC'], this.split(step.topic))
     else {
