@@ -87,8 +87,7 @@ test('a broker that was paused during a backup stores no second one when it resu
 
 for (const ignoresConditions of [false, true]) {
   test(`brokers that get the same start at once report one backup, if the store ${ignoresConditions ? 'ignores' : 'honours'} conditions [long]`, () =>
-    // With one seed in six, a store that ignores conditions makes one start fail with TIMEOUT.
-    simulate(SETUP, { seed: ignoresConditions ? 3 : 1 }, async (c) => {
+    simulate(SETUP, async (c) => {
       const values = await prepare(c)
       c.store.faults.ignoresConditions = ignoresConditions
       // With equal random bytes, the clients choose the same token.

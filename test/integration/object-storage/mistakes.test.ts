@@ -2,11 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import {
-  ABANDONED,
-  encodeObject,
-  MANIFEST,
-} from '../../../src/broker/object-storage/format/manifest.ts'
+import { MANIFEST } from '../../../src/broker/object-storage/format/manifest.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import type { DiskImage } from '../../../src/sim/ports/disk.ts'
 import { FETCH } from '../../../src/wire/kafka/messages/fetch.ts'
@@ -168,10 +164,10 @@ test('readers that retry at once send few requests to a store that refuses them'
 test('a scheduled backup that keeps failing is tried ever more rarely [long]', () =>
   simulate(withStore(), async (c) => {
     await c.admin.createTopic('t', { policy: TIERED })
-    const collector = c.store.connect()
+    const vandal = c.store.connect()
     c.store.observe(({ kind, key }) => {
       if (kind === 'put' && key.endsWith('.pins'))
-        void collector.put(key.replace(/[^/]+$/, MANIFEST.name), encodeObject(MANIFEST, ABANDONED))
+        void vandal.put(key.replace(/[^/]+$/, MANIFEST.name), Uint8Array.of(1))
     })
     for (const index of BROKERS) await c.start(index, withStore({ backupIntervalMs: DAY_MS }))
     await c.sleep(40_000)

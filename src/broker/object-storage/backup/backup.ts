@@ -51,7 +51,7 @@ import type { StoreConnection } from '../store/store-connection.ts'
 import { type Cut, CutChooser, type CutDeps, FailedCut } from './cut.ts'
 import { offsetsByTopic, pagesOfGroups } from './groups.ts'
 import { Pauses } from './pauses.ts'
-import { hasRival, type StoredBackup, storeOnce } from './rivals.ts'
+import { type StoredBackup, storeOnce } from './rivals.ts'
 import {
   REPLACEMENTS_MAX,
   replacedTooOften,
@@ -93,14 +93,8 @@ export async function takeBackup(
   for (;;) {
     const stored = await new Backup(deps, store, job).run(scheduled)
     if (stored !== undefined) return report(job, stored)
-    if (!(await hasRival(store, job)))
-      throw new EastGuardError(
-        'TIMEOUT',
-        'the backup wrote nothing for so long that it was marked as abandoned',
-        { hint: 'check that the brokers can reach the object store, and start the backup again' },
-      )
-    // Two backups of one token that finish at the same moment mark each other as abandoned
-    // (rivals.ts). A random pause keeps that from recurring.
+    // The collector has abandoned an attempt that stalled, or two backups of one token have finished
+    // at the same moment and abandoned each other (rivals.ts). A random pause keeps that from recurring.
     await job.pause(RIVAL_PAUSE_MS_MAX * deps.ports.random.float())
     job.warnings = []
   }

@@ -63,11 +63,6 @@ export async function storeOnce(
   return own === ABANDONED ? stored : { manifest, warnings }
 }
 
-/** Whether another backup of the token has got far enough to mark this one as abandoned. */
-export async function hasRival(store: ObjectStore, job: Job): Promise<boolean> {
-  return [...(await recordedBackups(store, job)).keys()].some((id) => id !== job.backupId)
-}
-
 /** Returns the warnings of the backups that have a job record with this job's token, by id. */
 async function recordedBackups(
   store: ObjectStore,
