@@ -3,6 +3,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { sleep } from '../../base/timing.ts'
+import type { ClusterInfo } from '../../client/api.ts'
 import { EastGuardClient } from '../../client/client.ts'
 import { Cluster } from '../../client/network/cluster.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -83,6 +84,23 @@ export class Operator {
       await sleep(ports.clock, 500)
     }
     this.pending--
+  }
+
+  /**
+   * Follows the remedy for a range that waits for a second answer: removes the brokers that are not
+   * `live`. It does nothing while no range waits, so that everything else must heal unaided.
+   */
+  async removeAwaited(live: ReadonlySet<NodeId | undefined>): Promise<void> {
+    const { issues = [], brokers = [] } = await this.client
+      .admin()
+      .describeCluster()
+      .catch((error: unknown): Partial<ClusterInfo> => {
+        if (!(error instanceof EastGuardError)) throw error
+        return {}
+      })
+    if (!issues.some(({ why }) => why.includes('remove those that are gone for good'))) return
+    this.context.count('removals of awaited brokers')
+    for (const { nodeId } of brokers) if (!live.has(nodeId)) await this.setRole(nodeId, 'removed')
   }
 
   /** Fetches one broker's cluster description. Undefined if the request fails. */

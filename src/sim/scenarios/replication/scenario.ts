@@ -255,7 +255,11 @@ export class ReplicationRun extends ScenarioRun<ReplicationPlan> {
 
   private async checkLiveness(): Promise<void> {
     const untilMs = this.nowMs() + CONVERGE_MS
+    const removal = this.world.clock.after(CONVERGE_MS / 3, () => {
+      void this.operator.removeAwaited(new Set(this.machines.map(({ nodeId }) => nodeId)))
+    })
     await this.untilConverged(() => this.missing(), CONVERGE_MS)
+    removal.cancel()
     const proofs = this.writers.map((writer) => writer.prove(untilMs))
     await this.untilAll('everything can be written', proofs, CONVERGE_MS)
     const passes = this.readers.map((reader) => reader.pass(CONVERGE_MS))
