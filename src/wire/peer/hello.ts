@@ -5,7 +5,7 @@
 //             │ u8 newer versions
 //             on the data port also: u8 1 for the bulk lane, else 0
 //   welcome   u32 magic │ u16 version │ 16B cluster id │ 16B node id │ starts
-//             on the data port also: u16 the acceptor's newest peer version
+//             on the data port also: u16 the acceptor's newest peer version, which only 0.5.0 reads
 //   refusal   u8 reason │ text message
 //
 //   starts    u8 count (1 to 32) │ { u64 boot count │ 8B boot id }      recent boots, newest last
@@ -32,9 +32,11 @@ import { FRAME, frameOf } from './frame.ts'
 export const PEER_MAGIC = 0x4547504c
 /** Raise for a new or changed message. See Compatibility in CONTRIBUTING.md. */
 export const PEER_VERSION = 8
-export const PEER_VERSIONS: VersionRange = { min: 3, max: PEER_VERSION }
-/** From this peer version, a dialer on either port omits needless pings and closes unused links. */
-export const QUIET_LINKS_VERSION = 4
+/** Release 0.5.0 has version 7. */
+export const PEER_VERSIONS: VersionRange = { min: 7, max: PEER_VERSION }
+/** Ends the refusal of a peer whose versions are all too old. Both brokers log it. */
+export const UPGRADE_ADVICE =
+  'a release before 0.5.0 cannot run beside this one. Either stop all brokers and start them with the new release, or first finish a rolling upgrade to 0.5.0; see docs/operate/upgrade.md'
 /** Frame size limit during the handshake. */
 export const PEER_HELLO_BYTES_MAX = 1024
 
@@ -58,8 +60,6 @@ export interface Hello extends Identity {
 
 export interface Welcome extends Identity {
   readonly version: number
-  /** Only on the data port, whose `version` covers just its messages. Release 0.1.0 omits it. */
-  readonly peerVersion?: number
 }
 
 /** Encoded by index, so only append to this list. */
@@ -91,7 +91,7 @@ export function helloFrame(hello: Hello, magic: number = PEER_MAGIC): Uint8Array
 }
 export function readHello(r: ByteReader, magic: number = PEER_MAGIC): Hello {
   const head = { ...readIdentity(r, magic), to: NODE_ID.read(r) }
-  // The hello of release 0.0.1 ends here.
+  // The hello of release 0.0.1 ends here, and must be read to be refused with a reason.
   const newer = r.left > 0 ? r.u8() : 0
   const hello = newer > 0 ? { ...head, versionMax: head.version + newer } : head
   const [lane] = r.raw(r.left)
@@ -105,14 +105,13 @@ export function offeredVersions({ version, versionMax = version }: Hello): Versi
 export function welcomeFrame(welcome: Welcome, magic: number = PEER_MAGIC): Uint8Array {
   return frameOf(FRAME.WELCOME, (w) => {
     writeIdentity(w, magic, welcome.version, welcome)
-    if (magic !== PEER_MAGIC && welcome.peerVersion !== undefined) w.u16(welcome.peerVersion)
+    if (magic !== PEER_MAGIC) w.u16(PEER_VERSION)
   })
 }
 export function readWelcome(r: ByteReader, magic: number = PEER_MAGIC): Welcome {
   const welcome = readIdentity(r, magic)
-  const peerVersion = magic !== PEER_MAGIC && r.left >= 2 ? r.u16() : undefined
   r.raw(r.left)
-  return peerVersion === undefined ? welcome : { ...welcome, peerVersion }
+  return welcome
 }
 
 export function refusalFrame(refusal: HelloRefusal): Uint8Array {

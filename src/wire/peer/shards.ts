@@ -70,7 +70,7 @@ export const SHARD_MESSAGES = {
   /** The sender cannot serve the feed, or as leader has removed the receiver from the shard. */
   'feed-end': s.variant(8, { shard: s.u32, leader: s.optional(SHARD_LEADER) }),
   /**
-   * From version 4: starts or renews a subscription to some topics of a shard, which are named by
+   * Starts or renews a subscription to some topics of a shard, which are named by
    * their hashes. The source answers each request with an update.
    */
   'view-request': s.variant(26, {

@@ -15,7 +15,6 @@ import {
   type StartMemory,
   type Starts,
 } from '../../../src/model/cluster/boot-history.ts'
-import type { VersionRange } from '../../../src/model/cluster/versions.ts'
 import { type ClusterId, clusterId, type NodeId, nodeId } from '../../../src/model/ids.ts'
 import type { Address, Streams } from '../../../src/ports/streams.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
@@ -27,8 +26,6 @@ import { fc } from '../fast-check.ts'
 import { metricOf, SimNet } from './sim-net.ts'
 
 export const CLUSTER: ClusterId = clusterId('c'.repeat(32))
-/** The versions of release 0.1.0, whose links are pinged every second and never closed. */
-export const RELEASED: VersionRange = { min: 3, max: 3 }
 const PORT = 2923
 
 export function idOf(name: string): NodeId {
@@ -85,7 +82,7 @@ interface Received {
 
 type TransportParts = Omit<
   ConstructorParameters<typeof ControlTransport>[0],
-  'receive' | 'settings' | 'versions' | 'onWallClock'
+  'receive' | 'settings' | 'onWallClock'
 >
 
 export interface LinkOptions {
@@ -142,7 +139,6 @@ export abstract class LinkNode {
 }
 
 interface NodeOptions extends LinkOptions {
-  readonly versions?: VersionRange
   readonly settings?: Partial<ControlTransportSettings>
 }
 
@@ -161,7 +157,6 @@ export class Node extends LinkNode {
       ...this.transportParts(options),
       receive: (from, messages) => this.receive(from, messages),
       settings: { ...CONTROL_TRANSPORT_SETTINGS, ...options.settings },
-      versions: options.versions,
       onWallClock: (node, wallMs) => this.clocks.set(node, wallMs),
     })
     this.peers.onLink((node, up) => {
@@ -292,8 +287,8 @@ export class Net extends LinkNet<Node, NodeOptions> {
 }
 
 /** Brokers `a` and `b`, after message number `first` has opened the link from `a`. */
-export async function linkedPair(seed: number, first: number, options?: NodeOptions) {
-  const pair = await new Net(seed).withPair(options)
+export async function linkedPair(seed: number, first: number) {
+  const pair = await new Net(seed).withPair()
   pair.a.send(pair.b, first)
   await pair.net.run(100)
   return pair

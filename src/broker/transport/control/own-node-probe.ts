@@ -5,7 +5,7 @@
 import { deadlineIn, remainingMs } from '../../../base/timing.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Address, PreSharedKey, Streams } from '../../../ports/streams.ts'
-import { helloFrame, type Identity, PEER_VERSIONS } from '../../../wire/peer/hello.ts'
+import { helloFrame, type Identity, PEER_VERSION } from '../../../wire/peer/hello.ts'
 import { FrameDecoder } from '../links/frames.ts'
 import { PROTOCOL } from './control-transport.ts'
 
@@ -21,7 +21,8 @@ export async function isOwnNodeAt(
   if (connection === undefined) return false
   const decoder = new FrameDecoder(identity.nodeId, PROTOCOL, 'out')
   const timer = clock.after(remainingMs(clock, deadline), () => connection.destroy())
-  const { min: version, max: versionMax } = PEER_VERSIONS
+  // Every version is offered, because the original may run any release.
+  const versions = { version: 1, versionMax: PEER_VERSION }
   const isOwn = await new Promise<boolean>((resolve) => {
     connection.handle({
       onData: (chunk) => {
@@ -32,7 +33,7 @@ export async function isOwnNodeAt(
       },
       onClose: () => resolve(false),
     })
-    connection.write([helloFrame({ version, versionMax, ...identity, to: identity.nodeId })])
+    connection.write([helloFrame({ ...versions, ...identity, to: identity.nodeId })])
   })
   timer.cancel()
   connection.destroy()

@@ -18,8 +18,6 @@ import {
   type Hello,
   type HelloRefusal,
   offeredVersions,
-  PEER_VERSION,
-  QUIET_LINKS_VERSION,
   refusalFrame,
   welcomeFrame,
 } from '../../../wire/peer/hello.ts'
@@ -155,8 +153,8 @@ export class Inbound<M> {
     this.frames.onHandshake(hello.nodeId)
     // `refusalOf` has checked that the ranges overlap.
     const version = Math.min(offeredVersions(hello).max, options.versions.max)
-    const welcome = { version, peerVersion: PEER_VERSION, ...identity }
-    if (protocol.isOneWay && version >= QUIET_LINKS_VERSION) this.quietMs = options.settings.idleMs
+    const welcome = { version, ...identity }
+    if (protocol.isOneWay) this.quietMs = options.settings.idleMs
     this.connection.write([welcomeFrame(welcome, protocol.magic)])
     this.owner.onHandshake(this, hello)
     this.writer = options.writerFor(hello.nodeId, 'in')

@@ -11,11 +11,10 @@ import type { LinkSettings } from './settings.ts'
 import type { FrameWriter } from './types.ts'
 
 /**
- * - `always`: every tick, and the link is never closed. For peers of release 0.1.0.
- * - `silent`: unless data went both ways since the last tick.
+ * - `silent`: every tick, unless data went both ways since the last tick.
  * - `awaited`: the same, but not once the peer has responded to an occasional message.
  */
-export type PingRule = 'always' | 'silent' | 'awaited'
+type PingRule = 'silent' | 'awaited'
 
 export type KeepAliveAction = 'none' | 'ping' | 'close' | 'time-out'
 
@@ -84,7 +83,7 @@ export class KeepAlive {
   /** Call every `pingMs`. `isHeld` keeps the link open without traffic. */
   tick(isHeld: boolean): KeepAliveAction {
     if (this.isOverdue) return 'time-out'
-    const action = this.rule === 'always' ? 'ping' : this.decide(isHeld)
+    const action = this.decide(isHeld)
     if (!this.isQuiet) this.silentTicks++
     return action
   }
@@ -128,7 +127,6 @@ export class KeepAlive {
    * may have been due later than a ping's.
    */
   get graceMs(): number {
-    if (this.rule === 'always') return 0
     const { pingMs, pongTimeoutMs } = this.settings
     return this.expectedFromMs + pingMs + pongTimeoutMs - this.clock.monotonic()
   }

@@ -21,9 +21,9 @@ import { newestStart } from '../../../model/cluster/boot-history.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import { type Connection, ConnectionRefusedError } from '../../../ports/streams.ts'
-import { helloFrame, QUIET_LINKS_VERSION, type Welcome } from '../../../wire/peer/hello.ts'
+import { helloFrame, type Welcome } from '../../../wire/peer/hello.ts'
 import { type AnyFrame, FrameDecoder } from './frames.ts'
-import { KeepAlive, type PingRule } from './keep-alive.ts'
+import { KeepAlive } from './keep-alive.ts'
 import type { FrameWriter, LinkContext, LinksOptions } from './types.ts'
 
 /** `away`: backing off after a failure, or stopped. */
@@ -213,7 +213,8 @@ export class Link<M> {
     this.lastSilentMs = 0
     const resumes = this.isSuspended
     this.isSuspended = false
-    this.keepAlive = new KeepAlive(this.pingRuleFor(welcome), settings, ports.clock, this.writer)
+    const rule = this.options.protocol.isOneWay ? 'awaited' : 'silent'
+    this.keepAlive = new KeepAlive(rule, settings, ports.clock, this.writer)
     // Ping first, so that the peer knows this broker's wall clock before any message.
     connection.write([this.keepAlive.nextPing()])
     this.writer.open(connection)
@@ -225,11 +226,6 @@ export class Link<M> {
       version,
     })
     if (!resumes) this.options.onLinkChanged(this.to, 'out', true, this.peerBoot)
-  }
-
-  private pingRuleFor({ version, peerVersion = version }: Welcome): PingRule {
-    if (peerVersion < QUIET_LINKS_VERSION) return 'always'
-    return this.options.protocol.isOneWay ? 'awaited' : 'silent'
   }
 
   // Failure handling.

@@ -15,7 +15,12 @@ import { isInBootHistory, newestStart, type Starts } from '../../../model/cluste
 import { highestCommonVersion, showVersions } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Address, Connection, Listener } from '../../../ports/streams.ts'
-import { type Hello, type HelloRefusal, offeredVersions } from '../../../wire/peer/hello.ts'
+import {
+  type Hello,
+  type HelloRefusal,
+  offeredVersions,
+  UPGRADE_ADVICE,
+} from '../../../wire/peer/hello.ts'
 import { Inbound, type InboundOwner } from './inbound.ts'
 import { closeUnused, Link, type LinkState } from './link.ts'
 import type { LinkContext, LinksOptions } from './types.ts'
@@ -203,7 +208,8 @@ export class Links<M> {
     const offered = offeredVersions(hello)
     if (highestCommonVersion(offered, versions) === undefined) {
       const text = `unsupported protocol version ${showVersions(offered)}, expected ${showVersions(versions)}`
-      return { reason: 'version', text }
+      const isTooOld = offered.max < versions.min
+      return { reason: 'version', text: isTooOld ? `${text}: ${UPGRADE_ADVICE}` : text }
     }
     if (hello.clusterId !== clusterId) {
       return {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { Net, numbered, RELEASED } from '../../../../support/broker/control-transport.ts'
+import { Net, numbered } from '../../../../support/broker/control-transport.ts'
 import { fc } from '../../../../support/fast-check.ts'
 import { seedCount } from '../../../../support/seed-count.ts'
 
@@ -60,22 +60,6 @@ describe('control links between brokers', () => {
     }
     assert.ok((b.clocks.get(a.id) ?? 0) >= beganMs + 59_000)
   })
-
-  for (const released of ['sender', 'receiver']) {
-    it(`refresh the wall clock within 5 s, busy or not, if the ${released} is release 0.1.0`, async () => {
-      const net = new Net(1)
-      const a = await net.start('a', released === 'sender' ? { versions: RELEASED } : {})
-      const b = await net.start('b', released === 'receiver' ? { versions: RELEASED } : {})
-      for (const isBusy of [true, true, false]) {
-        const beganMs = a.process.ports.clock.wall()
-        for (let step = 0; step < 55; step++) {
-          if (isBusy) a.send(b, step)
-          await net.run(100)
-        }
-        assert.ok((b.clocks.get(a.id) ?? 0) >= beganMs + 4000)
-      }
-    })
-  }
 
   it('carry messages that are sent together in one frame', async () => {
     const { net, a, b } = await new Net(1).withPair()

@@ -9,7 +9,6 @@ import {
   Net,
   type Node,
   numbered,
-  RELEASED,
 } from '../../../../support/broker/control-transport.ts'
 import { fc } from '../../../../support/fast-check.ts'
 import { seedCount } from '../../../../support/seed-count.ts'
@@ -71,35 +70,11 @@ describe('a control link that is reset', () => {
 })
 
 describe('a half-open connection', () => {
-  it('to a released broker is detected by the dialer, which reconnects', async () => {
-    const net = new Net(7)
-    const a = await net.start('a')
-    const b = await net.start('b', { versions: RELEASED })
-    a.send(b, 1)
-    await net.run(100)
-    assert.equal(net.world.network.halfOpen('b', 'a'), 1)
-    const found = await net.until('the loss is found', () => !a.peers.isConnected(b.id))
-    assert.ok(found > 2000 && found <= 4100, `after ${found} ms`)
-    await net.until('the link is up', () => a.peers.isConnected(b.id), 100)
-    a.send(b, 2)
-    await net.run(100)
-    assert.deepEqual(b.numbersFrom(a), [1, 2])
-  })
-
   it('is detected although its dialer keeps sending', async () => {
     const { net, a, b } = await linkedPair(8, 0)
     net.world.network.halfOpen('b', 'a')
     await keepSending(net, a, b, 4200, { next: 1 }, 100)
     assert.deepEqual(a.events.slice(0, 2), ['b up', 'b down'])
-  })
-
-  it('from a released broker is closed by the accepting side when pings stop arriving', async () => {
-    const { net, a, b } = await linkedPair(9, 1, { versions: RELEASED })
-    a.process.powerOff({ keepUnsynced: true })
-    await net.run(3000)
-    assert.equal(await b.metric('connections'), 1)
-    await net.run(3000)
-    assert.equal(await b.metric('connections'), 0)
   })
 })
 

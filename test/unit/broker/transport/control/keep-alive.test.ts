@@ -5,17 +5,15 @@ import { describe, it } from 'node:test'
 import { prng } from '../../../../../src/base/prng.ts'
 import { MIB } from '../../../../../src/model/topic/policy.ts'
 import { pingFrame } from '../../../../../src/wire/peer/frame.ts'
-import { Net, type Node, numbered, RELEASED } from '../../../../support/broker/control-transport.ts'
+import { Net, type Node, numbered } from '../../../../support/broker/control-transport.ts'
 import { seedCount } from '../../../../support/seed-count.ts'
 
 const PING_BYTES = pingFrame({ number: 0, wallMs: 0 }).length
 
-type Options = Parameters<Net['start']>[1]
-
-async function linked(seed: number, options: Options = {}): Promise<[Net, Node, Node]> {
+async function linked(seed: number): Promise<[Net, Node, Node]> {
   const net = new Net(seed)
   const a = await net.start('a')
-  const b = await net.start('b', options)
+  const b = await net.start('b')
   a.send(b, 0)
   await net.run(2050)
   return [net, a, b]
@@ -42,8 +40,8 @@ async function assertNoFailure(...nodes: Node[]): Promise<void> {
 }
 
 describe('pings', () => {
-  async function pingsIn20s(everyMs: number, options?: Options): Promise<number> {
-    const [net, a, b] = await linked(1, options)
+  async function pingsIn20s(everyMs: number): Promise<number> {
+    const [net, a, b] = await linked(1)
     const before = await a.metric('sent_bytes_total')
     a.send(b, 1)
     const messageBytes = (await a.metric('sent_bytes_total')) - before
@@ -54,9 +52,8 @@ describe('pings', () => {
   }
 
   for (const everyMs of [200, 2000, 10_000]) {
-    it(`are not sent with a message every ${everyMs} ms, except to a released broker`, async () => {
+    it(`are not sent with a message every ${everyMs} ms`, async () => {
       assert.ok((await pingsIn20s(everyMs)) <= 1)
-      assert.equal(await pingsIn20s(everyMs, { versions: RELEASED }), 20)
     })
   }
 
@@ -131,13 +128,6 @@ describe('an unused link', () => {
     assert.ok(a.peers.send(b.id, [numbered(1, 2 * MIB)]))
     await net.run(500)
     assert.deepEqual(b.numbersFrom(a), [0, 1])
-    await assertNoFailure(a, b)
-  })
-
-  it('stays open to a released broker', async () => {
-    const [net, a, b] = await linked(8, { versions: RELEASED })
-    await net.run(70_000)
-    assert.equal(await b.metric('connections'), 1)
     await assertNoFailure(a, b)
   })
 

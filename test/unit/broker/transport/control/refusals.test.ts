@@ -106,6 +106,10 @@ describe('a broker refuses a control connection', () => {
     ', but reached': () => ({ to: nodeId('e'.repeat(32)) }),
     'unsupported protocol version 1': () => ({ version: 1 }),
     'unsupported protocol version 9': () => ({ version: 9 }),
+    'before 0.5.0 cannot run beside this one. Either stop all brokers': () => ({
+      version: 3,
+      versionMax: 6,
+    }),
     'unsupported protocol version 1 to 2': () => ({ version: 1, versionMax: 2 }),
   }
   for (const [why, wrong] of Object.entries(cases)) {
