@@ -1,5 +1,5 @@
-// Runs each release's metadata state machine and range state beside the current ones. At that
-// release's feature level both must read the same bytes and reach the same state.
+// Runs each release's metadata state machine and range state beside the current ones. From commands
+// and records of that release's feature level, both must reach the same state.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -9,8 +9,10 @@ import { type Prng, prng } from '../../src/base/prng.ts'
 import type { CAPABILITIES } from '../../src/broker/capabilities.ts'
 import { GROUPS_SECTION } from '../../src/core/group/group-table.ts'
 import * as commands from '../../src/core/metadata/command-codec.ts'
+import type { Command } from '../../src/core/metadata/commands.ts'
 import * as machine from '../../src/core/metadata/machine.ts'
 import * as snapshots from '../../src/core/metadata/snapshot.ts'
+import type { MetadataState } from '../../src/core/metadata/types.ts'
 import { encodeCommand, type OffsetCommand } from '../../src/core/offsets/commands.ts'
 import { OFFSETS_SECTION } from '../../src/core/offsets/offset-store.ts'
 import { RangeState } from '../../src/core/producers/range-state.ts'
@@ -23,9 +25,9 @@ import {
   policyKeyName,
   policyRequirement,
 } from '../../src/model/topic/policy-keys.ts'
-import { createTopic, policy, randomCommand, topic } from '../support/metadata.ts'
+import { createTopic, randomCommand, topic } from '../support/metadata.ts'
 import { seedCount } from '../support/seed-count.ts'
-import { load } from './checkout.ts'
+import { load, PREVIOUS_RELEASE } from './checkout.ts'
 import { releases, unpack } from './fixtures.ts'
 
 type Released = typeof commands &
@@ -39,13 +41,6 @@ type Released = typeof commands &
   }
 
 const FORMATS = 'formats.json.gz'
-/** By a release's feature level: how many kinds of random commands must be too new for it. */
-const GATED_MIN: Readonly<Record<number, number>> = { 1: 4, 2: 1 }
-/** A policy key of each feature level that added some. */
-const NEWER_SNAPSHOTS = [
-  { level: 2, keys: { maxCompactionLagMs: 5 }, error: /snapshot version 6/ },
-  { level: 3, keys: { retentionScope: 'topic' }, error: /snapshot version 8/ },
-] as const
 
 function offsetsRecord(group: string, offset: number, chance: Prng): Uint8Array {
   const place = { topicId: topic(1), partition: chance.below(3) }
@@ -97,34 +92,47 @@ function groupRecord(_group: string, offset: number, chance: Prng): Uint8Array {
   return w.finish()
 }
 
+function decodedBy(old: Released, bytes: Uint8Array): Command | undefined {
+  try {
+    return old.decodeCommand(bytes)
+  } catch {
+    return undefined
+  }
+}
+
 for (const release of releases(FORMATS)) {
   // Below build/, so that the bundle finds its dependencies in node_modules.
   const old = await load<Released>(unpack(release, FORMATS, 'build'), 'formats.mjs')
   const { featureLevel } = old.CAPABILITIES
+  const isPrevious = release === PREVIOUS_RELEASE.version
 
-  test(`${release} reaches the same state for commands of its feature level, and rejects newer ones`, () => {
-    const gated = new Set<string>()
+  const assertSameState = (ours: MetadataState, theirs: MetadataState, note: string): void => {
+    const [snapshot, released] = [snapshots.encodeSnapshot(ours), old.encodeSnapshot(theirs)]
+    assert.deepEqual(snapshots.encodeSnapshot(snapshots.decodeSnapshot(released)), snapshot, note)
+    // Its brokers get our snapshots from peers, and after a rollback.
+    if (isPrevious)
+      assert.deepEqual(old.encodeSnapshot(old.decodeSnapshot(snapshot)), released, note)
+  }
+
+  test(`${release} reaches the same state for the commands that it can read`, () => {
+    let applied = 0
     for (let seed = 0; seed < seedCount(400, 30); seed++) {
       const chance = prng(seed)
       const [ours, theirs] = [machine.emptyState(), old.emptyState()]
       for (let index = 1; index <= 200; index++) {
         const command = randomCommand(ours, chance)
         const bytes = commands.encodeCommand(command)
+        const released = decodedBy(old, bytes)
         const { feature, level } = commands.requirementOf(command)
-        if (level > featureLevel) {
-          gated.add(feature)
-          assert.throws(() => old.decodeCommand(bytes), Error, feature)
-          continue
-        }
+        if (isPrevious) assert.equal(released === undefined, level > featureLevel, feature)
+        if (released === undefined) continue
+        applied++
         machine.apply(ours, commands.decodeCommand(bytes), index)
-        old.apply(theirs, old.decodeCommand(bytes), index)
+        old.apply(theirs, released, index)
       }
-      const snapshot = snapshots.encodeSnapshot(ours)
-      assert.deepEqual(snapshot, old.encodeSnapshot(theirs), `seed ${seed}`)
-      assert.deepEqual(old.encodeSnapshot(old.decodeSnapshot(snapshot)), snapshot)
+      assertSameState(ours, theirs, `seed ${seed}`)
     }
-    const least = GATED_MIN[featureLevel] ?? 0
-    assert.ok(gated.size >= least, `only ${[...gated].join(', ')} were gated`)
+    assert.ok(applied > 3000, `only ${applied} commands were applied`)
   })
 
   if (featureLevel === 4) {
@@ -141,22 +149,16 @@ for (const release of releases(FORMATS)) {
         old.apply(theirs, old.decodeCommand(bytes), index)
       }
       assert.equal(ours.topics.get(topic(1))?.version, 5)
-      assert.deepEqual(snapshots.encodeSnapshot(ours), old.encodeSnapshot(theirs))
+      assertSameState(ours, theirs, 'after four commands')
     })
   }
 
-  test(`exactly the policy keys that ${release} lacks need a higher feature level`, () => {
-    for (const key of POLICY_PROPERTIES) {
-      const isGated = policyRequirement({ [key]: 1 }).level > featureLevel
-      assert.equal(isGated, !old.POLICY_KEYS.includes(policyKeyName(key)), key)
-    }
-  })
-
-  for (const { keys, error } of NEWER_SNAPSHOTS.filter(({ level }) => level === featureLevel + 1)) {
-    test(`a snapshot that ${release} cannot read has a newer version`, () => {
-      const state = machine.emptyState()
-      machine.apply(state, createTopic({ policy: policy(keys) }), 1)
-      assert.throws(() => old.decodeSnapshot(snapshots.encodeSnapshot(state)), error)
+  if (isPrevious) {
+    test(`exactly the policy keys that ${release} lacks need a higher feature level`, () => {
+      for (const key of POLICY_PROPERTIES) {
+        const isGated = policyRequirement({ [key]: 1 }).level > featureLevel
+        assert.equal(isGated, !old.POLICY_KEYS.includes(policyKeyName(key)), key)
+      }
     })
   }
 

@@ -1,50 +1,31 @@
 // The metadata snapshot format, used for checkpoints and for lagging Raft members.
 //
-//   u16 version (5 to 12), i64 applied index, i64 next producer id, [from version 8: u32 deleted epoch],
-//   bool founded, then 16B cluster id, u32 shards, i64 founded at; u32 next node number, u32 nodes, then each:
-//     16B node id, u32 number, u8 role
-//   [from version 5, the cluster and each node end with a u16 feature level; 0: none recorded]
-//   [from version 7, the cluster then has the text id of its object store (empty: none), i64 collections]
-//   [from version 8, the cluster then has CLUSTER_DETAILS, and each node NODE_DETAILS]
-//   [from version 9, each node then has NODE_SERVER]
-//   [from version 11, which a restart lock needs, the cluster then has CLUSTER_LOCK]
-//   [from version 5: the users, see ACCESS below]
-//   [from version 10: the names of the locked users]
-//   [from version 11: GROUP_CONFIGS]
+//   u16 version (12), i64 applied index, i64 next producer id, [8] u32 deleted epoch,
+//   bool founded, then 16B cluster id, u32 shards, i64 founded at, [5] u16 feature level (0: none recorded),
+//     [7] text id of its object store (empty: none), [7] i64 collections, [8] CLUSTER_DETAILS, [11] CLUSTER_LOCK
+//   u32 next node number, u32 nodes, then each:
+//     16B node id, u32 number, u8 role, [5] u16 feature level, [8] NODE_DETAILS, [9] NODE_SERVER
+//   [5] ACCESS, [10] the names of the locked users, [11] GROUP_CONFIGS
 //   u32 topics, then each topic:
 //     16B id, text name, policy, i64 created at, i64 version, u32 next range, text creation token,
 //     log start offsets, u32 ranges, then each range:
 //       u32 number, u32 first partition, u32 end partition, u32s parents, u32s children, u32 segments, then each:
 //         i64 number, i64 end entry (-1: open), replicas, first offsets, i64 opened at, u32 attempt, token,
-//         digest of the state, [from version 3: digest of the entries, bool tail, then i64 from, holders, token],
-//         [from version 4: bool size, then i64 bytes], [from version 5: bool, then i64 generation],
-//         [from version 7: bool, then the upload, see model/segment/upload.ts]
-//     [from version 5: bool, then the compaction state, see topic-codec.ts]
-//     [from version 8: bool, then i64 epoch base]
-//     [from version 12, which is written only if a topic has any: REMOVALS, see topic-codec.ts]
-//   [from version 8, if there are any: the list of reservations]
+//         digest of the state, [3] digest of the entries, [3] optional tail (i64 from, holders, token),
+//         [4] optional i64 bytes, [5] optional i64 generation, [7] optional upload (model/segment/upload.ts)
+//     [5] optional compaction state, [8] optional i64 epoch base, [12] REMOVALS (topic-codec.ts)
+//   [8] the list of reservations, if there are any
 //
-// Topics are written in creation order, so equal states have equal bytes. Decoding checks the
-// invariants. Older versions are still read: 4 has a positional policy, 3 has no sizes, and 2 has
-// no digests or tails.
-//
-// Version 6 has the layout of version 5 and may hold policy keys of feature level 2 and Kafka
-// configs. It is written only for a state that needs it. Such a state comes only from commands of
-// that level, so a snapshot never outruns the cluster's level, which most shards do not know. The same
-// goes for version 7, which is written once the state refers to the object store, and for version 8,
-// which holds everything of feature level 3. Version 9 is written once a server has several cores,
-// version 10 once there is a role, a locked user or a user of a named issuer, and version 11 while a
-// group has a config.
+// Versions 2 to 12 are read. A field marked [n] is missing below version n, and the policy is
+// positional below version 5. Topics are written in creation order, so equal states have equal bytes.
+// Decoding checks the invariants.
 
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
 import { CREDENTIAL, GRANT, QUOTA, TOKEN } from '../../model/access/codec.ts'
-import { userRequirement } from '../../model/access/levels.ts'
 import type { User } from '../../model/access/types.ts'
-import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import { GROUP_CONFIGS } from '../../model/group/config.ts'
 import { CLUSTER_ID, NODE_ID } from '../../model/id-bytes.ts'
-import { storedRequirement } from '../../model/topic/stored-policy.ts'
 import { putUser } from './access.ts'
 import {
   CLOCK_RECORD,
@@ -56,7 +37,6 @@ import {
 } from './fields.ts'
 import { listGroupConfigs } from './group-configs.ts'
 import { stateFault } from './invariants.ts'
-import { isOffloaded } from './lookup.ts'
 import { emptyState, putTopic } from './machine.ts'
 import { putReservation } from './reservations.ts'
 import {
@@ -66,14 +46,12 @@ import {
   VERSION_WITH_UPLOADS,
   writeTopic,
 } from './topic-codec.ts'
-import type { AccessState, MetadataState, Segment, Topic } from './types.ts'
+import type { AccessState, MetadataState } from './types.ts'
 
 const VERSION_WITH_SERVERS = 9
 const VERSION_WITH_LOCKS = 10
 const VERSION_WITH_GROUP_CONFIGS = 11
 const VERSION = VERSION_WITH_REMOVALS
-const VERSION_OF_LEVEL_2_POLICY = 6
-const VERSION_OF_BASE_LEVEL = 5
 const VERSION_OLDEST = 2
 const NODE_BYTES = 21
 const TOPIC_BYTES_MIN = 100
@@ -109,54 +87,19 @@ const ACCESS = s.struct({ version: s.u53, decoySeed: s.text, users: s.list(USER)
 
 export function encodeSnapshot(state: MetadataState): Uint8Array {
   const w = new ByteWriter(4096)
-  const version = versionFor(state)
-  w.u16(version).i64(state.appliedIndex).i64(state.nextProducerId)
-  if (version >= VERSION_OF_LEVEL_3) w.u32(state.deletedEpoch)
-  writeCluster(w, state, version)
+  w.u16(VERSION).i64(state.appliedIndex).i64(state.nextProducerId).u32(state.deletedEpoch)
+  writeCluster(w, state)
   const users = [...state.access.users.values()]
   ACCESS.write(w, { ...state.access, users })
-  if (version >= VERSION_WITH_LOCKS)
-    LOCKED.write(
-      w,
-      users.flatMap(({ name, isLocked }) => (isLocked ? name : [])),
-    )
-  if (version >= VERSION_WITH_GROUP_CONFIGS) GROUP_CONFIGS.write(w, listGroupConfigs(state))
+  LOCKED.write(
+    w,
+    users.flatMap(({ name, isLocked }) => (isLocked ? name : [])),
+  )
+  GROUP_CONFIGS.write(w, listGroupConfigs(state))
   w.u32(state.topics.size)
-  for (const topic of state.topics.values()) writeTopic(w, topic, version)
+  for (const topic of state.topics.values()) writeTopic(w, topic, VERSION)
   if (state.reservations.size > 0) RESERVATIONS.write(w, [...state.reservations.values()].flat())
   return w.finish()
-}
-
-function versionFor(state: MetadataState): number {
-  for (const { deletion, policyChange, segmentsAtUndo } of state.topics.values())
-    if ((deletion ?? policyChange ?? segmentsAtUndo) !== undefined) return VERSION_WITH_REMOVALS
-  const { cluster, nodes, topics, deletedEpoch, reservations } = state
-  if (cluster?.restartLock !== undefined) return VERSION_WITH_GROUP_CONFIGS
-  if (state.groupConfigs.size > 0) return VERSION_WITH_GROUP_CONFIGS
-  for (const user of state.access.users.values())
-    if (userRequirement(user).level > FEATURE_LEVEL_3) return VERSION_WITH_LOCKS
-  if ([...nodes.values()].some(({ server }) => server !== undefined)) return VERSION_WITH_SERVERS
-  if (reservations.size > 0) return VERSION_OF_LEVEL_3
-  if ([...nodes.values()].some(({ profile }) => profile !== undefined)) return VERSION_OF_LEVEL_3
-  if (
-    deletedEpoch > 0 ||
-    (cluster?.voters ?? cluster?.clock ?? cluster?.recovery ?? cluster?.config) !== undefined
-  )
-    return VERSION_OF_LEVEL_3
-  let version = cluster?.objectStoreId === undefined ? VERSION_OF_BASE_LEVEL : VERSION_WITH_UPLOADS
-  for (const topic of topics.values()) version = Math.max(version, versionForTopic(topic))
-  return version
-}
-
-function versionForTopic({ policy, ranges, epochBase }: Topic): number {
-  const { level } = storedRequirement(policy)
-  if (epochBase !== undefined || level >= FEATURE_LEVEL_3) return VERSION_OF_LEVEL_3
-  if (ranges.some(({ segments }) => segments.some(usesObjectStore))) return VERSION_WITH_UPLOADS
-  return level > BASE_FEATURE_LEVEL ? VERSION_OF_LEVEL_2_POLICY : VERSION_OF_BASE_LEVEL
-}
-
-function usesObjectStore(segment: Segment): boolean {
-  return segment.upload !== undefined || isOffloaded(segment)
 }
 
 /** Throws Truncated. */
@@ -193,21 +136,16 @@ function readAccess(r: ByteReader, access: AccessState, snapshot: number): void 
     putUser(access, locked.has(user.name) ? { isLocked: true, ...user } : user)
 }
 
-function writeCluster(
-  w: ByteWriter,
-  { cluster, nodes, nextNodeNumber }: MetadataState,
-  snapshot: number,
-): void {
+function writeCluster(w: ByteWriter, { cluster, nodes, nextNodeNumber }: MetadataState): void {
   w.bool(cluster !== undefined)
   if (cluster !== undefined) {
     w.hex(cluster.clusterId)
     w.u32(cluster.shards)
       .i64(cluster.foundedAtMs)
       .u16(cluster.featureLevel ?? 0)
-    if (snapshot >= VERSION_WITH_UPLOADS)
-      w.text(cluster.objectStoreId ?? '').i64(cluster.collections ?? 0)
-    if (snapshot >= VERSION_OF_LEVEL_3) CLUSTER_DETAILS.write(w, cluster)
-    if (snapshot >= VERSION_WITH_GROUP_CONFIGS) CLUSTER_LOCK.write(w, cluster)
+    w.text(cluster.objectStoreId ?? '').i64(cluster.collections ?? 0)
+    CLUSTER_DETAILS.write(w, cluster)
+    CLUSTER_LOCK.write(w, cluster)
   }
   w.u32(nextNodeNumber).u32(nodes.size)
   for (const [node, { number, role, supportedLevel, ...details }] of nodes) {
@@ -215,8 +153,8 @@ function writeCluster(
     w.u32(number)
     NODE_ROLE.write(w, role)
     w.u16(supportedLevel ?? 0)
-    if (snapshot >= VERSION_OF_LEVEL_3) NODE_DETAILS.write(w, details)
-    if (snapshot >= VERSION_WITH_SERVERS) NODE_SERVER.write(w, details)
+    NODE_DETAILS.write(w, details)
+    NODE_SERVER.write(w, details)
   }
 }
 function readCluster(r: ByteReader, state: MetadataState, snapshot: number): void {

@@ -51,6 +51,7 @@ export const WHOLE_TOPIC: s.Schema<Topic> = {
   read: (r) => readTopic(r, VERSION_WITH_UPLOADS),
 }
 
+/** Commands and descriptions have the layouts of versions 7 and 8. No earlier one is written. */
 export function writeTopic(w: ByteWriter, topic: Topic, snapshot: number): void {
   w.hex(topic.topicId)
   w.text(topic.name)
@@ -58,7 +59,7 @@ export function writeTopic(w: ByteWriter, topic: Topic, snapshot: number): void 
   w.i64(topic.createdAtMs).i64(topic.version).u32(topic.nextRange).text(topic.creationToken)
   OFFSETS.write(w, topic.logStartOffsets)
   w.u32(topic.ranges.length)
-  for (const range of topic.ranges) writeRange(w, range, snapshot)
+  for (const range of topic.ranges) writeRange(w, range)
   w.bool(topic.compaction !== undefined)
   if (topic.compaction !== undefined) COMPACTION.write(w, topic.compaction)
   if (snapshot >= VERSION_OF_LEVEL_3) OPTIONAL_NUMBER.write(w, topic.epochBase)
@@ -91,11 +92,11 @@ export function readTopic(r: ByteReader, snapshot: number): Topic {
   }
 }
 
-function writeRange(w: ByteWriter, range: Range, snapshot: number): void {
+function writeRange(w: ByteWriter, range: Range): void {
   w.u32(range.range).u32(range.firstPartition).u32(range.endPartition)
   NUMBERS.write(w, range.parents)
   NUMBERS.write(w, range.children)
-  writeList(w, range.segments, (into, segment) => writeSegment(into, segment, snapshot))
+  writeList(w, range.segments, writeSegment)
 }
 function readRange(r: ByteReader, snapshot: number): Range {
   const range = r.u32()
@@ -108,7 +109,7 @@ function readRange(r: ByteReader, snapshot: number): Range {
   return { range, state, firstPartition, endPartition, segments, parents, children }
 }
 
-export function writeSegment(w: ByteWriter, segment: Segment, snapshot: number): void {
+export function writeSegment(w: ByteWriter, segment: Segment): void {
   w.i64(segment.segment).i64(segment.endEntry ?? OPEN)
   NODE_IDS.write(w, segment.replicas)
   OFFSETS.write(w, segment.firstOffsets)
@@ -116,7 +117,7 @@ export function writeSegment(w: ByteWriter, segment: Segment, snapshot: number):
   TAIL.write(w.text(segment.digest), segment.tail)
   OPTIONAL_NUMBER.write(w, segment.bytes)
   OPTIONAL_NUMBER.write(w, segment.generation)
-  if (snapshot >= VERSION_WITH_UPLOADS) OPTIONAL_UPLOAD.write(w, segment.upload)
+  OPTIONAL_UPLOAD.write(w, segment.upload)
 }
 export function readSegment(r: ByteReader, snapshot: number): Segment {
   const segment = r.u53()

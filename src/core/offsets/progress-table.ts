@@ -28,7 +28,6 @@ import {
   listsBytes,
   PROGRESS_HEAD_BYTES,
   withErrorsUpTo,
-  withoutDetails,
 } from '../../model/group/progress-codec.ts'
 import {
   type GroupRequests,
@@ -141,14 +140,10 @@ export class ProgressTable {
     return idle.filter((group) => this.byGroup.has(group))
   }
 
-  /** In format 1, because claim epochs mean nothing in another cluster. */
   page(): ProgressPage {
     return Array.from(this.byGroup.keys(), (group) => ({
       group,
-      partitions: this.entriesOf(group).map((entry) => ({
-        ...entry,
-        progress: withoutDetails(entry.progress),
-      })),
+      partitions: this.entriesOf(group),
     }))
   }
 

@@ -11,11 +11,11 @@
 // known boot, least recently seen first. `refusedBy` marks the directory as stale.
 //
 // With `wal_dir` the format is 6 and adds `"wal": { "dir", "discard", "dataDir" }` (see
-// wal-location.ts). Releases that know only format 5 refuse it, instead of looking for the log in
-// the data directory. Without the key the format stays 5, so that they can be rolled back to.
+// wal-location.ts). Once a server has a further core, it is 7 and adds `"server": { "id", "core",
+// "others", "former" }` (see cores.ts).
 //
-// Once a server has a further core, the format is 7 and adds `"server": { "id", "core", "others",
-// "former" }` (see cores.ts). Earlier releases would not see that core's records.
+// The lowest format that fits is written. Every start rewrites the file, and a broker that its older
+// peers then refuse must be able to return to their release.
 
 import type { Address } from '../../base/address.ts'
 import { fromUtf8, toHex, utf8 } from '../../base/bytes.ts'

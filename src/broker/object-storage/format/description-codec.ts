@@ -74,7 +74,7 @@ function* encodeBody({ topic, index }: Description): Steps<Uint8Array> {
   for (const { segments } of topic.ranges) {
     w.u32(segments.length)
     for (const segment of segments) {
-      writeSegment(w, segment, VERSION)
+      writeSegment(w, segment)
       if (w.size < STEP_BYTES) continue
       parts.push(w.finish())
       w = new ByteWriter(2 * STEP_BYTES)

@@ -4,16 +4,15 @@
 //   <n>.pins        the upload directories that those topics need
 //   <n>.positions   the positions of the pipelines that write to them, if the backup is consistent
 //   <n>.groups      committed offsets
-//   <n>.progress    the progress of `run`, if any. Release 0.3.0 restores the backup without it
-//   group-configs   the configs of groups, if any. Release 0.4.0 restores the backup without them
+//   <n>.progress    the progress of `run`, if any
+//   group-configs   the configs of groups, if any
 //   users           a metadata snapshot of the users
 //   verified        the uploads that were read back, with the time of their newest object
 //   <crc>.job       the token and the warnings of its job (backup/rivals.ts). No restore reads it
 //   manifest        JSON that names the others. It is written last, and makes the backup exist
 //
-// Each begins with the line "eastguard-backup <format> <CRC32C of the rest>". The format is 1, except
-// for the manifest of a backup that is consistent or has gaps. Its topics can end before their uploads
-// do, or have lost segments, which release 0.2.0 would restore wrongly.
+// Each begins with the line "eastguard-backup <format> <CRC32C of the rest>". The format is 2 for the
+// manifest, whose format 1 is read too, and 1 for the others.
 
 import * as z from 'zod'
 import { concatBytes, fromUtf8, toHex, utf8 } from '../../../base/bytes.ts'
@@ -80,7 +79,8 @@ export const ABANDONED = 'abandoned'
 
 export interface BackupObject<T> {
   readonly name: string
-  formatOf?(value: T): number
+  /** Default: 1. */
+  readonly format?: number
   encode(value: T): Uint8Array
   /** Throws Truncated. */
   decode(bytes: Uint8Array): T
@@ -108,8 +108,7 @@ const GROUPS = s.list(s.struct(RESET_REQUEST))
 
 export const MANIFEST: BackupObject<Manifest | typeof ABANDONED> = {
   ...jsonObject('manifest', z.union([MANIFEST_FIELDS, z.literal(ABANDONED)])),
-  formatOf: (value) =>
-    value !== ABANDONED && (value.isConsistent || value.gaps.length > 0) ? FORMAT_WITH_CUT : FORMAT,
+  format: FORMAT_WITH_CUT,
 }
 export const VERIFIED: BackupObject<[string, number][]> = jsonObject(
   'verified',
@@ -184,7 +183,7 @@ export function backupKey(id: string, { name }: { readonly name: string }): stri
 export function encodeObject<T>(object: BackupObject<T>, value: T): Uint8Array {
   const body = object.encode(value)
   const crc = crc32c(body).toString(16).padStart(8, '0')
-  const format = object.formatOf?.(value) ?? FORMAT
+  const format = object.format ?? FORMAT
   return concatBytes([utf8(`eastguard-backup ${format} ${crc}\n`), body])
 }
 

@@ -32,7 +32,7 @@ export class SavedProgress {
         .map((span) => ({ ...span, lastOffset: Math.min(span.lastOffset, end - 1) }))
     return encodeProgress({
       // The counters are reset, because the restored group may count its epochs and request ids
-      // from the start.
+      // from the start. The claim epoch is left out for the same reason.
       epoch: 0,
       sequence: 0,
       appliedRequest: 0,

@@ -52,19 +52,18 @@ test('a command needs the level of its extension only if an added field is set',
   assert.deepEqual(levels, [1, 1, 2])
 })
 
-test('the texts of Kafka configs need level 2, in commands and in snapshots', () => {
+test('the texts of Kafka configs need level 2 in commands, and are kept in snapshots', () => {
   const state = emptyState()
-  const levels = (command: Command): number[] => {
+  const levelOf = (command: Command): number => {
     assert.ok(apply(state, decodeCommand(encodeCommand(command)), state.appliedIndex + 1).result.ok)
-    const snapshot = encodeSnapshot(state)
-    assert.deepEqual(decodeSnapshot(snapshot).topics, state.topics)
-    return [requirementOf(command).level, Buffer.from(snapshot).readUInt16BE()]
+    assert.deepEqual(decodeSnapshot(encodeSnapshot(state)).topics, state.topics)
+    return requirementOf(command).level
   }
   const alter = { kind: 'AlterTopic', topicId: topic(1) } as const
-  assert.deepEqual(levels(createTopic()), [1, 5])
-  assert.deepEqual(levels({ ...alter, changes: { kafkaConfigs: { 'flush.ms': ' 1' } } }), [2, 6])
-  assert.deepEqual(levels({ ...alter, changes: { retentionMs: 5000 } }), [1, 6])
-  assert.deepEqual(levels({ ...alter, changes: { deletedKafkaConfigs: ['flush.ms'] } }), [2, 5])
+  assert.equal(levelOf(createTopic()), 1)
+  assert.equal(levelOf({ ...alter, changes: { kafkaConfigs: { 'flush.ms': ' 1' } } }), 2)
+  assert.equal(levelOf({ ...alter, changes: { retentionMs: 5000 } }), 1)
+  assert.equal(levelOf({ ...alter, changes: { deletedKafkaConfigs: ['flush.ms'] } }), 2)
 })
 
 test('an AlterTopic with the policy that its proposer saw needs level 2, and that policy', () => {

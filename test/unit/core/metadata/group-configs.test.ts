@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ByteReader } from '../../../../src/base/cursor.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import type { MetadataState } from '../../../../src/core/metadata/types.ts'
@@ -12,13 +11,10 @@ function set(state: MetadataState, group: string, value: number | undefined): bo
     .ok
 }
 
-test('a snapshot keeps group configs, and has version 11 only while there are any', () => {
+test('a snapshot keeps group configs', () => {
   const state = emptyState()
-  const version = (): number => new ByteReader(encodeSnapshot(state)).u16()
   set(state, 'g', 50_000)
-  assert.deepEqual([version(), decodeSnapshot(encodeSnapshot(state))], [11, state])
-  set(state, 'g', undefined)
-  assert.equal(version(), 5)
+  assert.deepEqual(decodeSnapshot(encodeSnapshot(state)), state)
 })
 
 test('at the limit, group configs can be changed and deleted, but not added', () => {

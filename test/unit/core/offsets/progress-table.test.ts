@@ -264,7 +264,7 @@ test('version 3 of the section is written as its recorded bytes, and read from t
   assert.equal(runStepsSync(OffsetStore.decode(r, 3)).digest(), log.store.digest())
 })
 
-test("a worker's claim keeps progress and requests in format 2, which a backup leaves out", () => {
+test("a worker's claim keeps progress and requests in format 2", () => {
   const log = withRequest()
   const backedUp = () => log.store.progress.page()[0]?.partitions[0]?.progress ?? EMPTY
   assert.equal(log.request(ALL_RECORDS), 'RECORD_NOT_WAITING')
@@ -273,7 +273,10 @@ test("a worker's claim keeps progress and requests in format 2, which a backup l
   log.reload()
   const { epoch, claimEpoch, requests } = log.store.progress.get('g', AT) ?? {}
   assert.deepEqual([log.store.level, epoch, claimEpoch, requests?.length], [5, 1, 4, 2])
-  assert.deepEqual(decodeProgress(backedUp())?.progress, waitingAt([5]))
+  assert.deepEqual(
+    decodeProgress(backedUp())?.progress.records.map(({ offset }) => offset),
+    [5],
+  )
 })
 
 test('a retry of all records stays pending until its requests for a format 1 owner fit', () => {
