@@ -50,7 +50,7 @@ export class Server {
     return machine
   }
 
-  /** Starts the cores that are down. New ones wait for the first, and for feature level 4. */
+  /** Starts the cores that are down. New ones wait for the first. */
   start(): void {
     this.isOn = true
     for (const machine of this.cores) machine.start()

@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as openTelemetry from '@opentelemetry/api'
-import { CAPABILITIES } from '../../src/broker/capabilities.ts'
+import { OLDEST_SERVED_LEVEL } from '../../src/model/cluster/versions.ts'
 import { login, PASSWORD } from '../support/access.ts'
 import { numbers } from '../support/groups/records.ts'
+import { atLevel } from '../support/setups.ts'
 import { CollectedTelemetry } from '../support/telemetry.ts'
 import { slowRun } from './slow-brokers/run.ts'
 
@@ -15,8 +16,7 @@ const ROUNDS = 4
 
 test('traces hold through a split, a fail-over, compaction and retention, on four brokers of two releases with logins [long]', () =>
   slowRun(1, async (run) => {
-    const earlier = { ...CAPABILITIES, featureLevel: 2, peerVersions: { min: 3, max: 4 } }
-    run.settings.set(0, { capabilities: earlier })
+    run.settings.set(0, atLevel(OLDEST_SERVED_LEVEL))
     run.requireLogins()
     await run.begin(4, { metadata_shards: 2 })
     const grant = { operation: 'produce', resource: 'transactional-id', name: 'writer' } as const
@@ -66,5 +66,5 @@ test('traces hold through a split, a fail-over, compaction and retention, on fou
     await collected.reset()
     await assert.rejects(stranger.producer().send({ topic: 'out', value: 'v' }))
     assert.deepEqual(collected.paths(), ['send out (NOT_AUTHORIZED)'])
-    assert.equal(run.featureLevel, 2)
+    assert.equal(run.featureLevel, OLDEST_SERVED_LEVEL)
   }))

@@ -17,7 +17,7 @@ export const EXEMPTIONS = {
   'one-wrong-clock':
     'The median of the clocks outvotes only one wrong clock (reference/failures.md).',
   'start-with-wrong-clock':
-    'A lone broker takes an error below an hour for an outage, and below feature level 3 any error. One of two stamps segments by its own slow clock (reference/failures.md).',
+    'A lone broker takes an error below an hour for an outage. One of two stamps segments by its own slow clock (reference/failures.md).',
   'second-cluster':
     'A client that does not know the cluster id yet could adopt an accidental second cluster (limitations.md).',
   'last-seed': 'A starting broker may depend on one seed, which must therefore stay.',

@@ -77,7 +77,7 @@ export class Brokers implements Workload {
       })
     this.machines = clocks.map((clock) => {
       const onStart = (): void => {
-        const isUnnoticed = plan.featureLevel !== undefined || Math.abs(clock.wallShiftMs) < HOUR_MS
+        const isUnnoticed = Math.abs(clock.wallShiftMs) < HOUR_MS
         const mustBeRight =
           clocks.length === 1 ? isUnnoticed : clocks.length === 2 && clock.wallShiftMs < 0
         if (mustBeRight && clock.wallShiftMs !== 0 && exempt('start-with-wrong-clock'))

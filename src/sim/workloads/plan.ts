@@ -14,7 +14,7 @@ export interface Setup {
   /** The broker whose wall clock can be wrong. Retention does not tolerate two of them. */
   readonly wrongClock: number
   readonly compaction: { readonly memoryBytes: number; readonly bytesPerSecond: number }
-  /** Holds the cluster at an older level, as during an upgrade. */
+  /** Holds the cluster at the previous release's level, as during an upgrade. */
   readonly featureLevel?: number
   /** Many shards on many brokers, each of which has room for two watches. */
   readonly isWide?: boolean

@@ -15,7 +15,7 @@ import { idGrant } from '../auth/transaction-support.ts'
 const NEWEST = CAPABILITIES.featureLevel
 const POLICY = { partitions: 2, replicationFactor: 3, segmentEntries: 2 }
 
-/** Brokers that were upgraded from level 2, and hold it. */
+/** Brokers that were upgraded from the previous level, and hold it. */
 function upgraded(
   count: number,
   settings: Settings,
@@ -23,13 +23,13 @@ function upgraded(
 ): Promise<void> {
   const indexes = numbers(count)
   return simulate(secured(0), async (cluster) => {
-    await cluster.startAll(count, { settings: { ...settings, ...atLevel(2) } })
+    await cluster.startAll(count, { settings: { ...settings, ...atLevel(NEWEST - 1) } })
     for (const index of indexes) {
       await cluster.sleep(6000)
       await cluster.start(index, { settings: { ...settings, holdsFeatureLevel: true } })
     }
     await cluster.sleep(6000)
-    assert.equal((await cluster.admin.describeUpgrade()).featureLevel, 2)
+    assert.equal((await cluster.admin.describeUpgrade()).featureLevel, NEWEST - 1)
     await run(cluster)
   })
 }

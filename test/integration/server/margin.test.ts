@@ -4,7 +4,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { readAll } from '../../support/client/read.ts'
-import { atLevel } from '../../support/setups.ts'
 import { alertOf } from '../../support/simulate.ts'
 import {
   type Adjust,
@@ -22,10 +21,6 @@ async function replaceAll(cluster: Cluster): Promise<void> {
     await untilCaughtUp(cluster)
   }
   assert.equal((await readAll(cluster.client, 't')).length, 20)
-}
-
-function atLevels(level: (broker: number) => number): Adjust {
-  return (settings, broker) => ({ ...settings, ...atLevel(level(broker)) })
 }
 
 const EAGER: Adjust = (settings) => ({
@@ -54,9 +49,6 @@ test('a broker that is replaced before gossip notices its death does not raise t
     await cluster.sleep(2000)
     assert.equal((await cluster.admin.describeMargin()).voters, 3)
   }))
-
-test('below feature level 3 the probe also paces a replacement [long]', () =>
-  simulateZones({ repairDelayMs: 10_000, adjust: atLevels(() => 2) }, replaceAll))
 
 test('an empty broker under another name waits for the repair, even if it restarts [long]', () =>
   simulateZones({}, async (cluster) => {
@@ -131,23 +123,6 @@ test('segments return to a zone that was down for longer than the repair delay, 
     })
     assert.equal((await readAll(cluster.client, 't')).length, 21)
   }))
-
-test('the new placement begins when the last broker is upgraded', () => {
-  let upgraded = 4
-  // The founder must be the old broker, or the cluster would start at level 3.
-  const adjust = atLevels((broker) => (4 - broker < upgraded ? 3 : 2))
-  return simulateZones({ zones: 'aabbc', adjust }, async (cluster) => {
-    await assert.rejects(cluster.admin.describeMargin(), { code: 'UNSUPPORTED_VERSION' })
-    upgraded = 5
-    await cluster.stop(0)
-    bringBack(cluster, 0, 'intact')
-    await untilCaughtUp(cluster)
-    await cluster.until('two brokers or a zone can be lost', async () => {
-      const margin = await cluster.admin.describeMargin()
-      return margin.brokers === 2 && margin.survivesZone
-    })
-  })
-})
 
 test('a shard that has lost its quorum does not keep a restarted broker out of service [long]', () =>
   simulateZones({ zones: ' '.repeat(7) }, async (cluster) => {

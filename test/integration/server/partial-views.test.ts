@@ -13,7 +13,7 @@ import {
   topicGrant,
 } from '../../support/access.ts'
 import { readValues } from '../../support/client/read.ts'
-import { atLevel, secured } from '../../support/setups.ts'
+import { secured } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import {
   BROKERS,
@@ -91,14 +91,14 @@ test('a restarted broker removes the topics that were deleted meanwhile, and kee
     for (const topic of kept) assert.deepEqual(await readValues(client, topic), ['a', 'b', 'c'])
   }))
 
-test('brokers drop the topics of other shards after a rolling upgrade, unless they keep full feeds [long]', () =>
+test('brokers drop the topics of other shards after a restart with filtered feeds, and not if they keep full feeds [long]', () =>
   simulate(secured(0), async (c) => {
-    await form(c, {}, () => ({ ...SETTINGS, ...atLevel(1) }))
+    await form(c, {}, () => ({ ...SETTINGS, metadataFeed: 'full' }))
     const producer = c.client.producer()
     for (const topic of TOPICS) await producer.send({ topic, value: 'a' })
     const counts = () => BROKERS.map((broker) => topicsKept(c, broker).length)
+    assert.deepEqual(new Set(counts()), new Set([TOPICS.length]))
     for (const broker of BROKERS) {
-      assert.deepEqual(new Set(counts()), new Set([TOPICS.length]))
       const metadataFeed = broker === 1 ? 'full' : 'filtered'
       await c.start(broker, { settings: { ...SETTINGS, metadataFeed } })
       await c.sleep(SETTLE_MS)

@@ -4,17 +4,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { prng } from '../../../src/base/prng.ts'
 import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
-import { LAST_CONTACT } from '../../../src/broker/recovery/methods.ts'
-import { CallServer } from '../../../src/broker/rpc/call-server.ts'
-import { BrokerConnection } from '../../../src/client/network/connection.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import { SimObjectStore } from '../../../src/sim/ports/object-store.ts'
 import { brokerHost } from '../../../src/sim/settings.ts'
 import { listAll, topicDir } from '../../../src/storage/remote/keys.ts'
-import { OPERATION } from '../../../src/wire/native/operations.ts'
 import { readAll } from '../../support/client/read.ts'
-import { atLevel } from '../../support/setups.ts'
 import { alertOf, simulate } from '../../support/simulate.ts'
 import { cutOff } from '../links.ts'
 import {
@@ -71,53 +66,11 @@ test('reports and refusals list the brokers by number, whatever order they regis
     },
   ))
 
-test('the SDK falls back to the report of release 0.3.0, which has no times', (t) =>
-  simulateZones({}, async (cluster) => {
-    const request = Reflect.get(BrokerConnection.prototype, 'request')
-    t.mock.method(
-      BrokerConnection.prototype,
-      'request',
-      function (this: BrokerConnection, ...[message, ...rest]: Parameters<typeof request>) {
-        const operation =
-          message.operation === OPERATION.RECOVER_AND_REPORT ? 255 : message.operation
-        return request.call(this, { ...message, operation }, ...rest)
-      },
-    )
-    const { shards } = await cluster.admin.recoverMetadata(await lose(cluster, 1, 2))
-    assert.deepEqual(shards[1], { shard: 1, source: 'current', topics: 0 })
-  }))
-
-test('a recovery is refused while another survivor runs release 0.3.0', (t) =>
-  simulateZones({ zones: '     ' }, async (cluster) => {
-    const run = Reflect.get(CallServer.prototype, 'run')
-    t.mock.method(
-      CallServer.prototype,
-      'run',
-      function (this: CallServer, ...[method, ...rest]: Parameters<typeof run>) {
-        return run.call(this, method === LAST_CONTACT.name ? 'unknown' : method, ...rest)
-      },
-    )
-    await assert.rejects(cluster.admin.recoverMetadata(await lose(cluster, 2, 3, 4)), {
-      code: 'UNSUPPORTED_VERSION',
-      message: /runs release 0.3.0/,
-    })
-    assert.equal(await alertOf(cluster, 'CollectionSuspended'), undefined)
-  }))
-
 test('no shard counts as led once most of its voters are dead', () =>
   simulateZones({ zones: '     ' }, async (cluster) => {
     await cluster.sleep(20_000)
     await lose(cluster, 2, 3, 4)
     assert.equal((await cluster.admin.describeCluster()).shardsLed, 0)
-  }))
-
-const atLevel2: Adjust = (settings) => ({ ...settings, ...atLevel(2) })
-
-test('a recovery is refused below feature level 3', () =>
-  simulateZones({ adjust: atLevel2 }, async (cluster) => {
-    await assert.rejects(cluster.admin.recoverMetadata(await lose(cluster, 1, 2)), {
-      code: 'UNSUPPORTED_VERSION',
-    })
   }))
 
 test('retention waits for the release, across a restart, and node numbers skip ahead [long]', () =>

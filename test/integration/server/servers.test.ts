@@ -15,7 +15,7 @@ import { runCli } from '../../support/cli/simulated.ts'
 import { readAll } from '../../support/client/read.ts'
 import { numbers } from '../../support/groups/records.ts'
 import { connectKafka } from '../../support/kafka/raw-client.ts'
-import { atLevel, kafkaListener, WITH_HTTP } from '../../support/setups.ts'
+import { kafkaListener, WITH_HTTP } from '../../support/setups.ts'
 import { alertOf, simulate, timed } from '../../support/simulate.ts'
 import { SATURATING, untilRelieved, withLoad } from '../broker/elastic/work-support.ts'
 import { HttpClient } from '../listeners/http/client.ts'
@@ -498,14 +498,3 @@ test('a broker cannot change its server', () =>
       message: /is core 2 of server \w+, but was started as core 1/,
     })
   }))
-
-test('a further core cannot register below feature level 4', () =>
-  simulate(
-    { brokers: 1, settings: (broker) => (broker === 0 ? atLevel(3) : {}) },
-    async (cluster) => {
-      const server = { id: cluster.broker(0).nodeId, core: 1, cores: 2 }
-      await assert.rejects(cluster.start(1, { settings: { server } }), {
-        code: 'UNSUPPORTED_VERSION',
-      })
-    },
-  ))

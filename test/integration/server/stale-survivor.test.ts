@@ -13,13 +13,7 @@ import { membershipOf } from '../../../src/sim/settings.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import { readAll } from '../../support/client/read.ts'
 import { first, locate, poll } from '../../support/kafka/partition.ts'
-import {
-  atLevel,
-  kafkaListener,
-  SLOW_HEARTBEATS,
-  WITH_HTTP,
-  walrusListener,
-} from '../../support/setups.ts'
+import { kafkaListener, SLOW_HEARTBEATS, WITH_HTTP, walrusListener } from '../../support/setups.ts'
 import { simulate } from '../../support/simulate.ts'
 import { HttpClient } from '../listeners/http/client.ts'
 import { sendTo } from '../listeners/walrus/support.ts'
@@ -310,18 +304,6 @@ test('offsets are not reused after a split and added partitions that the survivo
       assert.deepEqual(await read(client, { partitions: [0] }), WHOLE)
       assert.deepEqual(await read(client, { partitions: [1] }), [`lost 0 to ${GAP}`, ...news])
       assert.deepEqual(await read(client, { partitions: [2] }), news)
-    },
-  }))
-
-test('at feature level 3 the gap is left too, but added partitions start at 0 [long]', () =>
-  recoverStale({
-    settings: atLevel(3),
-    async after(cluster) {
-      await cluster.admin.addPartitions('t', 2)
-      const client = cluster.connect()
-      for (const partition of [0, 1]) await write(client, 'new', 2, partition)
-      assert.deepEqual(await read(client, { partitions: [0] }), WHOLE)
-      assert.deepEqual(await read(client, { partitions: [1] }), ['0 new', '1 new'])
     },
   }))
 

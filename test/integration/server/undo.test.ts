@@ -103,7 +103,7 @@ test('a deletion ends at its own deadline, after a restart and with the window t
     await c.admin.createTopic(topic)
   }))
 
-for (const changes of [{ retentionMs: 2160 }, { cleanupPolicy: 'compact' }] as const) {
+for (const changes of [{ retentionMs: '2160ms' }, { cleanupPolicy: 'compact' }] as const) {
   test(`${JSON.stringify(changes)} removes records only after a purge`, () =>
     simulate(ALONE, WINDOW, async (c) => {
       const values = await withRecords(c)
@@ -149,7 +149,7 @@ test('a protected topic refuses every removal, until a change of its own clears 
       c.admin.deleteRecords(topic, 'latest'),
       c.admin.alterTopic(topic, { retentionBytes: 2 ** 20 }),
       c.admin.alterTopic(topic, { cleanupPolicy: 'compact' }),
-      c.admin.alterTopic(topic, { retentionMs: 2160, protection: false }),
+      c.admin.alterTopic(topic, { retentionMs: '2160ms', protection: false }),
     ].map(outcomeOf))
       assert.equal(await call, 'TOPIC_PROTECTED')
     const kafka = await connectKafka(c)

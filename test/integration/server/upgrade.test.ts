@@ -11,6 +11,7 @@ import { OFFSETS_SECTION } from '../../../src/core/offsets/offset-store.ts'
 import { CLUSTER_SHARD } from '../../../src/model/cluster/shards.ts'
 import type { Datagrams } from '../../../src/ports/datagrams.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { membershipOf } from '../../../src/sim/settings.ts'
 import { PLAIN_BYTES_MAX, readPacket } from '../../../src/wire/swim/packet.ts'
 import { readSyncAnswer, writeSyncAnswer } from '../../../src/wire/swim/sync.ts'
 import { SWIM_VERSION } from '../../../src/wire/swim/version.ts'
@@ -158,4 +159,18 @@ test('a record of a system topic waits for its feature level', () =>
     )
     assert.deepEqual(await admin.listGroups(), [])
     await reset()
+  }))
+
+test('a new cluster has the newest level before a second broker registers, which could hold it down', () =>
+  simulate(unsecured(0), async (cluster) => {
+    const started = cluster.startAll(3, {
+      settings: { membership: membershipOf([0, 1, 2], 60_000) },
+    })
+    const registry = () =>
+      cluster.machines
+        .map(({ shards }) => shards?.stateMachineOf(CLUSTER_SHARD).state)
+        .find((state) => state !== undefined && state.nodes.size > 1)
+    while (registry() === undefined) await cluster.sleep(1)
+    assert.equal(featureLevel(registry() ?? assert.fail()), CAPABILITIES.featureLevel)
+    await started
   }))

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { DATA_PORT } from '../../../src/sim/settings.ts'
 import { NORMAL_MS, type SlowRun, slowRun } from '../slow-brokers/run.ts'
 import {
@@ -127,27 +126,6 @@ test('a hung disk is left even with degraded_delay_ms 0 [long]', () =>
     await run.startLoad()
     inject(run, HUNG)
     await run.cluster.sleep(5000)
-    await staysQuick(run)
-  }))
-
-test('beside release 0.3.0 no fault is reported, and a closed port stops no topic for good [long]', () =>
-  slowRun(1, async (run) => {
-    const capabilities = { ...CAPABILITIES, featureLevel: 3, peerVersions: { min: 3, max: 5 } }
-    run.settings.set(0, { capabilities })
-    run.messagesSent('link-probe')
-    await run.beginLoaded(3, 12)
-    const reopen = inject(run, CLUSTER_PORT_CLOSED)
-    const { now } = run
-    await run.cluster.sleep(45_000)
-    assert.ok(run.slowestSince(now) < 15_000, `${run.slowestSince(now)} ms`)
-    assert.deepEqual([run.messagesSent('link-probe'), run.messagesSent('broker-faults')], [0, 0])
-
-    reopen()
-    run.settings.delete(0)
-    await run.start(0)
-    await run.cluster.until('the level rises', () => run.featureLevel === CAPABILITIES.featureLevel)
-    inject(run, CLUSTER_PORT_CLOSED)
-    await run.cluster.sleep(10_000)
     await staysQuick(run)
   }))
 

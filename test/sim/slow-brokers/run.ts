@@ -339,12 +339,6 @@ export class SlowRun extends TappedCluster {
     return featureLevel(this.cluster.broker(0).shards.stateMachineOf(CLUSTER_SHARD).state)
   }
 
-  /** Counts from the first call. */
-  messagesSent(kind: string): number {
-    this.tap.counting = true
-    return this.tap.counts.get(kind)?.messages ?? 0
-  }
-
   /** The number of the topic's segments in the broker's files. */
   copiesOn(broker: number, name: string): number {
     const { topicId } = this.topic(name)

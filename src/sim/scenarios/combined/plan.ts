@@ -1,6 +1,7 @@
 // The cluster, topics and groups of a run, drawn from its seed. episodes.ts draws the steps.
 
 import { type Prng, prng } from '../../../base/prng.ts'
+import { OLDEST_SERVED_LEVEL } from '../../../model/cluster/versions.ts'
 import type { PoolName } from '../../../model/memory-limits.ts'
 import { MIB, type TopicPolicy } from '../../../model/topic/policy.ts'
 import { exempt } from '../../checkers/exemptions.ts'
@@ -35,8 +36,7 @@ export function combinedPlan(seed: number): CombinedPlan {
 function drawPlan(seed: number, isWide: boolean): CombinedPlan {
   const rng = prng(seed)
   const brokers = oneOf(rng, isWide ? [7, 7, 8] : [1, 1, 2, 3, 3, 4, 4, 4])
-  const featureLevel = oneOf(rng, [isWide ? undefined : 1, 2, undefined, undefined, undefined])
-  const isLevel1 = featureLevel === 1
+  const isHeld = oneOf(rng, [false, true, false, false, false])
   const setup = {
     brokers: Array.from({ length: brokers }, () => drawnClock(rng)),
     wrongClock: exempt('one-wrong-clock', rng.below(brokers)),
@@ -45,43 +45,41 @@ function drawPlan(seed: number, isWide: boolean): CombinedPlan {
       { memoryBytes: 400, bytesPerSecond: 4 * MIB },
       { memoryBytes: 64 * KIB, bytesPerSecond: 400 * KIB },
     ]),
-    ...(featureLevel !== undefined && { featureLevel }),
+    ...(isHeld && { featureLevel: OLDEST_SERVED_LEVEL }),
     ...(isWide && { isWide }),
-    topics: drawTopics(rng, isLevel1),
+    topics: drawTopics(rng),
     groups: drawGroups(rng),
   }
   const steps = drawSteps(rng, setup)
   const pools = rng.below(3) === 0 && { pools: drawPools(rng) }
-  if (!isLevel1) steps.push(...drawTransactionSteps(rng))
+  steps.push(...drawTransactionSteps(rng))
   // A stream of its own, so that the choices above do not depend on it.
   const other = prng(seed * 7919 + 270)
-  if (other.below(3) > 0 && !isLevel1) {
+  if (other.below(3) > 0) {
     const group = drawMixedGroup(other)
     setup.groups.push(group)
     steps.push(...drawMemberSteps(other, group))
   }
   const store = prng(seed * 7919 + 400)
   const quirks = prng(seed * 7919 + 570)
-  const objectStore = store.below(2) === 0 &&
-    !isLevel1 && {
-      objectStore: {
-        latencyMs: oneOf(store, [20, 300]),
-        failures: oneOf(store, [0, 0.1]),
-        corruption: oneOf(quirks, [0, 0.05, 0.2]),
-        ignoresConditions: quirks.below(2) === 0,
-      },
-    }
+  const objectStore = store.below(2) === 0 && {
+    objectStore: {
+      latencyMs: oneOf(store, [20, 300]),
+      failures: oneOf(store, [0, 0.1]),
+      corruption: oneOf(quirks, [0, 0.05, 0.2]),
+      ignoresConditions: quirks.below(2) === 0,
+    },
+  }
   if (objectStore !== false) {
     setup.topics = setup.topics.map((topic) => withRemoteStorage(store, topic))
     steps.push(...drawStoreSteps(store))
   }
   const slow = prng(seed * 7919 + 634)
-  if (slow.below(2) === 0 && brokers > 2 && featureLevel === undefined)
-    steps.push(drawSlowBroker(slow, setup))
+  if (slow.below(2) === 0 && brokers > 2) steps.push(drawSlowBroker(slow, setup))
   const half = prng(seed * 7919 + 730)
   if (half.below(3) > 0 && brokers > 2) steps.push(drawHalfFailureStep(half, setup))
   const limit = prng(seed * 7919 + 741)
-  if (limit.below(2) === 0 && featureLevel === undefined) {
+  if (limit.below(2) === 0) {
     setup.topics = setup.topics.map((topic) =>
       topic.name === 'sized' ? limitedLater(topic) : topic,
     )
@@ -90,16 +88,16 @@ function drawPlan(seed: number, isWide: boolean): CombinedPlan {
   const kafka = prng(seed * 7919 + 740)
   if (kafka.below(2) === 0) setup.topics = setup.topics.map((topic) => withKafka(kafka, topic))
   steps.sort((a, b) => a.atMs - b.atMs)
-  const hasChain = prng(seed * 7919 + 560).below(2) === 0 && !isLevel1
+  const hasChain = prng(seed * 7919 + 560).below(2) === 0
   const hasJobs = prng(seed * 7919 + 770).below(2) === 0
   return {
     seed,
     ...setup,
     steps,
-    hasTransactions: !isLevel1,
+    hasTransactions: true,
     hasChain,
     hasJobs,
-    hasWebhooks: prng(seed * 7919 + 780).below(3) > 0 && featureLevel === undefined,
+    hasWebhooks: prng(seed * 7919 + 780).below(3) > 0,
     ...pools,
     ...objectStore,
   }
@@ -135,7 +133,7 @@ function drawPools(rng: Prng): Partial<Record<PoolName, number>> {
   return Object.fromEntries(sizes) as Partial<Record<PoolName, number>>
 }
 
-function drawTopics(rng: Prng, isLevel1: boolean): TopicPlan[] {
+function drawTopics(rng: Prng): TopicPlan[] {
   const topic = (name: string, valueBytes: number, policy: Partial<TopicPolicy>): TopicPlan => ({
     name,
     valueBytes,
@@ -168,7 +166,7 @@ function drawTopics(rng: Prng, isLevel1: boolean): TopicPlan[] {
       cleanupPolicy: oneOf(rng, ['compact', 'compact,delete']),
       retentionMs: 10_000 + rng.below(10_000),
       segmentEntries: 8 + rng.below(24),
-      ...(!isLevel1 && { maxCompactionLagMs: oneOf(rng, [-1, 4000]) }),
+      maxCompactionLagMs: oneOf(rng, [-1, 4000]),
     }),
     topic(OUTPUT_TOPIC, 0, { segmentMs: 10_000 }),
     topic(DEAD_LETTER_TOPIC, 0, { partitions: 1, segmentMs: HOUR_MS }),

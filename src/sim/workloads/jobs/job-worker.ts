@@ -28,8 +28,6 @@ const UNCLEAN = /could not commit|was evicted/
 export interface JobRules {
   readonly checker: JobChecker
   readonly nonBlockingRetries: boolean
-  /** Whether the cluster's feature level can store progress. */
-  readonly storesProgress: boolean
   readonly crashingId: number | undefined
   readonly blockingId: number | undefined
   /** With unlimited attempts, only an invalid job may fail. */
@@ -94,13 +92,13 @@ export class JobWorker {
     this.revoked.delete(partition)
     const isCommitting =
       owner !== this && this.consumer.assignment().some((each) => each.partition === partition)
-    if (tenure === undefined || isCommitting || !this.rules.storesProgress) return
+    if (tenure === undefined || isCommitting) return
     this.context.count('clean hand-overs')
     this.rules.checker.onDurable(tenure, tenure.results)
   }
 
   async commit(): Promise<void> {
-    if (this.isClosing || !this.rules.storesProgress) return
+    if (this.isClosing) return
     const all = Array.from(this.owned.values(), (tenure) => ({
       tenure,
       results: [...tenure.results],

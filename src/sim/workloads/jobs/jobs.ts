@@ -21,7 +21,6 @@ const JOBS_PER_BUSY_KEYS = 40
 export class Jobs implements Workload, JobRules {
   readonly checker: JobChecker
   readonly nonBlockingRetries: boolean
-  readonly storesProgress: boolean
   readonly crashingId: number | undefined
   readonly blockingId: number | undefined
   readonly isUnlimited: boolean
@@ -42,8 +41,7 @@ export class Jobs implements Workload, JobRules {
     this.rng = rng
     this.isCompacted = rng.below(3) === 0
     this.nonBlockingRetries = rng.below(3) > 0
-    this.storesProgress = context.plan.featureLevel === undefined
-    this.crashingId = this.storesProgress && rng.below(2) === 0 ? rng.below(250) : undefined
+    this.crashingId = rng.below(2) === 0 ? rng.below(250) : undefined
     this.isUnlimited = this.crashingId === undefined && rng.below(4) > 0
     this.blockingId = rng.below(3) === 0 ? rng.below(250) : undefined
     this.checker = new JobChecker(context, this.isCompacted)
