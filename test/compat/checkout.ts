@@ -6,20 +6,12 @@ import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type * as sdk from '../../src/index.ts'
 import { type BrokerProcess, spawnBroker } from '../support/broker-process.ts'
+import { unpack } from './fixtures.ts'
 
 export type Sdk = typeof sdk
 
-/** The releases from which an upgrade is a rolling restart. */
-export const ROLLING_RELEASES = [
-  { version: '0.1.0', commit: '8a8702ba', level: 1 },
-  { version: '0.2.0', commit: '8f802ab1', level: 2 },
-  { version: '0.3.0', commit: 'ef389704', level: 3 },
-  { version: '0.4.0', commit: 'fadab097', level: 4 },
-  { version: '0.5.0', commit: '68da5ccf', level: 5 },
-] as const
-
-/** New features are tested beside this release only. */
-export const PREVIOUS_RELEASE = ROLLING_RELEASES[4]
+/** The only release whose brokers and SDK work beside this build. */
+export const PREVIOUS_RELEASE = { version: '0.5.0', commit: '68da5ccf', level: 5 } as const
 
 export interface Output {
   readonly status: number | null
@@ -54,6 +46,11 @@ export function buildCommit(commit: string): string {
 
 export async function load<Module>(root: string, path: string): Promise<Module> {
   return (await import(pathToFileURL(resolve(root, path)).href)) as Module
+}
+
+/** Unpacked below build/, so that the bundle finds its dependencies in node_modules. */
+export function previousSdk<Bundle extends Sdk = Sdk>(): Promise<Bundle> {
+  return load<Bundle>(unpack(PREVIOUS_RELEASE.version, 'client.json.gz', 'build'), 'client.mjs')
 }
 
 /** `command` is split at spaces and starts with `eastguard` or `eg-cli`. */

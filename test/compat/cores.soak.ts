@@ -1,4 +1,4 @@
-// Takes three servers from release 0.3.0 to two cores each, and then through a kill, a rolling
+// Takes three servers from the previous release to two cores each, and then through a kill, a rolling
 // restart, a change of `cores` and a replacement, under SDK and Kafka load with TLS and logins.
 
 import assert from 'node:assert/strict'
@@ -15,7 +15,7 @@ import { ADMIN, Deployment, loginAs, SERVICE } from '../support/deployment.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { pause, within } from '../support/time.ts'
 import { retry } from '../system/clients/matrix/recipes/kafkajs.ts'
-import { buildCommit, ROLLING_RELEASES } from './checkout.ts'
+import { buildCommit, PREVIOUS_RELEASE } from './checkout.ts'
 import { ExactlyOnceWriter, isCoordinatorLost, isNotCoordinator } from './exactly-once-writer.ts'
 import {
   COMPACTED,
@@ -26,7 +26,6 @@ import {
   TRANSACTIONAL_IDS,
 } from './upgrade-load.ts'
 
-const RELEASE = ROLLING_RELEASES[2]
 const SETTLE_MS = 180_000
 const STEP_RECORDS = 2000
 /** The errors with which a kafkajs commit or abort may fail during each fault. */
@@ -35,7 +34,6 @@ const END_ERRORS = { none: () => false, stop: isNotCoordinator, kill: isCoordina
 interface Server extends CoresServer {
   readonly name: string
   process?: BrokerProcess
-  runsRelease?: boolean
 }
 
 /** Three servers, and the procedures of docs/operate/maintain.md and docs/reference/cores.md. */
@@ -62,7 +60,6 @@ async function threeServers(t: TestContext, closeClients: () => Promise<unknown>
   const service = new EastGuard({ ...SERVICE, seeds })
   const admin = client.admin()
   const start = async (server: Server, cores: number, program?: string): Promise<void> => {
-    server.runsRelease = program !== undefined
     server.process = await server.start(
       cores,
       [...flags, `--display-name=${server.name}`, `--rack-label=zone-${server.name}`],
@@ -161,7 +158,7 @@ function transact(client: EastGuard): () => Promise<void> {
 }
 
 test('three servers of two cores lose nothing in an upgrade, a kill, restarts, a change of cores and a replacement', async (t) => {
-  const previous = join(buildCommit(RELEASE.commit), 'build/bin/eastguard.js')
+  const previous = join(buildCommit(PREVIOUS_RELEASE.commit), 'build/bin/eastguard.js')
   const load = new Load()
   const writers = [new ExactlyOnceWriter('idempotent'), new ExactlyOnceWriter('transactional')]
   const { servers, client, service, addService, admin, kafka, start, end, settle, idOf } =
@@ -170,11 +167,11 @@ test('three servers of two cores lose nothing in an upgrade, a kill, restarts, a
     )
   const [a, b, c] = servers as [Server, Server, Server]
   /** Holds until the step is done. kafkajs does not retry the end of a transaction. */
-  const expectFault = (fault: keyof typeof END_ERRORS, server?: Server): void => {
+  const expectFault = (fault: keyof typeof END_ERRORS): void => {
     for (const writer of writers) {
       writer.mayFailToEnd = END_ERRORS[fault]
       writer.mayFailEarly = fault === 'kill'
-      writer.mayInterruptLogin = fault === 'kill' || server?.runsRelease === true
+      writer.mayInterruptLogin = fault === 'kill'
     }
   }
   const done = async (what: string, alive: number): Promise<void> => {
@@ -185,7 +182,7 @@ test('three servers of two cores lose nothing in an upgrade, a kill, restarts, a
     t.diagnostic(`${what}; ${load.written.length} records`)
   }
   const restart = async (server: Server, cores: number, alive: number): Promise<void> => {
-    expectFault('stop', server)
+    expectFault('stop')
     await end(server, 'SIGTERM')
     await start(server, cores)
     await done(`${server.name} has restarted with cores: ${cores}`, alive)
@@ -205,18 +202,16 @@ test('three servers of two cores lose nothing in an upgrade, a kill, restarts, a
   load.joinNative(service)
   load.produce('sdk', service)
   const verifyTransfers = transact(service)
-  await done(`${RELEASE.version} runs`, 3)
+  await done(`${PREVIOUS_RELEASE.version} runs`, 3)
 
-  // Below level 4, a server keeps to one core and can still be rolled back.
-  await restart(a, 2, 3)
-  assert.match(a.process?.log() ?? '', /only 1 of 2 cores run: further cores need feature level 4/)
+  // A core that was added before the finalization can be rolled back with its server.
+  await restart(a, 2, 4)
   expectFault('stop')
   await end(a, 'SIGTERM')
   await start(a, 2, previous)
-  await done('a is rolled back', 3)
-  for (const server of servers) await restart(server, 2, 3)
-  await admin.finalizeUpgrade()
+  await done('a is rolled back', 4)
   for (const [i, server] of servers.entries()) await restart(server, 2, 4 + i)
+  await admin.finalizeUpgrade()
 
   expectFault('kill')
   await end(b, 'SIGKILL')

@@ -1,6 +1,5 @@
 // Idempotent or transactional kafkajs producers on a topic whose leaders rotate over all brokers.
-// Each writes to one partition, because kafkajs can drop a part of a wider send that a broker
-// before 0.3.0 refuses during a move.
+// Each writes to one partition.
 
 import assert from 'node:assert/strict'
 import { type Kafka, Partitioners, type Producer, type Transaction } from 'kafkajs'
@@ -40,11 +39,11 @@ export class ExactlyOnceWriter {
   private isStopped = false
   /** The first error that has ended a producer. */
   failure: unknown
-  /** A stopping broker, or one of 0.2.0, can refuse an EndTxn request, which kafkajs does not retry. */
+  /** A stopping broker can refuse an EndTxn request, which kafkajs does not retry. */
   mayFailToEnd: (error: unknown) => boolean = () => true
   /** When its coordinator is killed, kafkajs can also fail a transaction before its end. */
   mayFailEarly = false
-  /** A killed broker, or a stopping one before 0.5.0, can disconnect in the middle of a login. */
+  /** A killed broker can disconnect in the middle of a login. */
   mayInterruptLogin = false
   /** By partition, the rounds whose commit has failed. */
   private readonly uncertain: number[][] = [[], []]

@@ -9,6 +9,7 @@ import { within } from '../support/time.ts'
 import { load, type Sdk, withBroker } from './checkout.ts'
 import { FEATURES, writeFeatures } from './features.ts'
 import { FIXTURES, fileWith, pack, tempDir } from './fixtures.ts'
+import { FULL_STOP, writeFullStop } from './full-stop.ts'
 import { LEVEL_2, writeLevel2 } from './level-2.ts'
 import { LEVEL_3, writeLevel3 } from './level-3.ts'
 import { LEVEL_4, writeLevel4 } from './level-4.ts'
@@ -100,6 +101,8 @@ const checkout = resolve(path)
 const target = join(FIXTURES, version)
 // Fails if the folder exists: the fixtures of a release are never overwritten.
 mkdirSync(target)
+if (version < '0.5.0')
+  writeFileSync(join(target, FULL_STOP), pack(await writeFullStop(checkout, version)))
 // Later releases can name the directory of every topic.
 if (version === '0.3.0') writeFileSync(join(target, STRICKEN), pack(await writeStricken(checkout)))
 writeFileSync(join(target, THREE_BROKERS), pack(await writeThreeBrokers(checkout)))

@@ -53,7 +53,7 @@ export class MovingWriter {
     for (const result of results) if (result.status === 'rejected') throw result.reason
   }
 
-  /** A retry may repeat the previous record, because a broker of 0.1.0 stops without answering. */
+  /** A retry may repeat the previous record, because the producer is not idempotent. */
   async verify(client: EastGuard): Promise<void> {
     await this.stop()
     const stored = this.acknowledged.map(() => 0)

@@ -1,5 +1,5 @@
 // Runs the one-command procedures with the real eg-cli on four servers, under SDK and Kafka load
-// with TLS and logins: an upgrade from 0.4.0, a key rotation, a decommission and a power cut.
+// with TLS and logins: an upgrade from 0.5.0, a key rotation, a decommission and a power cut.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -150,7 +150,7 @@ async function upgrade({ servers, restarts, cli }: Fleet): Promise<void> {
   assertEnded(await tryCommand('exit 7'), 1, /exited with code 7/)
   assertEnded(await tryCommand('sleep 600'), 1, /was ended after 10 s/)
   assertEnded(await tryCommand('true'), 1, /is still the same process/)
-  // The only seed restarts with 0.4.0, is upgraded, and is rolled back.
+  // The only seed restarts with 0.5.0, is upgraded, and is rolled back.
   for (const program of [b.program, undefined, b.program]) {
     a.program = program
     assertEnded(await cli(a, [...RESTART, 'a']), 0, /restarted 1 broker/)
@@ -165,14 +165,14 @@ async function upgrade({ servers, restarts, cli }: Fleet): Promise<void> {
     /to continue/,
   )
   // The second run starts while a server is still stopping.
-  assertEnded(await cli(a, [...RESTART, 'a', b.name]), 0, /runs 0\.5/)
+  assertEnded(await cli(a, [...RESTART, 'a', b.name]), 0, /runs 0\.6/)
   assert.deepEqual(
     restarts.splice(0),
     [c, d, a, b].map(({ name }) => name),
   )
   const sinceMs = String(Date.now() - beganMs + WAIT_MS)
   assertEnded(await cli(a, [...RESTART, '--min-uptime', sinceMs]), 0, /restarted 0 brokers/)
-  assertEnded(await cli(a, ['finalize-upgrade', '--yes']), 0, /5/)
+  assertEnded(await cli(a, ['finalize-upgrade', '--yes']), 0, /level is now 6/)
 
   d.cores = 2
   assertEnded(await cli(a, [...RESTART, 'd']), 0, /restarted 1/)

@@ -3,18 +3,16 @@
 // not change them.
 
 import assert from 'node:assert/strict'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
 import type { EastGuard } from '../../src/index.ts'
-import { freePort, spawnBroker } from '../support/broker-process.ts'
 import { ConfigClient, GROUP_RESOURCE, SET } from '../support/kafka/config-client.ts'
 import { within } from '../support/time.ts'
 import { Connections } from '../system/clients/differential/connection.ts'
-import { clockShift, FLAGS, load, type Sdk } from './checkout.ts'
-import { tempDir } from './fixtures.ts'
 import { storeUrlIn } from './level-3.ts'
 import { forceSnapshots, kafkaAt } from './metadata-snapshots.ts'
 import { POLICY, write } from './records.ts'
+import { newClusterDir, ThreeProcesses } from './three-processes.ts'
 
 export const THREE_BROKERS = 'three-brokers.json.gz'
 /** The first is in snapshots and the backup, and the second only in the logs. */
@@ -30,44 +28,19 @@ export interface ThreeBrokers {
   readonly kafkaPort: number
 }
 
-/** Runs `body` against the brokers in `dir`, and kills them. Their clocks continue from the last run. */
+/** Runs `body` against the brokers in `dir`, and kills them. */
 export async function withThreeBrokers(
   root: string,
   dir: string,
   body: (cluster: ThreeBrokers) => Promise<void>,
 ): Promise<void> {
-  const sdk = await load<Sdk>(root, 'build/src/index.js')
-  const clock = join(dir, 'clock')
-  const shiftMs = Number(readFileSync(clock, 'utf8')) - Date.now()
-  const program = { path: resolve(root, 'build/bin/eastguard.js'), words: [] }
-  const ports: { cluster: number; kafka: number }[] = []
-  while (ports.length < 3) ports.push({ cluster: await freePort(), kafka: await freePort() })
-  const brokers = await Promise.all(
-    ports.map(({ cluster, kafka }, i) => {
-      const flags = [
-        ...FLAGS,
-        `--display-name=broker-${i + 1}`,
-        `--host-label=broker-${i + 1}`,
-        `--cluster-port=${cluster}`,
-        `--kafka-port=${kafka}`,
-        `--join-seed-nodes=${ports.map((each) => `127.0.0.1:${each.cluster}`).join()}`,
-        `--object-store-url=${storeUrlIn(dir)}`,
-      ]
-      const dataDir = join(dir, `broker-${i + 1}`)
-      return spawnBroker({ dataDir, program, flags, nodeFlags: [clockShift(shiftMs)] })
-    }),
-  )
-  try {
-    await Promise.all(brokers.map((broker) => broker.ready(60_000)))
-    await using client = new sdk.EastGuard({
-      seeds: brokers.map(({ port }) => `127.0.0.1:${port}`),
-    })
-    await body({ client, kafkaPort: ports[0]?.kafka ?? 0 })
-  } finally {
-    for (const { child } of brokers) child.kill('SIGKILL')
-    await Promise.all(brokers.map(({ exited }) => exited))
-  }
-  writeFileSync(clock, String(Date.now() + shiftMs))
+  await using brokers = await ThreeProcesses.in(dir)
+  await brokers.start(root, [1, 2, 3], ({ kafka }) => [
+    `--kafka-port=${kafka}`,
+    `--object-store-url=${storeUrlIn(dir)}`,
+  ])
+  await using client = await brokers.connect(root)
+  await body({ client, kafkaPort: brokers.kafkaPort })
 }
 
 export async function withGroupConfigs<T>(
@@ -109,9 +82,8 @@ async function writePhase({ client, kafkaPort }: ThreeBrokers, phase: Phase): Pr
 }
 
 export async function writeThreeBrokers(root: string): Promise<string> {
-  const dir = tempDir()
+  const dir = newClusterDir()
   mkdirSync(join(dir, 'store'))
-  writeFileSync(join(dir, 'clock'), String(Date.now()))
   await withThreeBrokers(root, dir, async (cluster) => {
     const admin = cluster.client.admin()
     await within(60_000, 'every broker votes in both shards', async () =>

@@ -15,7 +15,6 @@ export const LOAD_NEEDS = {
   topics: [...TOPICS, 'moving', 'idempotent', 'transactional', 'transfers'],
   groups: ['native', 'kafkajs'],
 }
-/** Granted separately, because 0.1.0 has no transactions. */
 export const TRANSACTIONAL_IDS = ['writer-*', 'transfers']
 
 const VALUE_BYTES = 1000

@@ -1,9 +1,9 @@
-// Upgrades three broker processes from each earlier release under load, with one rollback. The
+// Upgrades three broker processes from the previous release under load, with rollbacks. That
 // release is built from git, and its SDK shares the load and the native group with the current one.
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
 import { Kafka, logLevel } from 'kafkajs'
 import { CAPABILITIES } from '../../src/broker/capabilities.ts'
 import { EastGuard } from '../../src/index.ts'
@@ -12,7 +12,7 @@ import { ADMIN, CA, Deployment, loginAs, SERVICE } from '../support/deployment.t
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { pause, within } from '../support/time.ts'
 import { retry } from '../system/clients/matrix/recipes/kafkajs.ts'
-import { buildCommit, load as loadModule, ROLLING_RELEASES, type Sdk } from './checkout.ts'
+import { buildCommit, load as loadModule, PREVIOUS_RELEASE, type Sdk } from './checkout.ts'
 import { ExactlyOnceWriter } from './exactly-once-writer.ts'
 import { MovingWriter } from './moving-writer.ts'
 import {
@@ -24,7 +24,12 @@ import {
   TRANSACTIONAL_IDS,
 } from './upgrade-load.ts'
 
-const FLAGS = [SMALL_WAL, '--metadata-shards=8', '--retention-check-ms=1s']
+const FLAGS = [
+  SMALL_WAL,
+  '--metadata-shards=8',
+  '--retention-check-ms=1s',
+  '--upgrade-finalization=manual',
+]
 /** The older release stops at the feature level, or at the first command that it cannot read. */
 const REFUSAL = /supports only level \d|metadata shard \d+ cannot be read/
 
@@ -38,25 +43,13 @@ function isConnectionError(error: unknown, { kafkaPort }: LocalBroker): boolean 
   return name === 'KafkaJSConnectionError' && broker === `127.0.0.1:${kafkaPort}`
 }
 
-for (const release of ROLLING_RELEASES)
-  test(`a rolling upgrade from ${release.version} with a rollback loses and skips no record`, (t) =>
-    upgrade(t, release))
+const { version, commit, level: oldLevel } = PREVIOUS_RELEASE
 
-async function upgrade(
-  t: TestContext,
-  { version, commit, level: oldLevel }: (typeof ROLLING_RELEASES)[number],
-): Promise<void> {
-  // The upgrade from 0.2.0 is finalized by itself, and the others by an operator.
-  const isHeld = oldLevel !== 2
-  // Unlike a flag, the variable is ignored by a release that does not know it.
-  process.env['EASTGUARD_UPGRADE_FINALIZATION'] = isHeld ? 'manual' : 'auto'
+test(`a rolling upgrade from ${version} with a rollback loses and skips no record`, async (t) => {
   const release = buildCommit(commit)
   const previous = join(release, 'build/bin/eastguard.js')
   const old = await loadModule<Sdk>(release, 'build/src/index.js')
-  const deployment = new Deployment({
-    ...LOAD_NEEDS,
-    transactionalIds: oldLevel >= 2 ? TRANSACTIONAL_IDS : [],
-  })
+  const deployment = new Deployment({ ...LOAD_NEEDS, transactionalIds: TRANSACTIONAL_IDS })
   const cluster = await LocalCluster.form({
     deployment,
     brokers: 3,
@@ -67,8 +60,7 @@ async function upgrade(
   const [a, b, c] = cluster.brokers as [LocalBroker, LocalBroker, LocalBroker]
   const load = new Load()
   const moving = new MovingWriter()
-  const writers = [new ExactlyOnceWriter('idempotent')]
-  if (oldLevel >= 2) writers.push(new ExactlyOnceWriter('transactional'))
+  const writers = [new ExactlyOnceWriter('idempotent'), new ExactlyOnceWriter('transactional')]
   const oldClient = new old.EastGuard({ ...ADMIN, seeds: cluster.seeds })
   const client = new EastGuard({ ...ADMIN, seeds: cluster.seeds })
   const service = { ...SERVICE, seeds: cluster.seeds }
@@ -82,8 +74,7 @@ async function upgrade(
   })
   const admin = client.admin()
 
-  const restart = async (broker: LocalBroker, program: string | undefined, level: number) => {
-    for (const writer of writers) writer.mayInterruptLogin = broker.program === previous
+  const restart = async (broker: LocalBroker, program: string | undefined) => {
     assert.equal(await broker.end('SIGTERM'), 0)
     broker.program = program
     await cluster.start(broker)
@@ -91,13 +82,11 @@ async function upgrade(
     await cluster.until('the cluster settles', 120_000)
     await load.progress(4000)
     for (const { failure } of writers) if (failure !== undefined) throw failure
-    for (const one of cluster.brokers) assert.equal(await featureLevelAt(one), level, one.name)
+    for (const one of cluster.brokers) assert.equal(await featureLevelAt(one), oldLevel, one.name)
     t.diagnostic(
       `${broker.name} runs ${program === undefined ? 'this build' : version}; ${load.written.length} records; ${moving.report()}`,
     )
   }
-  const limitLag = () => admin.alterTopic(COMPACTED, { maxCompactionLagMs: 4000 })
-  const limitRanges = () => admin.alterTopic('transfers', { retentionScope: 'range' })
 
   const transactional = services.new.producer({ transactionalId: 'transfers' })
   const transact = (value: string) =>
@@ -105,16 +94,11 @@ async function upgrade(
       await tx.send({ topic: 'transfers', value })
       assert.notEqual(value, 'aborted')
     })
-  const transactEarly = () =>
-    oldLevel >= 2
-      ? transact('early')
-      : assert.rejects(transact('early'), { code: 'UNSUPPORTED_VERSION' })
   await oldClient
     .admin()
     .createTopic('transfers', { policy: { partitions: 1, rangeMode: 'fixed' } })
-  await transactEarly()
+  await transact('early')
 
-  // Small segments, because 0.1.0 can keep one segment less than the limit.
   const shape = { partitions: 4, replicationFactor: 3, segmentBytes: 256 * 1024 }
   await oldClient
     .admin()
@@ -140,46 +124,32 @@ async function upgrade(
     return (await admin.describeTopic(LIMITED)).logStartOffsets.every((offset) => offset > 0)
   })
 
-  await restart(a, undefined, oldLevel)
-  // An upgraded broker names the feature level, and an older one does not know the key.
-  for (const useNewKey of [limitLag, limitRanges].slice(oldLevel - 1))
-    await assert.rejects(useNewKey(), { code: /^(UNSUPPORTED_VERSION|INVALID_POLICY)$/ })
-  await restart(b, undefined, oldLevel)
-  await transactEarly()
+  await restart(a, undefined)
+  await restart(b, undefined)
+  await transact('early')
   for (const topic of [COMPACTED, LIMITED]) await admin.splitRange(topic, 0)
   await admin.compactTopic(COMPACTED)
-  await restart(b, previous, oldLevel)
-  await restart(c, undefined, oldLevel)
-  await restart(b, undefined, isHeld ? oldLevel : CAPABILITIES.featureLevel)
-  if (isHeld) {
-    await restart(a, previous, oldLevel)
-    const upgraded = new EastGuard({ ...ADMIN, seeds: cluster.seeds.slice(1) })
-    t.after(() => upgraded.close())
-    await assert.rejects(upgraded.admin().finalizeUpgrade(), /runs an earlier release/)
-    await restart(a, undefined, oldLevel)
-    assert.equal((await admin.finalizeUpgrade()).featureLevel, CAPABILITIES.featureLevel)
-    await load.progress(4000)
-  }
-  for (const writer of writers) {
-    writer.mayFailToEnd = () => false
-    writer.mayInterruptLogin = false
-  }
-  if (oldLevel < 2)
-    await client
-      .access()
-      .grant('service', [{ operation: 'produce', resource: 'transactional-id', name: 'transfers' }])
-  await limitRanges()
-  await limitLag()
+  await restart(b, previous)
+  await restart(c, undefined)
+  await restart(b, undefined)
+  await restart(a, previous)
+  await assert.rejects(admin.finalizeUpgrade(), /runs an earlier release/)
+  await restart(a, undefined)
+  assert.equal((await admin.finalizeUpgrade()).featureLevel, CAPABILITIES.featureLevel)
+  await load.progress(4000)
+  for (const writer of writers) writer.mayFailToEnd = () => false
+  await admin.alterTopic('transfers', { retentionScope: 'range' })
+  await admin.alterTopic(COMPACTED, { maxCompactionLagMs: 4000 })
   await assert.rejects(transact('aborted'), assert.AssertionError)
   await transact('committed')
   const transfers: string[] = []
   for await (const { value } of oldClient.consumer({ topic: 'transfers', stopAtEnd: true }))
     transfers.push(String(value))
-  assert.deepEqual(transfers, [...(oldLevel >= 2 ? ['early', 'early'] : []), 'committed'])
+  assert.deepEqual(transfers, ['early', 'early', 'committed'])
   await load.progress(4000)
 
   assert.equal(await c.end('SIGTERM'), 0)
-  // An earlier release resets connections while it starts, which fails a commit of kafkajs.
+  // The previous release resets connections while it starts, which fails a commit of kafkajs.
   for (const writer of writers) writer.mayFailToEnd = (error) => isConnectionError(error, c)
   c.program = previous
   await cluster.start(c)
@@ -198,4 +168,4 @@ async function upgrade(
   await pause(4000)
   await load.verify(client)
   for (const writer of [moving, ...writers]) await writer.verify(client)
-}
+})

@@ -7,12 +7,11 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { promisify } from 'node:util'
 import { EastGuard } from '../../../src/index.ts'
-import { buildCommit } from '../../compat/checkout.ts'
+import { buildCommit, PREVIOUS_RELEASE } from '../../compat/checkout.ts'
 import { statusOf } from '../../support/broker-process.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../../support/local-cluster.ts'
 import { pause, within } from '../../support/time.ts'
 
-const RELEASE_0_2_0 = '8f802ab1'
 const TOPICS = 20
 const WAIT_MS = 180_000
 
@@ -171,8 +170,8 @@ test('writes resume with any two of five brokers killed', async (t) => {
   await loaded.check()
 })
 
-test("0.2.0's eg-cli waits for a drain, and writes go on with one of three drained and another killed", async (t) => {
-  const released = buildCommit(RELEASE_0_2_0)
+test("the previous release's eg-cli waits for a drain, and writes go on with one of three drained and another killed", async (t) => {
+  const released = buildCommit(PREVIOUS_RELEASE.commit)
   const loaded = await LoadedCluster.start(t, '     ')
   for (const number of [5, 4]) {
     await loaded.cli(`drain-broker ${number}`, released)
@@ -191,8 +190,8 @@ test("0.2.0's eg-cli waits for a drain, and writes go on with one of three drain
   await loaded.check()
 })
 
-test('a 0.2.0 cluster reaches the new placement by a rolling upgrade that the probe paces', async (t) => {
-  const program = join(buildCommit(RELEASE_0_2_0), 'build/bin/eastguard.js')
+test('five brokers survive the loss of two after a rolling upgrade that the probe paces', async (t) => {
+  const program = join(buildCommit(PREVIOUS_RELEASE.commit), 'build/bin/eastguard.js')
   const loaded = await LoadedCluster.start(t, 'aabbc', program)
   for (const broker of loaded.cluster.brokers) {
     await broker.end('SIGTERM')

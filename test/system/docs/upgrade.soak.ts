@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { resolve } from 'node:path'
 import { test } from 'node:test'
-import { buildCommit, ROLLING_RELEASES } from '../../compat/checkout.ts'
+import { buildCommit, PREVIOUS_RELEASE } from '../../compat/checkout.ts'
 import { assertShown } from './shown-output.ts'
 import { RESTART_BROKER, startBroker } from './special-cases.ts'
 import { Terminal } from './terminal.ts'
@@ -11,7 +11,7 @@ import { Terminal } from './terminal.ts'
 const GUIDE = 'docs/operate/upgrade.md'
 
 test('an upgrade, a rollback and a finalization print what the guide shows', async (t) => {
-  const { commit, version } = ROLLING_RELEASES.at(-1) ?? assert.fail()
+  const { commit, version } = PREVIOUS_RELEASE
   const [previous, current] = [buildCommit(commit), resolve('.')]
   const terminal = await Terminal.open()
   t.after(() => terminal.close())

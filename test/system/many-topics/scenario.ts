@@ -3,15 +3,14 @@
 
 import assert from 'node:assert/strict'
 import * as thisSdk from '../../../src/index.ts'
-import { load as loadModule, type Sdk } from '../../compat/checkout.ts'
-import { unpack } from '../../compat/fixtures.ts'
+import { previousSdk } from '../../compat/checkout.ts'
 import { readValues } from '../../support/client/read.ts'
 import { type LocalBroker, LocalCluster } from '../../support/local-cluster.ts'
 import { kill, rollingRestart, startAgain } from './events.ts'
 import { createTopics, forEachTopic, Load } from './load.ts'
 import { kafkaWriter, sdkWriter, type Writer } from './writers.ts'
 
-export const CLIENTS = ['this SDK', 'the SDK of 0.1.0', 'KafkaJS'] as const
+export const CLIENTS = ['this SDK', 'the previous SDK', 'KafkaJS'] as const
 type Client = (typeof CLIENTS)[number]
 
 const SENDS_PER_SECOND = 50
@@ -69,9 +68,7 @@ export async function runScenario({ clients, topicsEach, flags = [] }: Scenario)
 async function writerOf(client: Client, cluster: LocalCluster): Promise<Writer> {
   if (client === 'KafkaJS') return kafkaWriter(cluster)
   if (client === 'this SDK') return sdkWriter(thisSdk, cluster)
-  // Below build/, so that the bundle finds its dependencies in node_modules.
-  const released = unpack('0.1.0', 'client.json.gz', 'build')
-  return sdkWriter(await loadModule<Sdk>(released, 'client.mjs'), cluster)
+  return sdkWriter(await previousSdk(), cluster)
 }
 
 function verify(client: thisSdk.EastGuard, { acknowledged, writer }: Load): Promise<void> {
