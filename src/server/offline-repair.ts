@@ -14,7 +14,6 @@ import { EastGuardError } from '../base/errors.ts'
 import { catalogOf } from '../broker/metadata/catalog.ts'
 import { freshState, segmentFacts } from '../broker/metadata/segment-facts.ts'
 import { journaledState } from '../broker/metadata/shards/journaled-state.ts'
-import type { MetadataView } from '../core/metadata/types.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Disk } from '../ports/disk.ts'
@@ -84,6 +83,8 @@ export async function repairDataDir(options: RepairOptions): Promise<boolean> {
     await (dataDir ?? locked).close()
   }
 }
+
+type MetadataView = ReturnType<typeof journaledState>
 
 /** The catalog of an uninitialised data directory. */
 const EMPTY_CATALOG: Catalog = { topicName: () => undefined, segments: () => [] }

@@ -1,11 +1,11 @@
-// npm run sim -- --scenario NAME --seed S [--count N]
+// npm run sim -- --scenario NAME --seed S [--count N | --seconds N]
 //                [--keep STEPS] [--trace]            run one seed, or part of its plan
 //                [--save FILE] [--plan FILE]         save a minimised plan, or run a saved one
 //
 // On the first violation, shortens the plan for a few minutes, prints its trace and a replay command, and exits 1.
 
 import { readFileSync, writeFileSync } from 'node:fs'
-import { Command, InvalidArgumentError } from 'commander'
+import { Command, InvalidArgumentError, Option } from 'commander'
 import { wholeNumber } from '../../src/cli/commands/arguments.ts'
 import type { Plan } from '../../src/sim/scenarios/run.ts'
 import { shrink } from '../../src/sim/shrink.ts'
@@ -17,6 +17,7 @@ interface Options {
   readonly scenario: ScenarioName
   readonly seed: number
   readonly count: number
+  readonly seconds?: number
   readonly workers?: number
   readonly keep?: readonly number[]
   readonly trace: boolean
@@ -26,7 +27,8 @@ interface Options {
 }
 
 async function simulate(options: Options): Promise<number> {
-  const { seed, count, keep, plan } = options
+  const { seed, seconds = Infinity, keep, plan } = options
+  const count = seconds === Infinity ? options.count : Infinity
   const { planOf } = SCENARIOS[options.scenario]
   if (plan !== undefined)
     return runAndShrink(JSON.parse(readFileSync(plan, 'utf8')) as Plan, options)
@@ -36,7 +38,8 @@ async function simulate(options: Options): Promise<number> {
   const every = Math.max(100, Math.floor(count / 20))
   const result = await runSeeds(options.scenario, seed, count, {
     workers: options.workers,
-    progress: (done) => {
+    isEnough: () => performance.now() - began >= seconds * 1000,
+    onReport: (_, done) => {
       if (done % every === 0) console.log(`${done} of ${count} seeds, ${secondsSince(began)} s`)
     },
   })
@@ -101,6 +104,11 @@ const command = new Command('sim')
   )
   .option('--seed <number>', 'the first seed', wholeNumber(0), 1)
   .option('--count <number>', 'how many seeds', wholeNumber(0), 1)
+  .addOption(
+    new Option('--seconds <number>', 'start seeds for this long')
+      .argParser(wholeNumber(1))
+      .conflicts('count'),
+  )
   .option('--workers <number>', 'seeds to run at a time (default: one per core)', wholeNumber(1))
   .option('--keep <steps>', 'only these steps of the plan, as 3,17,22', (text) =>
     text === 'none' ? [] : text.split(',').map(wholeNumber(0)),

@@ -19,8 +19,11 @@ export interface SeedsResult {
 }
 
 export interface SeedsOptions {
-  /** Called now and then with the number of seeds done. */
-  readonly progress?: (done: number) => void
+  /** Called after each seed, with the number of seeds done. */
+  readonly onReport?: (report: SeedsReport, done: number) => void
+  /** No further seed starts once this returns true. */
+  readonly isEnough?: (counts: SeedsResult['counts'], done: number) => boolean
+  readonly tracesFunctions?: boolean
   /** Gives each number a plan of its own. */
   readonly planOf?: (seed: number) => Plan | undefined
   /** Default: as many as processors. */
@@ -45,7 +48,7 @@ export async function runSeeds(
   count: number,
   options: SeedsOptions = {},
 ): Promise<SeedsResult> {
-  const { progress = () => {}, planOf } = options
+  const { onReport, isEnough, planOf, tracesFunctions = false } = options
   const counts: Record<string, number> = {}
   const digests = new Map<number, string>()
   let failed: number | undefined
@@ -60,15 +63,15 @@ export async function runSeeds(
       failed = report.seed
       violation = report.violation
     }
-    progress(digests.size)
+    onReport?.(report, digests.size)
   }
   const work = async (): Promise<void> => {
     const worker = idle.pop() ?? new Worker(new URL('worker.js', import.meta.url), WORKER)
     worker.ref()
-    while (next < first + count && failed === undefined) {
+    while (next < first + count && failed === undefined && !isEnough?.(counts, digests.size)) {
       try {
         const seed = next++
-        take(await ask(worker, { scenario, seed, plan: planOf?.(seed) }))
+        take(await ask(worker, { scenario, seed, plan: planOf?.(seed), tracesFunctions }))
       } catch (error) {
         next = Number.POSITIVE_INFINITY
         throw error

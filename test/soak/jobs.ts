@@ -7,7 +7,7 @@ import { compiled, filesEndingIn } from '../support/test-files.ts'
 /** Arguments for `node`. */
 export type Job = readonly string[]
 
-/** The file of the scenarios would take hours, so each scenario is a job. */
+/** Each scenario is a job of its own. */
 function jobsOf(name: string): Job[] {
   const filters =
     name === 'sim/scenarios.test.ts'
@@ -36,13 +36,14 @@ export const TORTURE: readonly Job[] = Object.entries({
 ])
 export const PARTITIONS: Job = [compiled('system/torture/netns/main.ts'), '--brief']
 
-/** These take `--seed` and `--count`. */
-export const SIMULATORS: readonly Job[] = [
-  ...Object.keys(SCENARIOS).map((name) => [compiled('sim/main.ts'), `--scenario=${name}`]),
-  ...filesEndingIn('/main.ts')
-    .filter((name) => name.startsWith('unit/'))
-    .map((name) => [compiled(name)]),
-]
+/** These take `--seed` and `--count`, and those of whole brokers also `--seconds`. */
+export const WHOLE_SIMULATORS: readonly Job[] = Object.keys(SCENARIOS).map((name) => [
+  compiled('sim/main.ts'),
+  `--scenario=${name}`,
+])
+export const PART_SIMULATORS: readonly Job[] = filesEndingIn('/main.ts')
+  .filter((name) => name.startsWith('unit/'))
+  .map((name) => [compiled(name)])
 
 export function freshSeed(): number {
   return randomInt(10_000, 1_000_000_000)

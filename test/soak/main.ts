@@ -17,12 +17,13 @@ import { sandboxUnavailable } from '../system/torture/netns/sandbox.ts'
 import {
   freshSeed,
   type Job,
+  PART_SIMULATORS,
   PARTITIONS,
-  SIMULATORS,
   SOAK_FILES,
   soakCommand,
   TORTURE,
   testFiles,
+  WHOLE_SIMULATORS,
 } from './jobs.ts'
 
 const JOB_TIMEOUT_MS = 30 * 60_000
@@ -57,7 +58,7 @@ const tests = select([
   ...testFiles((name) => hasTestsIn('long', name) || isRandomized(name)),
 ])
 const torture = select(noNamespaces === undefined ? [...TORTURE, PARTITIONS] : TORTURE)
-const simulators = select(SIMULATORS)
+const simulators = select([...WHOLE_SIMULATORS, ...PART_SIMULATORS])
 
 /** In a fixed order that mixes the sets. */
 const plantedBugs = PLANTED_BUGS.map((bug) => ({

@@ -1,5 +1,5 @@
 // fast-check with a fixed seed, so that a property test never fails by chance. `make soak` and
-// `make release-check` run every test file that imports this module with a fresh PROPERTY_SEED.
+// `make release-check` set a fresh PROPERTY_SEED.
 
 import * as fc from 'fast-check'
 

@@ -1,4 +1,5 @@
-// Runs jobs for one commit, and keeps each run's result and output in a folder.
+// Runs jobs, and keeps each run's result and output in a folder. A result counts until the job's
+// inputs change.
 
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,8 +7,9 @@ import Table from 'cli-table3'
 import { shellWords } from '../../mutations/sets.ts'
 import { runProgram, skippedIn } from '../../support/run-node.ts'
 import { freshSeed } from '../jobs.ts'
+import type { Entries } from './inputs.ts'
 
-const JOB_TIMEOUT_MS = 3 * 3_600_000
+const JOB_TIMEOUT_MS = 3_600_000
 const STATUSES = ['passed', 'failed', 'flaky', 'skipped', 'not run'] as const
 
 type Status = (typeof STATUSES)[number]
@@ -16,12 +18,17 @@ export interface ReleaseJob {
   /** Its row in the table. */
   readonly group: string
   readonly name: string
+  readonly entries: Entries
+  /** It judges nothing by the real clock, so another such job may run beside it. */
+  readonly isVirtual?: boolean
   command(seed: number): readonly string[]
 }
 
 interface Run {
   readonly job: string
   readonly commit: string
+  /** The fingerprint of the job's inputs. */
+  readonly inputs: string
   readonly status: Status
   readonly seed: number
   readonly seconds: number
@@ -56,13 +63,15 @@ export class ReleaseCheck {
   private readonly dir: string
   private readonly file: string
   private readonly commit: string
+  private readonly inputsOf: (job: ReleaseJob) => string
   private readonly runs: Run[]
 
-  constructor(dir: string, commit: string) {
+  constructor(dir: string, commit: string, inputsOf: (job: ReleaseJob) => string) {
     mkdirSync(dir, { recursive: true })
     this.dir = dir
     this.file = join(dir, 'results.json')
     this.commit = commit
+    this.inputsOf = inputsOf
     this.runs = existsSync(this.file) ? JSON.parse(readFileSync(this.file, 'utf8')) : []
   }
 
@@ -76,7 +85,7 @@ export class ReleaseCheck {
     if (cause.trim() === '') throw new Error('the cause is empty')
     const failures = jobs.flatMap((job) => this.unexplainedFailures(job))
     if (failures.length === 0)
-      throw new Error('none of these jobs has a failure without a cause on this commit')
+      throw new Error('none of these jobs has a failure without a cause since its inputs changed')
     for (const run of failures) run.cause = cause
     this.save()
   }
@@ -89,7 +98,7 @@ export class ReleaseCheck {
   }
 
   /**
-   * A job keeps a seed with which it has failed, also on later commits, until it passes with it.
+   * A job keeps a seed with which it has failed, also with other inputs, until it passes with it.
    * `verify` throws if the result must not count.
    */
   async run(job: ReleaseJob, verify: () => void = () => {}): Promise<Run> {
@@ -103,28 +112,30 @@ export class ReleaseCheck {
     const isSkipped = skippedIn(output).length > 0 || /^ℹ tests 0$/m.test(output)
     const status = failure !== undefined ? 'failed' : isSkipped ? 'skipped' : 'passed'
     const log = join(dir, `${runs.length + 1}.log`)
-    const run: Run = { job: title, commit, status, seed, seconds, log }
+    const run: Run = { job: title, commit, inputs: this.inputsOf(job), status, seed, seconds, log }
     runs.push(run)
     writeFileSync(log, `$ ${shellWords(command)}\n${output}${failure ?? ''}\n`)
     this.save()
     return run
   }
 
-  /** The table, and each run on this commit that did not pass, even if a later one did. */
+  /** The table, and each run with the present inputs that did not pass, even if a later one did. */
   report(jobs: readonly ReleaseJob[]): string {
     const count = (some: readonly ReleaseJob[], status: Status): number =>
       some.filter((job) => this.statusOf(job) === status).length
     const table = new Table({
-      head: ['jobs', ...STATUSES, 'minutes'],
+      head: ['jobs', ...STATUSES, 'minutes', 'commits'],
       style: { head: [], border: [], compact: true },
     })
     for (const group of new Set(jobs.map((job) => job.group))) {
       const own = jobs.filter((job) => job.group === group)
-      const seconds = own.reduce((sum, job) => sum + (this.runsOf(job).at(-1)?.seconds ?? 0), 0)
+      const latest = own.flatMap((job) => this.runsOf(job).slice(-1))
+      const seconds = latest.reduce((sum, run) => sum + run.seconds, 0)
       table.push([
         group,
         ...STATUSES.map((status) => count(own, status)),
         (seconds / 60).toFixed(1),
+        [...new Set(latest.map((run) => run.commit.slice(0, 8)))].join(' '),
       ])
     }
     const problems = jobs.flatMap((job) => {
@@ -133,7 +144,7 @@ export class ReleaseCheck {
         .filter(({ status }) => status !== 'passed')
         .map((run) => `${run.status}${later}: ${run.job} (${run.log}) ${run.cause ?? ''}`.trimEnd())
     })
-    const total = `${count(jobs, 'passed')} of ${jobs.length} jobs have passed on commit ${this.commit.slice(0, 8)}`
+    const total = `${count(jobs, 'passed')} of ${jobs.length} jobs have passed for commit ${this.commit.slice(0, 8)}`
     return [table.toString(), ...problems, total].join('\n')
   }
 
@@ -149,6 +160,6 @@ export class ReleaseCheck {
   }
 
   private runsOf(job: ReleaseJob): Run[] {
-    return this.runs.filter((run) => run.commit === this.commit && run.job === titleOf(job))
+    return this.runs.filter((run) => run.job === titleOf(job) && run.inputs === this.inputsOf(job))
   }
 }

@@ -1,18 +1,23 @@
-// `make release-check`: every suite on one commit. Jobs run one at a time, because many of them judge
-// the clients' pauses. A run exits with 0 only if every selected job has passed on the current commit.
+// `make release-check`. Jobs in virtual time run two at a time. The others run alone, because many of
+// them judge the clients' pauses. A run exits with 0 only if every selected job has passed with its
+// present inputs.
 
 import { execFileSync } from 'node:child_process'
 import { delimiter, resolve } from 'node:path'
 import { Command } from 'commander'
+import { getOrAdd } from '../../../src/base/collections/maps.ts'
+import { forEachConcurrently } from '../../../src/base/concurrently.ts'
 import { messageOf } from '../../../src/base/errors.ts'
 import { wholeNumber } from '../../../src/cli/commands/arguments.ts'
 import { TOOLS } from '../../system/chart/programs.ts'
 import { missing } from '../../system/monitoring/prometheus.ts'
-import { ReleaseCheck, selectJobs, titleOf } from './check.ts'
+import { ReleaseCheck, type ReleaseJob, selectJobs, titleOf } from './check.ts'
+import { fingerprinter } from './inputs.ts'
 import { releaseJobs } from './plan.ts'
 
 /** Variables that would narrow a suite, or configure its brokers and clients. */
 const CHANGES_TESTS = /^(EASTGUARD|MATRIX|DIFFERENTIAL|PROPERTY|UPDATE)_/
+const VIRTUAL_JOBS_AT_ONCE = 2
 
 const command = new Command('release-check')
   .argument('[filter...]', 'run only the jobs whose title contains a filter')
@@ -39,7 +44,7 @@ function requireUnchanged(): void {
   const changes = git('status', '--short')
   if (changes !== '')
     command.error(
-      `results belong to a commit, so commit, stash or remove these changes:\n${changes}`,
+      `results belong to committed files, so commit, stash or remove these changes:\n${changes}`,
       {
         exitCode: 2,
       },
@@ -58,7 +63,11 @@ function orRefuse<T>(step: () => T): T {
 
 const all = releaseJobs()
 const selected = orRefuse(() => selectJobs(all, command.args))
-const check = new ReleaseCheck('.release-check', commit)
+const fingerprint = fingerprinter()
+const fingerprints = new Map<ReleaseJob, string>()
+const check = new ReleaseCheck('.release-check', commit, (job) =>
+  getOrAdd(fingerprints, job, () => fingerprint(job.entries, job.command(0))),
+)
 if (cause !== undefined) {
   if (command.args.length === 0) command.error('--cause needs a filter', { exitCode: 2 })
   orRefuse(() => check.explain(selected, cause))
@@ -81,12 +90,21 @@ if (list || cause !== undefined) {
   const problem =
     minutes > 0 && remaining.some(({ group }) => group === 'all tests') && missing('promtool')
   if (problem) command.error(`${problem}; Debian's package prometheus has it`, { exitCode: 2 })
-  for (const [i, job] of remaining.entries()) {
-    if (performance.now() >= deadline) break
+  let started = 0
+  const run = async (job: ReleaseJob): Promise<void> => {
+    if (performance.now() >= deadline) return
     requireUnchanged()
-    process.stdout.write(`[${i + 1}/${remaining.length}] ${titleOf(job)} ... `)
+    const label = `[${++started}/${remaining.length}] ${titleOf(job)}`
+    console.log(`${label} ...`)
     const { status, seconds, log } = await check.run(job, requireUnchanged)
-    console.log(`${status} in ${seconds.toFixed(0)} s${status === 'passed' ? '' : `: see ${log}`}`)
+    const remark = status === 'passed' ? '' : `: see ${log}`
+    console.log(`${label} ${status} in ${seconds.toFixed(0)} s${remark}`)
   }
+  await forEachConcurrently(
+    remaining.filter(({ isVirtual }) => isVirtual),
+    VIRTUAL_JOBS_AT_ONCE,
+    run,
+  )
+  for (const job of remaining) if (!job.isVirtual) await run(job)
   if (selected.some((job) => check.statusOf(job) !== 'passed')) process.exitCode = 1
 }

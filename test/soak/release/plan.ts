@@ -1,18 +1,21 @@
-// The jobs of the release check, in the order in which they run.
+// The jobs of the release check, in the order in which they run. It is a gate: the seeds that are
+// known to matter, a fresh sample and each suite once. The open-ended search is `make soak`.
 
 import { execFileSync } from 'node:child_process'
-import { SETS } from '../../mutations/sets.ts'
-import { compiled, isRandomized } from '../../support/test-files.ts'
+import { appendTo } from '../../../src/base/collections/maps.ts'
+import { compiled, filesMatching, hasTestsIn } from '../../support/test-files.ts'
 import {
   type Job,
+  PART_SIMULATORS,
   PARTITIONS,
-  SIMULATORS,
   SOAK_FILES,
   soakCommand,
   TORTURE,
   testFiles,
+  WHOLE_SIMULATORS,
 } from '../jobs.ts'
 import type { ReleaseJob } from './check.ts'
+import { type Entries, readsAnArea } from './inputs.ts'
 
 const SDK_TESTS = [
   'client',
@@ -23,89 +26,134 @@ const SDK_TESTS = [
   'unit/ports',
   'compat/protocol',
 ]
+/** These check the repository's own files. */
+const CONVENTIONS = /^(tidy|support|soak|mutations|system\/package)\//
+const IN_VIRTUAL_TIME = /^(sim|unit|integration)\//
 const MATRIX_EVENTS = { planned: '^(?!restart|kill)', restart: 'restart', kill: 'kill' }
-const FRESH_SEEDS = 20
-
-function fixed(group: string, name: string, command: readonly string[]): ReleaseJob {
-  return { group, name, command: () => command }
-}
+const PLATFORM_MINUTES = 12
+/** For each scenario of whole brokers. */
+const FRESH_SECONDS = 60
+/** For each simulator of one part, whose seeds take milliseconds. */
+const FRESH_SEEDS = 200
 
 function seeded(
   group: string,
   jobs: readonly Job[],
   flags: (seed: number) => string[] = () => [],
 ): ReleaseJob[] {
-  return jobs.map((job) => ({
+  return jobs.map((job) => {
+    const line = job.join(' ').replace(/^.*build\/test\//, '')
+    return {
+      group,
+      name: line.replace(/(\/main)?\.js/, ''),
+      entries: [line.replace(/\.js.*/, '.ts')],
+      isVirtual: IN_VIRTUAL_TIME.test(line),
+      command: (seed) => soakCommand([...job, ...flags(seed)], seed),
+    }
+  })
+}
+
+function suite(
+  folder: string,
+  words: readonly string[] = [],
+): Pick<ReleaseJob, 'entries' | 'command'> {
+  const main = `system/${folder}/main.ts`
+  const command = ['node', '--enable-source-maps', '--test-reporter=spec', compiled(main), ...words]
+  return { entries: [main], command: () => command }
+}
+
+/** Property tests get a fresh seed. */
+function tests(
+  group: string,
+  name: string,
+  major: number,
+  words: string[],
+  entries: Entries,
+): ReleaseJob {
+  const test = ['bash', 'scripts/with-node.sh', String(major), 'npm', 'run', '-s', 'test', '--']
+  return {
     group,
-    name: job.join(' ').replace(/^.*build\/test\/|(\/main)?\.js/g, ''),
-    command: (seed) => soakCommand([...job, ...flags(seed)], seed),
-  }))
+    name,
+    entries,
+    command: (seed) => ['env', `PROPERTY_SEED=${seed}`, ...test, ...words],
+  }
 }
 
-function suite(name: string): string[] {
-  return [
-    'node',
-    '--enable-source-maps',
-    '--test-reporter=spec',
-    compiled(`system/${name}/main.ts`),
-  ]
+/** Divided, so that a change to the manual or to one test repeats few of them. */
+function allTests(): ReleaseJob[] {
+  const parts = new Map<string, string[]>()
+  for (const file of filesMatching('')) {
+    const level = readsAnArea(file) ? 'manual, console and deployment' : file.replace(/\/.*/, '')
+    appendTo(parts, CONVENTIONS.test(file) ? 'conventions' : level, file)
+  }
+  return Array.from(parts, ([name, files]) =>
+    tests('all tests', name, 26, files, name === 'conventions' ? 'all' : files),
+  )
 }
 
-function testsOn(major: number, ...prefixes: readonly string[]): string[] {
+/** The broker's newest Node.js runs everything. These differ from it in IO and in the SDK's needs. */
+function olderNodes(): ReleaseJob[] {
+  const ofProduct = (prefixes: readonly string[]): string[] =>
+    prefixes.flatMap(filesMatching).filter((file) => !CONVENTIONS.test(file) && !readsAnArea(file))
+  const [all, sdk] = [ofProduct(['']), ofProduct(SDK_TESTS)]
+  const short = all.filter((file) => hasTestsIn('short', file))
   return [
-    'bash',
-    'scripts/with-node.sh',
-    String(major),
-    'npm',
-    'run',
-    '-s',
-    'test',
-    '--',
-    ...prefixes,
+    tests('older Node.js', 'make test on 20', 20, ['--short', ...short], short),
+    ...[20, 22, 24].map((major) => tests('older Node.js', `SDK on ${major}`, major, sdk, sdk)),
   ]
 }
 
 function clientJobs(): ReleaseJob[] {
   const list = [compiled('system/clients/main.ts'), '--list']
   const parts = execFileSync(process.execPath, list, { encoding: 'utf8' }).trim().split('\n')
+  // The suite's main file imports all parts, but only these follow pages of the manual.
+  const entriesOf = (part: string): Entries =>
+    /^(docs|mirror)$/.test(part) ? ['system/clients/main.ts'] : []
+  const matrix = suite('clients', ['matrix'])
   return [
     ...parts
       .filter((part) => part !== 'matrix')
-      .map((part) => fixed('test-clients', part, [...suite('clients'), part])),
-    ...Object.entries(MATRIX_EVENTS).map(([name, events]) =>
-      fixed('client matrix', name, [
-        'env',
-        `MATRIX_EVENTS=${events}`,
-
-        ...suite('clients'),
-        'matrix',
-      ]),
-    ),
+      .map((name) => ({
+        group: 'test-clients',
+        name,
+        ...suite('clients', [name]),
+        entries: entriesOf(name),
+      })),
+    ...Object.entries(MATRIX_EVENTS).map(([name, events]) => ({
+      group: 'client matrix',
+      name,
+      entries: [],
+      command: (seed: number) => ['env', `MATRIX_EVENTS=${events}`, ...matrix.command(seed)],
+    })),
   ]
 }
 
 export function releaseJobs(): ReleaseJob[] {
+  const fromSeed = (seed: number): string[] => [`--seed=${seed}`]
   return [
-    fixed('lint', '', ['make', 'lint']),
-    // These two install Prometheus and Kafka's tools, without which later tests are skipped.
-    fixed('test-chart', '', suite('chart')),
-    ...clientJobs(),
-    fixed('test-keycloak', '', suite('keycloak')),
-    fixed('test-install', '', suite('package')),
-    fixed('test-platform', '', suite('platform')),
-    ...[26, 20].map((major) => fixed('all tests', `Node ${major}`, testsOn(major))),
-    ...[22, 24].map((major) => fixed('SDK tests', `Node ${major}`, testsOn(major, ...SDK_TESTS))),
-    ...seeded('soak files', SOAK_FILES),
-    ...seeded('torture', [...TORTURE, PARTITIONS], (seed) => [`--seed=${seed}`]),
-    ...seeded('randomized tests', testFiles(isRandomized)),
-    ...seeded('simulators', SIMULATORS, (seed) => [
-      '--seed',
-      `${seed}`,
-      '--count',
-      `${FRESH_SEEDS}`,
-    ]),
-    ...Object.keys(SETS).map((set) =>
-      fixed('planted bugs', set, ['node', compiled('mutations/main.ts'), '--judge', set]),
+    { group: 'lint', name: '', entries: 'all', command: () => ['make', 'lint'] },
+    ...seeded(
+      'regression seeds',
+      testFiles((name) => name === 'sim/scenarios.test.ts'),
     ),
+    ...seeded('fresh seeds', WHOLE_SIMULATORS, (seed) => [
+      ...fromSeed(seed),
+      `--seconds=${FRESH_SECONDS}`,
+      '--workers=1',
+    ]),
+    ...seeded('fresh seeds', PART_SIMULATORS, (seed) => [
+      ...fromSeed(seed),
+      `--count=${FRESH_SEEDS}`,
+    ]),
+    // These two install Prometheus and Kafka's tools, without which later tests are skipped.
+    { group: 'test-chart', name: '', ...suite('chart') },
+    ...clientJobs(),
+    { group: 'test-keycloak', name: '', ...suite('keycloak') },
+    { group: 'test-install', name: '', ...suite('package'), entries: 'all' },
+    { group: 'test-platform', name: '', ...suite('platform', [`--minutes=${PLATFORM_MINUTES}`]) },
+    ...allTests(),
+    ...olderNodes(),
+    ...seeded('soak files', SOAK_FILES),
+    ...seeded('torture', [...TORTURE, PARTITIONS], fromSeed),
   ]
 }
