@@ -33,6 +33,8 @@ for (const restarts of [['voter'], ['other'], ['voter', 'other']] as const) {
         const producer = client.producer()
         for (const topic of healthy) await producer.send({ topic, value: 'before' })
         await cluster.sleep(2000)
+        // Unlike the brokers and the level, this is too recent to be in a snapshot by chance.
+        const { nextProducerId } = cluster.machine(voter).internals.parts.metadata.state
         const restarted = restarts.map((role) => ({ voter, other })[role])
         for (const at of [...down, ...restarted]) cluster.kill(at)
         await Promise.all(restarted.map((at) => cluster.start(at)))
@@ -40,6 +42,7 @@ for (const restarts of [['voter'], ['other'], ['voter', 'other']] as const) {
           const { metadata } = cluster.machine(at).internals.parts
           assert.equal(clusterLevel(metadata), CAPABILITIES.featureLevel)
           assert.equal(metadata.state.nodes.size, 4)
+          assert.equal(metadata.state.nextProducerId, nextProducerId)
         }
         for (const topic of healthy) {
           await producer.send({ topic, value: 'after' })
