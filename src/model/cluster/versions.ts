@@ -13,7 +13,7 @@ export const FEATURE_LEVEL_5 = 5
 /** The same for release 0.5.0. */
 export const FEATURE_LEVEL_6 = 6
 /** A broker waits at its start until the cluster has this level, so all later code may assume it. */
-export const OLDEST_SERVED_LEVEL: number = FEATURE_LEVEL_5
+export const OLDEST_SERVED_LEVEL = 5
 
 /** The feature level that something needs, with its name for error messages. */
 export interface Requirement {

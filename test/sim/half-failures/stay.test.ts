@@ -5,7 +5,6 @@ import { test } from 'node:test'
 import { DATA_PORT } from '../../../src/sim/settings.ts'
 import { NORMAL_MS, type SlowRun, slowRun } from '../slow-brokers/run.ts'
 import {
-  CLUSTER_PORT_CLOSED,
   DATA_PORT_CLOSED,
   FAULTY,
   HUNG,
