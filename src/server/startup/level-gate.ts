@@ -6,7 +6,11 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
-import { brokersBelow, featureLevel } from '../../core/metadata/features.ts'
+import {
+  brokersBelowServedLevel,
+  hasServedLevel,
+  storedLevel,
+} from '../../broker/metadata/stored-level.ts'
 import { OLDEST_SERVED_LEVEL } from '../../model/cluster/versions.ts'
 import { LEVEL_POLL_MS } from '../timings.ts'
 import type { ServerPorts } from '../types.ts'
@@ -14,10 +18,6 @@ import { pollRegistry } from './registration.ts'
 
 const HINT =
   'stop those brokers and start them with this release. If one is gone for good, or the cluster must keep serving, start release 0.5.0 on all brokers, remove the lost ones and finalize that upgrade; see docs/operate/upgrade.md'
-
-export function hasServedLevel({ state }: ShardedLog): boolean {
-  return featureLevel(state) >= OLDEST_SERVED_LEVEL
-}
 
 /** Calls `onWaiting` with the reason whenever that changes. */
 export async function awaitServedLevel(
@@ -27,7 +27,7 @@ export async function awaitServedLevel(
 ): Promise<void> {
   let reported: string | undefined
   while (!hasServedLevel(log)) {
-    const brokers = brokersBelow(log.state, OLDEST_SERVED_LEVEL).toSorted((a, b) => a - b)
+    const brokers = brokersBelowServedLevel(log)
     const reason = `${shortfall(log)}; waiting for these brokers to start with this release: ${brokers.join(', ')}`
     if (reason !== reported) {
       reported = reason
@@ -46,6 +46,6 @@ export function checkLevelForRecovery(log: ShardedLog): void {
   })
 }
 
-function shortfall({ state }: ShardedLog): string {
-  return `the cluster is at feature level ${featureLevel(state)}, and this release needs level ${OLDEST_SERVED_LEVEL}`
+function shortfall(log: ShardedLog): string {
+  return `the cluster is at feature level ${storedLevel(log)}, and this release needs level ${OLDEST_SERVED_LEVEL}`
 }

@@ -18,6 +18,7 @@ import {
 } from '../../broker/metadata/sharded-log.ts'
 import { ShardRebalancer } from '../../broker/metadata/shards/shard-rebalancer.ts'
 import { WATCH_LIMITS } from '../../broker/metadata/shards/views/watches.ts'
+import { hasServedLevel } from '../../broker/metadata/stored-level.ts'
 import type { VoterPlacement } from '../../broker/metadata/types.ts'
 import { voterPlacement } from '../../broker/metadata/voter-placement.ts'
 import type { RecoveryFile } from '../../broker/recovery/recovery-file.ts'
@@ -36,7 +37,7 @@ import { isFull } from '../lifecycle/disk-failure.ts'
 import { SHARD_HANDOVER_MS } from '../timings.ts'
 import type { ServerPorts, ServerSettings } from '../types.ts'
 import type { Discovery } from './discovery.ts'
-import { awaitServedLevel, checkLevelForRecovery, hasServedLevel } from './level-gate.ts'
+import { awaitServedLevel, checkLevelForRecovery } from './level-gate.ts'
 import { register } from './registration.ts'
 
 /** Raft log entries per shard that stay in memory after a snapshot. */

@@ -9,8 +9,8 @@ import {
   recordedLevel,
 } from '../../broker/metadata/feature-level.ts'
 import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
+import { isFounded } from '../../broker/metadata/stored-level.ts'
 import { IN_CLUSTER_SHARD } from '../../broker/metadata/topic-lookup.ts'
-import { featureLevel, lowestSupportedLevel } from '../../core/metadata/features.ts'
 import { numberInName } from '../../model/cluster/label.ts'
 import type { ServerCore } from '../../model/cluster/servers.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -74,10 +74,6 @@ async function foundCluster(member: Member, log: ShardedLog, supported: number):
     await proposeWithRetry(log, { kind: 'FoundCluster', clusterId, shards, timeMs })
   }
   await recordLevel(log, nodeId, recordedLevel(log, nodeId))
-}
-
-function isFounded({ state }: ShardedLog): boolean {
-  return state.cluster !== undefined && featureLevel(state) >= lowestSupportedLevel(state)
 }
 
 /** Waits, and then catches up with shard 0 if that has a quorum. Rejects once the log is closed. */
