@@ -7,7 +7,7 @@ import type { NodeId } from '../../model/ids.ts'
 import { isLost } from '../../model/segment/lost.ts'
 import type { BrokerView, RangeView } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
-import { sleepUnlessInterrupted, UsageError } from '../failure.ts'
+import { UsageError } from '../failure.ts'
 import type { Json } from '../output.ts'
 import {
   LEADER_PROBE_MS,
@@ -141,17 +141,17 @@ export async function describeWhenAnswered(
   topic: string,
   number: number,
 ): Promise<{ known: ForceableEnd; brokers: readonly BrokerView[] }> {
-  const { client, call, out, signal } = context
-  const deadline = performance.now() + REPLICAS_ANSWER_WITHIN_MS
+  const { client, call, out, signal, time } = context
+  const deadline = time.now() + REPLICAS_ANSWER_WITHIN_MS
   for (let first = true; ; first = false) {
     const known = await describeWhenStuck(context, topic, number)
     const { brokers } = await client.admin().describeCluster(call)
     const awaited = known.silent.filter((node) =>
       brokers.some(({ nodeId, state }) => nodeId === node && state === 'alive'),
     )
-    if (awaited.length === 0 || performance.now() >= deadline) return { known, brokers }
+    if (awaited.length === 0 || time.now() >= deadline) return { known, brokers }
     if (first) out.note(`waiting for ${namesOf(awaited, brokers)} to examine the segment`)
-    await sleepUnlessInterrupted(RANGE_STUCK_POLL_MS, signal)
+    await time.sleep(RANGE_STUCK_POLL_MS, signal)
   }
 }
 
@@ -161,16 +161,16 @@ async function describeWhenStuck(
   topic: string,
   number: number,
 ): Promise<ForceableEnd> {
-  const { client, out, signal } = context
-  const deadline = performance.now() + RANGE_STUCK_WITHIN_MS
+  const { client, out, signal, time } = context
+  const deadline = time.now() + RANGE_STUCK_WITHIN_MS
   for (let first = true; ; first = false) {
     try {
       return await client.admin().describeForcedEnd(topic, number, patientCall(context))
     } catch (error) {
-      if (!hasCode(error, 'END_NOT_FORCED') || performance.now() >= deadline) throw error
+      if (!hasCode(error, 'END_NOT_FORCED') || time.now() >= deadline) throw error
       if (!(await mayBeStuck(context, topic, number))) throw error
       if (first) out.note(`waiting for the shard leader to examine range ${number}`)
-      await sleepUnlessInterrupted(RANGE_STUCK_POLL_MS, signal)
+      await time.sleep(RANGE_STUCK_POLL_MS, signal)
     }
   }
 }
@@ -233,12 +233,12 @@ async function waitForNextSegment(
   context: CommandContext,
   { topic, number, known: { segment } }: PlannedEnd,
 ): Promise<RangeView | undefined> {
-  const { signal } = context
-  const deadline = performance.now() + SEGMENT_OPENS_WITHIN_MS
-  while (performance.now() < deadline) {
+  const { signal, time } = context
+  const deadline = time.now() + SEGMENT_OPENS_WITHIN_MS
+  while (time.now() < deadline) {
     const range = await rangeOf(context, topic, number)
     if (hasSuccessor(range, segment)) return range
-    await sleepUnlessInterrupted(SEGMENT_OPENS_POLL_MS, signal)
+    await time.sleep(SEGMENT_OPENS_POLL_MS, signal)
   }
   return undefined
 }

@@ -147,8 +147,11 @@ test('force-end --json reports the end entry, the losses, silent brokers and nex
   ])
 })
 
-test('force-end reports when no forced end is needed or no source replica is available', async () => {
+test('force-end reports when no forced end is needed or no source replica is available', async (t) => {
   const rig = await stuck()
+  // The command's waits pass quickly.
+  let nowMs = 0
+  t.mock.method(performance, 'now', () => (nowMs += 10_000))
   const { forceable } = rig.client
   rig.client.forceable = undefined
   const needless = await rig.run(['force-end', 't', '2', '--yes'])

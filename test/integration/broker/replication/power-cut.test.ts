@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { Rig } from '../../../support/cli/rig.ts'
+import { runCli } from '../../../support/cli/simulated.ts'
 import { readAll, readValues } from '../../../support/client/read.ts'
 import { FIVE_VOTERS } from '../../../support/setups.ts'
 import { alertOf, simulate, timed } from '../../../support/simulate.ts'
@@ -49,12 +49,6 @@ async function cutPower(cluster: Cluster, { rolledBack, late }: Replicas): Promi
 
 function values(count: number): string[] {
   return Array.from({ length: count }, (_, i) => `${i}`)
-}
-
-function cliOf(cluster: Cluster): Rig {
-  const rig = new Rig()
-  rig.connect = () => cluster.connect()
-  return rig
 }
 
 test('[I1] a restarted replica does not end its segment alone, and an alert says so', () =>
@@ -116,7 +110,7 @@ test('one force-end ends all such ranges, and neither a group nor a transaction 
       await cluster.sleep(15_000)
       const { unavailable } = await admin.describeCluster()
       assert.ok(unavailable > 1)
-      const { code, out, err } = await cliOf(cluster).run(['--json', 'force-end', '--all', '--yes'])
+      const { code, out, err } = await runCli(cluster, '--json force-end --all --yes')
       assert.equal(code, 0, err)
       assert.equal(JSON.parse(out).ranges.length, unavailable)
     })
