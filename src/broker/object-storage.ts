@@ -132,7 +132,6 @@ export class ObjectStorage {
     const settings = options.objectStore
     const rangeEnds = new RangeEnds({
       calls,
-      metadata: parts.metadata,
       runtimes,
       checkLeads: (topicId, partition) => partitions.findOffset(topicId, partition, 'latest'),
     })

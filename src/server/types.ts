@@ -83,7 +83,7 @@ export interface ServerSettings
   readonly isLocalOnly?: boolean
   /** Failure domain: brokers with the same label are assumed to fail together. */
   readonly hostLabel: string
-  /** Absent: this broker is its server's only core. Cores after the first need feature level 4. */
+  /** Absent: this broker is its server's only core. */
   readonly server?: (ServerCore & { readonly cores: number }) | undefined
   readonly advertiseHost: string
   /** Absent or 0: the port that the listener is bound to. */

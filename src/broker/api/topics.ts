@@ -50,8 +50,7 @@ export interface TopicsApi {
   /**
    * Rejects with INVALID_POLICY if `changes` has `partitions`, `rangeMode` or `ranges`, and with
    * METADATA_CONFLICT if `seen` is given and is no longer the topic's policy. `separatesPartitions`
-   * also sets `retention_scope=range` and starts the splits into a range
-   * per partition.
+   * also sets `retention_scope=range` and starts the splits into a range per partition.
    */
   alter(
     context: RequestContext,

@@ -114,7 +114,7 @@ export class ListenerDirectory {
     if (peer !== undefined) await this.exchange(peer, wanted)
   }
 
-  private async exchange({ nodeId, boot }: PeerInfo, wanted: NodeId[]): Promise<void> {
+  private async exchange({ nodeId }: PeerInfo, wanted: NodeId[]): Promise<void> {
     try {
       const request = { own: this.own, wanted }
       const entries = await this.deps.calls.call(nodeId, EXCHANGE, request, CALL_MS)

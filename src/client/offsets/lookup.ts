@@ -61,7 +61,6 @@ export function highWatermarks(
   topic: TopicRoute,
   partitions: readonly number[],
   deadline: Deadline,
-  _isRequired?: true,
 ): Promise<FoundOffset[]> {
   const query = { at: AT_LATEST, isolation: 'read-uncommitted' } as const
   return lookUpOffsets(cluster, topic, partitions, query, deadline)

@@ -218,7 +218,7 @@ export class GroupTable implements StateSection {
 
 export const GROUPS_SECTION: SectionType<GroupTable> = {
   id: 2,
-  ...SHARE_LEVELS,
+  levels: SHARE_LEVELS,
   create: () => new GroupTable(),
   decode: (r, version) => GroupTable.decode(r, version),
 }

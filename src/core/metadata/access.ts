@@ -22,7 +22,7 @@ const USERS_MAX = 10_000
 const TOKENS_PER_USER_MAX = 100
 const FIRST_USER = 'admin'
 
-/** Release 0.1.0 applies BootstrapAdmin too, and knows no other resources. */
+/** Fixed, because a stored BootstrapAdmin must always give the same grants. */
 const FIRST_RESOURCES = ['topic', 'group', 'cluster'] as const
 /** Wildcards, so even the first user has to name a critical topic before changing it. */
 const FIRST_GRANTS: readonly Grant[] = FIRST_RESOURCES.flatMap((resource) =>

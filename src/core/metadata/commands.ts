@@ -63,7 +63,7 @@ const CREATE_TOPIC = {
   ...TOPIC,
   name: s.text,
   policy: POLICY,
-  /** One per range, in partition order: `policy.ranges` of them. From level 2, a system topic may have more. */
+  /** One per range, in partition order: `policy.ranges` of them. A system topic may have more. */
   placement: s.list(s.struct(PLACEMENT)),
   /** A retry with the same token gets the first's result. Empty: no token. */
   creationToken: s.text,

@@ -29,7 +29,7 @@ export function separatePartitions(
   const { result } = alterTopic(topic, { ...command, kind: 'AlterTopic' }, separated)
   if (!result.ok || (command.isIdempotent === true && result.answer.topic === topic))
     return { result }
-  // As at level 4, the layout and the other changes each raise the version.
+  // The layout and the other changes each raise the version.
   const version = topic.version + (isSamePolicy(result.answer.topic.policy, separated) ? 1 : 2)
   const changed = { ...result.answer.topic, version }
   return { result: { ok: true, answer: { topic: changed } }, topic: changed }

@@ -3,7 +3,7 @@
 //
 //   policy, changes   u32 count, count x { text key, text value }
 //
-// From feature level 2, the keys are followed by the Kafka configs: the key `set NAME` holds the
+// The keys are followed by the Kafka configs: the key `set NAME` holds the
 // text of one, and in changes the key `delete NAME` removes one.
 //
 // The positional encoding of snapshot versions up to 4 and of command version 1 is still read:

@@ -148,7 +148,7 @@ export interface NodeRecord {
   readonly role: NodeRole
   /** The highest feature level that the broker supports. Absent: the base level. */
   readonly supportedLevel?: number
-  /** Recorded from feature level 3. */
+  /** Absent until the broker has recorded it. */
   readonly profile?: NodeProfile
   /** The empty broker that arrived under its name, or its server's. Cleared if this broker returns. */
   readonly replacedBy?: NodeId

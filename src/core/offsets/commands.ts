@@ -2,21 +2,13 @@
 //
 //   u8 format (1), u8 command type, i64 wall time in ms, the command's fields
 //
-// Format 2 needs feature level 2. It is a command with offsets, followed by an i32 leader epoch for
-// each of them, -1 for none.
+// Format 2 is a command with offsets, followed by an i32 leader epoch for each of them, -1 for none.
 //
 // In a transactional batch, the offsets stay pending until the transaction's marker.
 
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
-import {
-  BASE_FEATURE_LEVEL,
-  FEATURE_LEVEL_2,
-  FEATURE_LEVEL_3,
-  FEATURE_LEVEL_4,
-  FEATURE_LEVEL_5,
-  FEATURE_LEVEL_6,
-} from '../../model/cluster/versions.ts'
+import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_6 } from '../../model/cluster/versions.ts'
 import {
   ADVANCE_REQUEST,
   CLAIM_REQUEST,
@@ -57,9 +49,8 @@ const COMMANDS = {
   expire: s.variant(8, { group: s.text, activeAtMs: s.i64 }),
   /** Only in a transaction: a Kafka producer's commit that names no member. */
   put: s.variant(9, { group: s.text, offsets: groupPartitionList(OFFSET_COMMIT) }),
-  /** Adds the offsets that the group lacks, and leaves its members alone. Needs feature level 3. */
+  /** Adds the offsets that the group lacks, and leaves its members alone. */
   restore: s.variant(10, RESET_REQUEST),
-  /** This command and the following ones need feature level 4. */
   commitProgress: s.variant(11, PROGRESS_COMMIT),
   restoreProgress: s.variant(12, RESTORED_GROUP),
   request: s.variant(13, NEW_RECORD_REQUEST),
@@ -67,7 +58,7 @@ const COMMANDS = {
     group: s.text,
     partitions: groupPartitionList(TOPIC_PARTITION),
   }),
-  /** The claim of a member that continues from the stored progress. Needs feature level 5. */
+  /** The claim of a member that continues from the stored progress. */
   claimProgress: s.variant(15, CLAIM_REQUEST),
   /** Names all topics to which no member subscribes. Needs feature level 6. */
   drop: s.variant(16, { group: s.text, topicIds: s.list(TOPIC_ID) }),
@@ -91,12 +82,8 @@ export function encodeCommand(command: OffsetCommand, timeMs: number): Uint8Arra
 }
 
 /** The feature level that an encoded command needs. */
-export function levelOfCommand([format, tag = 0]: Uint8Array): number {
-  if (tag >= COMMANDS.drop.tag) return FEATURE_LEVEL_6
-  if (tag >= COMMANDS.claimProgress.tag) return FEATURE_LEVEL_5
-  if (tag >= COMMANDS.commitProgress.tag) return FEATURE_LEVEL_4
-  if (tag === COMMANDS.restore.tag) return FEATURE_LEVEL_3
-  return format === FORMAT_WITH_EPOCHS ? FEATURE_LEVEL_2 : BASE_FEATURE_LEVEL
+export function levelOfCommand([, tag = 0]: Uint8Array): number {
+  return tag >= COMMANDS.drop.tag ? FEATURE_LEVEL_6 : BASE_FEATURE_LEVEL
 }
 
 /** Throws Truncated. */

@@ -421,12 +421,8 @@ export class OffsetStore implements StateSection {
 
 export const OFFSETS_SECTION: SectionType<OffsetStore> = {
   id: 1,
-  levels: [...SHARE_LEVELS.levels, FEATURE_LEVEL_4, FEATURE_LEVEL_5, FEATURE_LEVEL_6],
-  levelOf: (batch) =>
-    Math.max(
-      levelOfCommand(new RecordReader(batch).next()?.value ?? EMPTY),
-      SHARE_LEVELS.levelOf(batch),
-    ),
+  levels: [...SHARE_LEVELS, FEATURE_LEVEL_4, FEATURE_LEVEL_5, FEATURE_LEVEL_6],
+  levelOf: (batch) => levelOfCommand(new RecordReader(batch).next()?.value ?? EMPTY),
   create: () => new OffsetStore(),
   decode: (r, version) => OffsetStore.decode(r, version),
 }

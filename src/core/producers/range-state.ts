@@ -6,8 +6,8 @@
 //     u32 partition, counted from the first, i64 id, u16 epoch, bool wrapped, i64 log time of its last batch, u8 batches, then each:
 //       u32 first sequence, u32 last sequence, i64 base offset
 //   from version 2: the sections (sections.ts)
-//   from version 3, which needs feature level 4: the deduplication ids (id-snapshot.ts)
-//   from version 4, which needs feature level 5: some of those ids are strict
+//   from version 3: the deduplication ids (id-snapshot.ts)
+//   from version 4: some of those ids are strict
 //
 // A state is written in the lowest version that holds it.
 //

@@ -60,7 +60,7 @@ export function isDeduplicated(batch: Uint8Array): boolean {
   return windowCode(batch) !== 0
 }
 
-/** For a batch that the leader has not marked yet. Otherwise its sender would take a conflict for a duplicate. */
+/** For a batch that the leader has not marked yet. If not, its sender takes a conflict for a duplicate. */
 export function understandsConflicts(batch: Uint8Array): boolean {
   return (attributes(batch) & 0xff00) === DEDUPLICATED
 }

@@ -1,6 +1,6 @@
 // Each user's share of one partition of a system topic. A group counts towards the user that last
-// wrote to it, whom the record names in a header from feature level 2 on. A record without the
-// header leaves the group with its user, if any, and is not limited by a share.
+// wrote to it, whom the record names in a header. A record without the header leaves the group with
+// its user, if any, and is not limited by a share.
 //
 // A share is a fraction of the space that the others leave, so no user can fill the partition.
 //
@@ -10,7 +10,7 @@
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
-import { RecordReader, type StoredRecord } from '../batch/decode.ts'
+import { type StoredRecord } from '../batch/decode.ts'
 import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_2 } from '../cluster/versions.ts'
 import { SECTION_BYTES_MAX, SECTION_USERS_BYTES_MAX } from '../segment/state-section.ts'
 
@@ -30,12 +30,8 @@ export function userOf(record: StoredRecord | undefined): string | undefined {
   return value ? fromUtf8(value) : undefined
 }
 
-/** The format versions of a section with shares, and the level of its records. */
-export const SHARE_LEVELS = {
-  levels: [BASE_FEATURE_LEVEL, FEATURE_LEVEL_2],
-  levelOf: (batch: Uint8Array): number =>
-    userOf(new RecordReader(batch).next()) === undefined ? BASE_FEATURE_LEVEL : FEATURE_LEVEL_2,
-} as const
+/** The feature level of each format version of a section with shares. */
+export const SHARE_LEVELS: readonly number[] = [BASE_FEATURE_LEVEL, FEATURE_LEVEL_2]
 
 interface Growth {
   readonly group: string

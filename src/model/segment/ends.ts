@@ -17,7 +17,6 @@ export const END_REASONS = [
   'forced',
   'disk-full',
   'rebalance',
-  // From feature level 3.
   'degraded',
 ] as const
 export type EndReason = (typeof END_REASONS)[number]
@@ -77,7 +76,7 @@ export interface Staged {
   /** In partition order. */
   readonly nextOffsets: readonly number[]
   readonly stateDigest: string
-  /** Given for a tiny segment without a tail, from feature level 2. */
+  /** Given for a tiny segment without a tail. */
   readonly contents?: SegmentContents
 }
 

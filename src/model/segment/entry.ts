@@ -15,7 +15,7 @@
 //  72  u32  least key hash        (xxh32; 0 and 0xffffffff when unknown: full span)
 //  76  u32  greatest key hash
 //  80  u32  batch length
-//  84  u32  flags                 (1: strict deduplication ids, from feature level 5)
+//  84  u32  flags                 (1: strict deduplication ids)
 //  88
 
 import { equalBytes, getI64, getU32, putI64, putU32 } from '../../base/bytes.ts'

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { PolicyChanges } from '../../../src/client/api.ts'
+import { topicId as asTopicId } from '../../../src/model/ids.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { numbers } from '../../support/groups/records.ts'
 import { atLevel } from '../../support/setups.ts'
@@ -43,7 +44,7 @@ test('the mode id is stored, whether it is set before, with or after the window'
   }))
 
 test('a topic without a stored mode becomes strict at level 6, and its ids still count', () => {
-  let level = 4
+  let level = 5
   return simulate({ brokers: 3, settings: () => atLevel(level) }, async (c) => {
     const upgrade = async (): Promise<void> => {
       level++
@@ -57,14 +58,13 @@ test('a topic without a stored mode becomes strict at level 6, and its ids still
     const send = async (key: string, deduplicationId: string): Promise<boolean> =>
       (await c.client.producer().send({ topic: 'old', key, value: 'v', deduplicationId }))
         .duplicate === true
-    for (const topic of ['old', 'chosen'])
-      await c.admin.createTopic(topic, { policy: { ...WINDOW, partitions: 1 } })
+    // As release 0.4.0 stored a window.
+    for (const topic of ['old', 'chosen']) {
+      const { topicId } = await c.admin.createTopic(topic, { policy: { partitions: 1 } })
+      const { metadata } = c.machine(0).internals.parts
+      await metadata.propose({ kind: 'AlterTopic', topicId: asTopicId(topicId), changes: WINDOW })
+    }
     await c.admin.createTopic('plain')
-    await assert.rejects(c.admin.alterTopic('chosen', { deduplicationMode: 'id' }), {
-      code: 'UNSUPPORTED_VERSION',
-    })
-
-    await upgrade()
     await c.admin.alterTopic('chosen', { deduplicationMode: 'id' })
     await c.admin.alterTopic('old', { deduplicationWindowMs: 7_200_000 })
     await c.admin.createTopic('new', { policy: WINDOW })

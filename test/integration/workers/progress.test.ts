@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ProgressCoordinator } from '../../../src/broker/groups/progress-coordinator.ts'
 import type { RunOptions } from '../../../src/client/run/api.ts'
 import { RetryAfter } from '../../../src/client/run/retry-after.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
@@ -197,4 +198,14 @@ test('a waiting record is read again behind an aborted and an open transaction',
     await open
     await c.sleep(1000)
     assert.deepEqual([done.count, done.wrong], [3, []])
+  }))
+
+test('run() fails with the remedy on brokers of 0.5.0 below feature level 5', (t) =>
+  withTopic({ records: 1 }, async (c) => {
+    t.mock.method(ProgressCoordinator.prototype, 'claimProgress', async () => undefined)
+    const consumer = c.client.consumer({ topic: 't', group: 'g' })
+    await assert.rejects(consumer.run({ eachRecord: () => assert.fail('no record is due') }), {
+      code: 'UNSUPPORTED_VERSION',
+      hint: /finalize-upgrade/,
+    })
   }))

@@ -41,7 +41,7 @@ interface Dependencies {
   readonly calls: Pick<PeerCalls, 'nodeId' | 'register' | 'call'>
   readonly clock: Clock
   readonly log: Log
-  readonly metadata: Pick<MetadataLog, 'state' | 'readBarrier'>
+  readonly metadata: Pick<MetadataLog, 'readBarrier'>
   readonly systemTopics: Pick<SystemTopics, 'isInPlannedRoll'>
 }
 
@@ -70,7 +70,7 @@ export class SessionHandover {
 
   /** Call it before the partition's former leader is closed. */
   onLeaderChange({ partition, next, isDirect }: LeaderChange, loaded: readonly LeftGroup[]): void {
-    const { calls, log, metadata, systemTopics } = this.deps
+    const { calls, log, systemTopics } = this.deps
     const unloaded = this.arrivals.get(partition)?.silences ?? []
     this.arrivals.delete(partition)
     if (next === undefined) return

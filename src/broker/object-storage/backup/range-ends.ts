@@ -60,7 +60,7 @@ interface Question extends Partition {
   readonly topic: TopicEnds
 }
 
-interface Dependencies extends Uses<'metadata' | 'runtimes' | 'calls'> {
+interface Dependencies extends Uses<'runtimes' | 'calls'> {
   /** Rejects unless this broker knows the partition's end for certain. */
   checkLeads(topicId: TopicId, partition: number): Promise<unknown>
 }

@@ -34,7 +34,7 @@ const FIND_PROBE = {
   response: json(ANSWER),
 }
 
-export interface PeerDependencies extends Uses<'ports' | 'metadata' | 'calls'> {
+export interface PeerDependencies extends Uses<'ports' | 'calls'> {
   readonly options: Pick<BrokerOptions, 'nodeId' | 'others'>
 }
 

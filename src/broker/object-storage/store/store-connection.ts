@@ -12,6 +12,7 @@ import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.
 import { OWNER_KEY, SEGMENTS_DIR } from '../../../storage/remote/keys.ts'
 import type { ObjectReader } from '../../../storage/remote/remote-segment.ts'
 import { toEastGuardError } from '../../common/errors.ts'
+import type { Uses } from '../../rpc/service-parts.ts'
 import {
   getIfPresent,
   honoursConditions,
@@ -31,7 +32,7 @@ const UNTRUSTED_HINT =
 
 type Owner = z.infer<typeof OWNER>
 
-interface Dependencies extends PeerDependencies {
+interface Dependencies extends PeerDependencies, Uses<'metadata'> {
   readonly scope: Scope
   readonly clusterId: string
   readonly objectStore: ObjectStore | undefined

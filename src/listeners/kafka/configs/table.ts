@@ -37,7 +37,7 @@ export interface TopicConfig extends Row {
 }
 
 const RECORD_BYTES_MAX = INT_MAX - 8n
-/** Wider than Kafka's range, because release 0.1.0 accepts these values. */
+/** Wider than Kafka's range, to admit every value of the policy key. */
 const SEGMENT_BYTES = int(
   BigInt(POLICY_TABLE.segmentBytes.min),
   BigInt(POLICY_TABLE.segmentBytes.max),

@@ -166,7 +166,7 @@ test('a fetch waits at the open transaction although a former leader holds the s
 test('a search by time stops at the open transaction although a former leader holds the sealed segment', (t) =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
     stallCopies(t)
-    const { leader, formerHost, transaction } = await afterDrain(cluster)
+    const { leader, transaction } = await afterDrain(cluster)
     const search = () => Promise.all([10, 20, 30].map((at) => offsetAt(leader, at)))
     assert.deepEqual(await search(), [0, -1, -1])
     assert.equal(await transaction.end('commit', 5), 'NONE')

@@ -96,21 +96,15 @@ test('a partition claim fences the previous owner even while the claim is uncomm
   assert.equal(log.offset, 5)
 })
 
-test('a leader epoch needs feature level 2, survives a snapshot and goes with its offset', () => {
+test('a leader epoch survives a snapshot and goes with its offset', () => {
   const log = new Log()
   const section = () => log.state.sections.get(OFFSETS_SECTION, 0)
-  const levelOf = (command: OffsetCommand): number | undefined => {
-    const builder = new BatchBuilder()
-    builder.append(null, encodeCommand(command, 0), [])
-    return OFFSETS_SECTION.levelOf?.(builder.finish())
-  }
   const plain = { ...AT, offset: 5, metadata: '' }
   const offsets = [
     { ...plain, leaderEpoch: 0 },
     { ...plain, partition: 1 },
   ]
   const withEpoch = { type: 'reset', group, kind: 'kafka', version: 0, offsets } as const
-  assert.deepEqual([levelOf(withEpoch), levelOf(reset(0, 9))], [2, 1])
   for (const command of [
     reset(0, 9),
     { type: 'remove', group, version: 0, partitions: [AT] },
