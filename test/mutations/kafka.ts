@@ -90,13 +90,6 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
     judge: { file: POOL_TESTS, test: 'a second process' },
   },
   {
-    name: 'a broker of release 0.2.0 is not drained',
-    file: `${ORDERED}/drain-barrier.js`,
-    find: '&& calls.length > 1',
-    replace: '&& false',
-    judge: { file: LATE_TESTS, test: 'is still drained' },
-  },
-  {
     name: 'a busy consumer is served at each fetch once it seemed to have discarded a response',
     file: `${ORDERED}/handover.js`,
     find: 'deliveries.hasDelivered(runtime, position)',

@@ -6,9 +6,8 @@
 
 import { assert } from '../../base/assert.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
-import { accessRequirement } from '../../model/access/levels.ts'
 import type { Requirement } from '../../model/cluster/versions.ts'
-import { storedRequirement } from '../../model/topic/stored-policy.ts'
+import { policyRequirement } from '../../model/topic/policy-keys.ts'
 import type { CommandSchema } from './command-schema.ts'
 import { COMMANDS, type Command, type CommandKind } from './commands.ts'
 
@@ -21,10 +20,7 @@ assert(BY_NUMBER.size === KINDS.length, 'each metadata command has its own numbe
 export function requirementOf(command: Command): Requirement {
   const schema = SCHEMAS[command.kind]
   const { level } = schema.versionFor(command)
-  const content =
-    command.kind === 'AlterAccess'
-      ? accessRequirement(command.change)
-      : storedRequirement(schema.policyOf(command))
+  const content = policyRequirement(schema.policyOf(command))
   return content.level > level ? content : { feature: command.kind, level }
 }
 

@@ -106,7 +106,7 @@ export function policyDifferences(present: TopicPolicy, requested: Partial<Topic
 /** The key with the highest feature level among those that are set. */
 export function policyRequirement(policy: Partial<TopicPolicy>): Requirement {
   let highest: Requirement = { feature: 'the policy', level: BASE_FEATURE_LEVEL }
-  for (const { name, property, level } of POLICY_ROWS) {
+  for (const { name, property, level = BASE_FEATURE_LEVEL } of POLICY_ROWS) {
     if (level > highest.level && policy[property] !== undefined) highest = { feature: name, level }
   }
   return highest

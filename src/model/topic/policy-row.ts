@@ -1,8 +1,8 @@
 // The columns of the policy table (policy.ts).
 
 interface Columns {
-  /** The feature level that a cluster needs before the key may be set. */
-  readonly level: number
+  /** The feature level that a cluster needs before the key may be set, if the last release lacks it. */
+  readonly level?: number
   /** Describes a default that depends on the broker or on other keys. */
   readonly derived?: string
   /** For a key that altering a topic cannot change: how it can change at all. */

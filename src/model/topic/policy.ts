@@ -5,12 +5,6 @@
 // A row's doc comment is its help text, in editors and in docs/reference/topics.md. Keys are
 // encoded in the order of the rows, so a new key goes at the end of OPTIONAL_KEYS.
 
-import {
-  FEATURE_LEVEL_2,
-  FEATURE_LEVEL_3,
-  FEATURE_LEVEL_4,
-  FEATURE_LEVEL_5,
-} from '../cluster/versions.ts'
 import type { PolicyRow, ValuesOf, WithBooleans } from './policy-row.ts'
 
 export const MIB: number = 1024 * 1024
@@ -52,7 +46,6 @@ const REQUIRED_KEYS = {
     default: 64,
     changes: 'only upwards',
     option: '--partitions',
-    level: 1,
   },
   /**
    * `auto` starts with one range, which splits by load (docs/reference/topics.md#splits-and-merges). `fixed` starts
@@ -64,7 +57,6 @@ const REQUIRED_KEYS = {
     default: 'auto',
     changes: 'no',
     option: 'create-topic --mode',
-    level: 1,
   },
   /** The number of ranges at creation: at most `partitions` and 10,000, and 1 in mode `auto`. */
   ranges: {
@@ -74,7 +66,6 @@ const REQUIRED_KEYS = {
     default: 1,
     changes: 'no',
     option: 'create-topic --ranges',
-    level: 1,
   },
   /**
    * Copies of each record. Offline brokers count and catch up later; exceeding the broker count
@@ -85,7 +76,6 @@ const REQUIRED_KEYS = {
     min: 1,
     max: REPLICATION_FACTOR_MAX,
     derived: '3, or the number of brokers if lower',
-    level: 1,
   },
   /** The fewest copies of an acknowledged record. At most the replication factor. */
   minInsyncReplicas: {
@@ -94,10 +84,9 @@ const REQUIRED_KEYS = {
     max: REPLICATION_FACTOR_MAX,
     derived: 'one less than the replication factor, at least 1',
     kafka: 'min.insync.replicas',
-    level: 1,
   },
   /** For producers that do not set `acks`. */
-  acksDefault: { type: 'choice', choices: ACKS, default: 'all', level: 1 },
+  acksDefault: { type: 'choice', choices: ACKS, default: 'all' },
   /** Records are kept at least this long, unless `retention_bytes` removes them first (docs/reference/topics.md#retention). */
   retentionMs: {
     type: 'duration',
@@ -105,7 +94,6 @@ const REQUIRED_KEYS = {
     unlimited: 'no limit',
     default: 7 * DAY,
     kafka: 'retention.ms',
-    level: 1,
   },
   /** At least this much of the whole topic's newest data is kept, counted in one replica, unless `retention_ms` removes it first. */
   retentionBytes: {
@@ -115,7 +103,6 @@ const REQUIRED_KEYS = {
     default: -1,
     kafka: 'retention.bytes',
     kafkaValue: 'per partition',
-    level: 1,
   },
   /** A segment rolls at this size. */
   segmentBytes: {
@@ -124,10 +111,9 @@ const REQUIRED_KEYS = {
     max: 16 * 1024 * MIB,
     default: 1024 * MIB,
     kafka: 'segment.bytes',
-    level: 1,
   },
   /** A segment rolls at this many entries (batches). */
-  segmentEntries: { type: 'count', min: 1, max: 100_000_000, default: 1_000_000, level: 1 },
+  segmentEntries: { type: 'count', min: 1, max: 100_000_000, default: 1_000_000 },
   /** A segment rolls when its first entry reaches this age. */
   segmentMs: {
     type: 'duration',
@@ -135,7 +121,6 @@ const REQUIRED_KEYS = {
     max: 365 * DAY,
     default: HOUR,
     kafka: 'segment.ms',
-    level: 1,
   },
   /** The largest record batch accepted. At 1 MiB, 12 more bytes pass, as with Kafka's default. */
   maxMessageBytes: {
@@ -144,13 +129,12 @@ const REQUIRED_KEYS = {
     max: 64 * MIB,
     default: MIB,
     kafka: 'max.message.bytes',
-    level: 1,
   },
   /**
    * How critical the topic's data is. Changing or writing to a `critical` topic needs a grant that
    * names it (docs/operate/security.md#grants).
    */
-  tier: { type: 'choice', choices: TIERS, default: 'standard', level: 1 },
+  tier: { type: 'choice', choices: TIERS, default: 'standard' },
 } as const satisfies Record<string, PolicyRow>
 
 /** Topics and brokers of an older release lack these keys. An absent key has its default. */
@@ -163,16 +147,15 @@ const OPTIONAL_KEYS = {
     derived: "the creating broker's key of that name",
     // Replicas apply a change at different log positions and would expire different producers.
     changes: 'no',
-    level: 1,
   },
   /** The write rate at which a range splits. -1 turns all automatic splits and merges off. */
-  splitBytesPerSecond: { type: 'rate', min: 1024, unlimited: 'never', default: 16 * MIB, level: 1 },
+  splitBytesPerSecond: { type: 'rate', min: 1024, unlimited: 'never', default: 16 * MIB },
   /** The period over which write rates are averaged. A split by work also waits this long. */
-  splitWindowMs: { type: 'duration', min: SECOND, max: DAY, default: 30 * SECOND, level: 1 },
+  splitWindowMs: { type: 'duration', min: SECOND, max: DAY, default: 30 * SECOND },
   /** How long two neighbouring ranges must be cold before they merge. -1: never. */
-  mergeWindowMs: { type: 'duration', min: SECOND, unlimited: 'never', default: 600_000, level: 1 },
+  mergeWindowMs: { type: 'duration', min: SECOND, unlimited: 'never', default: 600_000 },
   /** A topic with this many ranges, or with 10,000, does not split. */
-  maxRanges: { type: 'count', min: 1, max: PARTITIONS_MAX, default: 64, level: 1 },
+  maxRanges: { type: 'count', min: 1, max: PARTITIONS_MAX, default: 64 },
   /**
    * `create`, the default, keeps the producer's timestamp. With `log_append`, a record gets the
    * time at which the leader received it.
@@ -183,24 +166,22 @@ const OPTIONAL_KEYS = {
     default: 'create',
     kafka: 'message.timestamp.type',
     kafkaChoices: ['CreateTime', 'LogAppendTime'],
-    level: 1,
   },
   /** `round-robin` passes a range's leadership to the next broker at each planned roll. */
   leaderRotation: {
     type: 'choice',
     choices: ['sticky', 'round-robin'],
     default: 'sticky',
-    level: 1,
   },
   /** A segment rolls once it holds this many records of one partition. */
-  segmentRecords: { type: 'count', min: 1, level: 1 },
+  segmentRecords: { type: 'count', min: 1 },
   /**
    * `auto` adapts the replication factor and the minimum of in-sync replicas to the number of
    * brokers, up to their defaults.
    */
-  replicationMode: { type: 'choice', choices: ['fixed', 'auto'], default: 'fixed', level: 1 },
+  replicationMode: { type: 'choice', choices: ['fixed', 'auto'], default: 'fixed' },
   /** `required` accepts only idempotent writes with acks `all` (docs/develop/producing.md). */
-  idempotence: { type: 'choice', choices: ['optional', 'required'], default: 'optional', level: 1 },
+  idempotence: { type: 'choice', choices: ['optional', 'required'], default: 'optional' },
   /**
    * `delete`, the default, applies retention. `compact` keeps the newest record of each key
    * (docs/develop/compaction.md).
@@ -210,7 +191,6 @@ const OPTIONAL_KEYS = {
     choices: ['delete', 'compact', 'compact,delete'],
     default: 'delete',
     kafka: 'cleanup.policy',
-    level: 1,
   },
   /** The minimum time that a tombstone stays after compaction has removed its key's values. */
   deleteRetentionMs: {
@@ -218,7 +198,6 @@ const OPTIONAL_KEYS = {
     min: 0,
     default: DAY,
     kafka: 'delete.retention.ms',
-    level: 1,
   },
   /** A segment is not compacted until it has been sealed for this long. */
   minCompactionLagMs: {
@@ -226,10 +205,9 @@ const OPTIONAL_KEYS = {
     min: 0,
     default: 0,
     kafka: 'min.compaction.lag.ms',
-    level: 1,
   },
   /** The uncompacted share of sealed bytes at which compaction starts. */
-  minCleanableRatio: { type: 'ratio', default: 0.5, kafka: 'min.cleanable.dirty.ratio', level: 1 },
+  minCleanableRatio: { type: 'ratio', default: 0.5, kafka: 'min.cleanable.dirty.ratio' },
   /**
    * A record is compacted within this time, whatever the dirty ratio
    * (docs/develop/compaction.md#a-deadline-for-erasure). At least the minimum lag, or -1 for no limit.
@@ -241,7 +219,6 @@ const OPTIONAL_KEYS = {
     default: -1,
     kafka: 'max.compaction.lag.ms',
     kafkaValue: 'max is unlimited',
-    level: FEATURE_LEVEL_2,
   },
   /**
    * `adaptive` lets a small segment stay open longer than `segment_ms`
@@ -252,7 +229,6 @@ const OPTIONAL_KEYS = {
     choices: SEGMENT_MS_MODES,
     default: 'exact',
     derived: '`adaptive`, unless `segment_ms` or `default_segment_ms` is set',
-    level: FEATURE_LEVEL_2,
   },
   /** `disabled` suspends `retention_ms` and `retention_bytes`, like Kafka's empty cleanup policy. */
   retentionMode: {
@@ -260,7 +236,6 @@ const OPTIONAL_KEYS = {
     choices: ['enabled', 'disabled'],
     aliases: ON_OFF,
     default: 'enabled',
-    level: FEATURE_LEVEL_2,
   },
   /**
    * How far a record's timestamp may lie before the leader's clock
@@ -273,7 +248,6 @@ const OPTIONAL_KEYS = {
     default: -1,
     kafka: 'message.timestamp.before.max.ms',
     kafkaValue: 'max is unlimited',
-    level: FEATURE_LEVEL_2,
   },
   /** How far a record's timestamp may lie after the leader's clock. */
   timestampAfterMaxMs: {
@@ -283,7 +257,6 @@ const OPTIONAL_KEYS = {
     default: -1,
     kafka: 'message.timestamp.after.max.ms',
     kafkaValue: 'max is unlimited',
-    level: FEATURE_LEVEL_2,
   },
   /** The largest record accepted in a compressed batch, after decompression. */
   maxDecompressedRecordBytes: {
@@ -293,7 +266,6 @@ const OPTIONAL_KEYS = {
     default: -1,
     kafka: 'max.decompressed.message.bytes',
     kafkaValue: 'max is unlimited',
-    level: FEATURE_LEVEL_2,
   },
   /** `enabled` uploads sealed segments to the object store (docs/operate/object-storage.md). */
   remoteStorage: {
@@ -303,7 +275,6 @@ const OPTIONAL_KEYS = {
     default: 'disabled',
     kafka: 'remote.storage.enable',
     kafkaChoices: ['false', 'true'],
-    level: FEATURE_LEVEL_2,
   },
   /** With `remote_storage`, brokers delete their copies of an uploaded segment this long after it was sealed. */
   localRetentionMs: {
@@ -313,7 +284,6 @@ const OPTIONAL_KEYS = {
     default: -1,
     kafka: 'local.retention.ms',
     kafkaNoLimit: -2,
-    level: FEATURE_LEVEL_2,
   },
   /** With `remote_storage`, they also delete them once the topic has this much newer data. */
   localRetentionBytes: {
@@ -324,7 +294,6 @@ const OPTIONAL_KEYS = {
     kafka: 'local.retention.bytes',
     kafkaValue: 'per partition',
     kafkaNoLimit: -2,
-    level: FEATURE_LEVEL_2,
   },
   /**
    * With `range`, each range keeps its partitions' share of `retention_bytes` and
@@ -334,7 +303,6 @@ const OPTIONAL_KEYS = {
     type: 'choice',
     choices: ['topic', 'range'],
     default: 'topic',
-    level: FEATURE_LEVEL_3,
   },
   /**
    * Set on a topic that was created with fewer brokers than `default_replication_factor`. As brokers
@@ -345,7 +313,6 @@ const OPTIONAL_KEYS = {
     type: 'choice',
     choices: ['none', 'replicas', 'all'],
     default: 'none',
-    level: FEATURE_LEVEL_3,
   },
   /**
    * `disabled` refuses transactional writes, so that no open transaction can delay the topic's
@@ -356,7 +323,6 @@ const OPTIONAL_KEYS = {
     choices: ['enabled', 'disabled'],
     aliases: ON_OFF,
     default: 'enabled',
-    level: FEATURE_LEVEL_3,
   },
   /**
    * A record's deduplication id is remembered for at least this long
@@ -367,7 +333,6 @@ const OPTIONAL_KEYS = {
     min: 0,
     max: 30 * DAY,
     default: 0,
-    level: FEATURE_LEVEL_4,
   },
   /**
    * With `strict`, a duplicate has the same id and key, and one with another value is refused. With
@@ -377,7 +342,6 @@ const OPTIONAL_KEYS = {
     type: 'choice',
     choices: ['id', 'strict'],
     default: 'strict',
-    level: FEATURE_LEVEL_5,
   },
   /**
    * `enabled` refuses to delete the topic or its records, to lower its retention and to change its
@@ -388,7 +352,6 @@ const OPTIONAL_KEYS = {
     choices: ['disabled', 'enabled'],
     aliases: ON_OFF,
     default: 'disabled',
-    level: FEATURE_LEVEL_5,
   },
 } as const satisfies Record<string, PolicyRow>
 

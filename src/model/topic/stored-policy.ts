@@ -5,9 +5,7 @@
 // A text stays only while it is true. A change of its policy key by other means removes it.
 
 import { utf8 } from '../../base/bytes.ts'
-import { FEATURE_LEVEL_2, type Requirement } from '../cluster/versions.ts'
 import { POLICY_ROWS, POLICY_TABLE, type TopicPolicy, withChanges } from './policy.ts'
-import { policyRequirement } from './policy-keys.ts'
 
 /** Room for both lists of throttled replicas at Kafka's limit of 32,767 bytes each. */
 const KAFKA_CONFIG_BYTES_MAX = 72 * 1024
@@ -23,14 +21,6 @@ export interface StoredPolicy extends TopicPolicy {
 export interface StoredChanges extends Partial<StoredPolicy> {
   /** The names of the texts to remove. Texts that a change does not name stay. */
   readonly deletedKafkaConfigs?: readonly string[]
-}
-
-export function storedRequirement(changes: StoredChanges): Requirement {
-  const keys = policyRequirement(changes)
-  const hasTexts = (changes.kafkaConfigs ?? changes.deletedKafkaConfigs) !== undefined
-  return hasTexts && keys.level < FEATURE_LEVEL_2
-    ? { feature: 'storing Kafka topic configs', level: FEATURE_LEVEL_2 }
-    : keys
 }
 
 /** A batch starts with its offset and its length. */

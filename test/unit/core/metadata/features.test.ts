@@ -52,18 +52,19 @@ test('a command needs the level of its extension only if an added field is set',
   assert.deepEqual(levels, [1, 1, 2])
 })
 
-test('the texts of Kafka configs need level 2 in commands, and are kept in snapshots', () => {
+test('the texts of Kafka configs are kept in commands and in snapshots', () => {
   const state = emptyState()
-  const levelOf = (command: Command): number => {
-    assert.ok(apply(state, decodeCommand(encodeCommand(command)), state.appliedIndex + 1).result.ok)
-    assert.deepEqual(decodeSnapshot(encodeSnapshot(state)).topics, state.topics)
-    return requirementOf(command).level
-  }
   const alter = { kind: 'AlterTopic', topicId: topic(1) } as const
-  assert.equal(levelOf(createTopic()), 1)
-  assert.equal(levelOf({ ...alter, changes: { kafkaConfigs: { 'flush.ms': ' 1' } } }), 2)
-  assert.equal(levelOf({ ...alter, changes: { retentionMs: 5000 } }), 1)
-  assert.equal(levelOf({ ...alter, changes: { deletedKafkaConfigs: ['flush.ms'] } }), 2)
+  for (const command of [
+    createTopic(),
+    { ...alter, changes: { kafkaConfigs: { 'flush.ms': ' 1' } } },
+    { ...alter, changes: { retentionMs: 5000 } },
+    { ...alter, changes: { deletedKafkaConfigs: ['flush.ms'] } },
+  ]) {
+    assert.deepEqual(decodeCommand(encodeCommand(command)), command)
+    assert.ok(apply(state, command, state.appliedIndex + 1).result.ok)
+    assert.deepEqual(decodeSnapshot(encodeSnapshot(state)).topics, state.topics)
+  }
 })
 
 test('an AlterTopic with the policy that its proposer saw needs level 2, and that policy', () => {

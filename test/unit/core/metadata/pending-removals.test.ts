@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { requirementOf } from '../../../../src/core/metadata/command-codec.ts'
 import type { Command } from '../../../../src/core/metadata/commands.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import {
@@ -155,14 +154,6 @@ test('a topic that has just become compacted does not fall back to its old reten
   shard.alter({ protection: 'disabled' })
   shard.alter({ cleanupPolicy: 'delete' }, 20)
   assert.deepEqual([shard.pending()?.deadlineMs, shard.limits().retentionMs], [20, -1])
-})
-
-test('restoring a protected topic needs feature level 5', () => {
-  const restored = shardWith({ protection: 'enabled' }).current()
-  assert.equal(
-    requirementOf({ kind: 'RestoreReservedTopic', topicId, topic: restored, token: 't' }).level,
-    5,
-  )
 })
 
 test('without a purge or a deadline, no changes and undos remove what the first policy keeps', () => {

@@ -16,7 +16,6 @@ import {
   policyRequirement,
   policyTexts,
 } from '../../../../src/model/topic/policy-keys.ts'
-import type { PolicyRow } from '../../../../src/model/topic/policy-row.ts'
 import { allowedValues, policyWith, refusedValues } from '../../../support/policy-samples.ts'
 
 const GOOD: TopicPolicy = {
@@ -121,9 +120,6 @@ describe('a topic policy', () => {
   })
 })
 
-// @ts-expect-error A row without a feature level does not compile.
-void ({ type: 'count', min: 1 } satisfies PolicyRow)
-
 describe('a row of the policy table', () => {
   for (const row of POLICY_ROWS) {
     const { name, property } = row
@@ -146,10 +142,9 @@ describe('a row of the policy table', () => {
       assert.throws(() => parsePolicy([[name, 'other']]), error)
     })
 
-    it(`${name} is ${row.required ? 'required' : 'optional'} and needs level ${row.level}`, () => {
+    it(`${name} is ${row.required ? 'required' : 'optional'}, and this release has its level`, () => {
       assert.equal(isCompletePolicy({ ...GOOD, [property]: undefined }), !row.required)
-      assert.equal(policyRequirement({ [property]: 1 }).level, row.level)
-      assert.ok(row.level <= CAPABILITIES.featureLevel, 'no broker has that level')
+      assert.ok(policyRequirement({ [property]: 1 }).level <= CAPABILITIES.featureLevel)
     })
   }
 })
