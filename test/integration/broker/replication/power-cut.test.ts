@@ -110,7 +110,9 @@ test('one force-end ends all such ranges, and neither a group nor a transaction 
       await cluster.sleep(15_000)
       const { unavailable } = await admin.describeCluster()
       assert.ok(unavailable > 1)
-      const { code, out, err } = await runCli(cluster, '--json force-end --all --yes')
+      const { code, out, err } = await runCli(cluster, 'force-end --all --yes --json', {
+        seed: replicas.rolledBack,
+      })
       assert.equal(code, 0, err)
       assert.equal(JSON.parse(out).ranges.length, unavailable)
     })
