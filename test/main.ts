@@ -119,7 +119,7 @@ function total(kind: string): number {
 
 const apart = (names: readonly string[]): string[][] => names.map((name) => [name])
 const inBatches = (names: readonly string[]): string[][] =>
-  longestFirst((options.isolate ? apart : batchesOf)(names), part)
+  longestFirst(options.isolate ? apart(names) : batchesOf(names, part), part)
 const quick = inBatches(files.filter(isQuick))
 const slow = inBatches(files.filter((name) => !isQuick(name) && !RUN_ALONE.has(name)))
 

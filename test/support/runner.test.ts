@@ -81,7 +81,8 @@ test('the short and the long run together run each test once', async () => {
     assert.equal(hasTestsIn('long', name), isLongFile || hasMark, name)
   }
   // The runner gives a whole batch the flags of its first file.
-  assert.equal(batchesOf(LONG_FILES).length, LONG_FILES.length)
+  for (const [first = '', ...rest] of batchesOf(filesMatching(''), 'long'))
+    for (const name of rest) assert.deepEqual(flagsFor('long', name), flagsFor('long', first), name)
   // It would not find a title that another file supplies.
   const others = filesEndingIn('.ts').filter(
     (name) => !/\.test\.ts$|^support\/(long-tests|test-files)/.test(name),

@@ -68,13 +68,16 @@ export function filesMatching(path: string): string[] {
   )
 }
 
-/** Groups the files into those that may share a process: those of one folder, such as `unit/core`. */
-export function batchesOf(names: readonly string[]): string[][] {
+/**
+ * Groups the files into those that may share a process: those of one folder, such as `unit/core`,
+ * that run with the same flags.
+ */
+export function batchesOf(names: readonly string[], part: Part = 'all'): string[][] {
   const batches = new Map<string, string[]>()
   for (const name of names) {
     const folder = dirname(name).split('/').slice(0, 2).join('/')
     const isApart = /^(compat|system)\//.test(name) || NEEDS_OWN_PROCESS.test(source(name))
-    const key = isApart ? name : folder
+    const key = isApart ? name : [folder, ...flagsFor(part, name)].join(' ')
     batches.set(key, [...(batches.get(key) ?? []), name])
   }
   return [...batches.values()].sort((a, b) => b.length - a.length)
