@@ -15,15 +15,16 @@
 import { appendTo, getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
-import { deadlineIn, sleep, within } from '../../base/timing.ts'
+import { type Deadline, deadlineIn, sleep, within } from '../../base/timing.ts'
 import { batchEndOffset } from '../../model/batch/decode.ts'
 import { baseOffset, isTransactional, producerEpoch, producerId } from '../../model/batch/header.ts'
 import { isMarker } from '../../model/transaction/marker.ts'
+import { AT_LATEST, listUncommittedOffsets } from '../../wire/native/records.ts'
 import { uncommittedBatches } from '../consumer/feed.ts'
 import type { ConsumerSettings } from '../consumer/settings.ts'
 import type { Cluster } from '../network/cluster.ts'
-import type { TopicRoute } from '../network/route.ts'
-import { highWatermarks, offsetsAt } from '../offsets/lookup.ts'
+import { routeTo, type TopicRoute } from '../network/route.ts'
+import { type FoundOffset, highWatermarks, offsetsAt } from '../offsets/lookup.ts'
 import type { TransactionBatch, Unit } from './pending-changes.ts'
 
 /** Most open transactions end within this time, so a round reads past one only afterwards. */
@@ -43,6 +44,40 @@ export function transactionBatch(partition: number, batch: Uint8Array): Transact
     offset: baseOffset(batch),
     endOffset: batchEndOffset(batch),
   }
+}
+
+/** The high watermarks, including those of partitions that are newer than the cached route. */
+async function endsOfAll(
+  cluster: Cluster,
+  topic: string,
+  deadline: Deadline,
+): Promise<{ route: TopicRoute; found: FoundOffset[] }> {
+  const endsIn = (route: TopicRoute): Promise<FoundOffset[]> =>
+    highWatermarks(cluster, route, [...route.partitions.keys()], deadline)
+  const cached = await cluster.route(topic, deadline)
+  const [found, mayBeWider] = await Promise.all([
+    endsIn(cached),
+    mayHaveGrown(cluster, cached, deadline),
+  ])
+  if (!mayBeWider) return { route: cached, found }
+  cluster.invalidateRoute(topic)
+  const route = await cluster.route(topic, deadline)
+  return { route, found: await endsIn(route) }
+}
+
+/** Asks for the partition after the last, because a whole route is too large for every round. */
+async function mayHaveGrown(
+  cluster: Cluster,
+  route: TopicRoute,
+  deadline: Deadline,
+): Promise<boolean> {
+  const { name, topicId } = route.view
+  const partition = route.partitions.length
+  const request = { partitions: [{ topicId, partition, at: AT_LATEST, fromSegment: 0 }] }
+  const { leader } = routeTo(route, partition - 1)
+  const what = `looking for new partitions of '${name}'`
+  const answer = await cluster.call(what, listUncommittedOffsets, request, deadline, leader)
+  return answer.partitions[0]?.error !== 'UNKNOWN_PARTITION'
 }
 
 export class WholeTransactions {
@@ -104,9 +139,7 @@ export class WholeTransactions {
     const { cluster, behind, signal } = this
     const { clock } = cluster.ports
     const deadline = () => deadlineIn(clock, cluster.settings.requestTimeoutMs, signal)
-    const route: TopicRoute = await cluster.route(this.settings.topic, deadline())
-    const all = route.partitions.map((_, partition) => partition)
-    const found = await highWatermarks(cluster, route, all, deadline())
+    const { route, found } = await endsOfAll(cluster, this.settings.topic, deadline())
     this.ends = new Map(found.map(({ partition, offset }) => [partition, offset]))
     behind.clear()
     for (const [partition, end] of this.ends)
