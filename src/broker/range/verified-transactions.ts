@@ -10,7 +10,7 @@ import { firstDirtyOffset } from '../../core/metadata/compaction.ts'
 import type { RangeState } from '../../core/producers/range-state.ts'
 import type { Verdict } from '../../core/producers/types.ts'
 import { baseSequence, producerEpoch, producerId } from '../../model/batch/header.ts'
-import { OFFSET_GAP } from '../../model/segment/lost.ts'
+import { maySpanGap } from '../../model/segment/lost.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
 import { checkSequence } from './produce-checks.ts'
 import type { RangeReplica } from './range-replica.ts'
@@ -104,7 +104,7 @@ export class VerifiedTransactions {
     if (open !== undefined && open.epoch !== producerEpoch(batch))
       return 'INVALID_TRANSACTION_STATE'
     // The marker of a transaction from before a recovery's gap may have been lost there.
-    if (open !== undefined && state.committedOffset(partition) - open.firstOffset >= OFFSET_GAP)
+    if (open !== undefined && maySpanGap(open.firstOffset, state.committedOffset(partition)))
       return 'INVALID_TRANSACTION_STATE'
     const { topic, isSystem } = this.replica
     if (open === undefined && section !== undefined) {

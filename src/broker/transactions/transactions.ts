@@ -33,6 +33,7 @@ import type { CommitHolds } from './commit-holds.ts'
 import { TransactionCoordinator } from './coordinator.ts'
 import { type CoordinatorCalls, coordinatorCalls } from './coordinator-calls.ts'
 import { TransactionDeadlines } from './deadlines.ts'
+import { abortAfterGaps } from './lost-markers.ts'
 import { MarkerWriter } from './marker-writer.ts'
 import { ABORT_HANGING, COMMIT_OFFSETS, WRITE_MARKERS } from './methods.ts'
 import { reportStalls } from './stalls.ts'
@@ -81,6 +82,7 @@ export class Transactions {
     const markers = new MarkerWriter({ ...deps, clock, coordinators })
     calls.register(WRITE_MARKERS, (request) => markers.write(request))
     calls.register(ABORT_HANGING, (partition) => markers.abortHanging(partition))
+    abortAfterGaps(deps.scope, log, deps.transactionalLeaders, markers)
     reportStalls(ports, deps.transactionalLeaders, timeoutMsMax, () => deps.now())
     this.deps = deps
     this.holds = coordinator.holds

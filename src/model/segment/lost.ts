@@ -12,6 +12,17 @@ export function isLost({ digest }: { readonly digest?: string | undefined }): bo
   return digest === LOST_SEALED || digest === LOST_OPEN
 }
 
+/** Whether the offsets are far enough apart for a gap of unknown size to lie between them. */
+export function maySpanGap(from: number, to: number): boolean {
+  return to - from >= OFFSET_GAP
+}
+
+export function hasLostSegments(topic: {
+  readonly ranges: readonly { readonly segments: readonly Parameters<typeof isLost>[0][] }[]
+}): boolean {
+  return topic.ranges.some(({ segments }) => segments.some(isLost))
+}
+
 /** The number of the segment that a roll opens. A forced end puts its gap, a lost segment, in between. */
 export function successorOf(segment: number, gap: number | undefined): number {
   return segment + (gap === undefined ? 1 : 2)
