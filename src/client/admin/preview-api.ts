@@ -16,7 +16,7 @@ export interface ChangeOptions extends CallOptions {
 /** The records that a change would remove now. */
 export interface Impact {
   readonly records: number
-  /** Compaction can leave fewer than `records`, and retention removes whole segments. */
+  /** Compaction or a loss can leave fewer than `records`, and retention removes whole segments. */
   readonly precision: 'exact' | 'estimate' | 'upper-bound'
   /** The groups that have not read all of them, the most affected first. */
   readonly groups: readonly {

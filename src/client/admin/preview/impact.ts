@@ -1,6 +1,7 @@
 // How many records a change would remove from a topic, and which groups have not read them.
 
 import { countUnfinished } from '../../../model/group/lag.ts'
+import { hasLostSegments } from '../../../model/segment/lost.ts'
 import { mayHaveCompactionGaps, type TopicView } from '../../../model/topic/metadata.ts'
 import type { TopicReaders } from '../groups-api.ts'
 import type { Impact } from '../preview-api.ts'
@@ -39,7 +40,7 @@ export async function impactOf(
   )
   return {
     records,
-    precision: mayHaveCompactionGaps(topic) ? 'upper-bound' : precision,
+    precision: mayHaveCompactionGaps(topic) || hasLostSegments(topic) ? 'upper-bound' : precision,
     groups: groups.filter(({ unread }) => unread > 0).sort((a, b) => b.unread - a.unread),
     hasAllGroups: readers?.unavailable.length === 0,
   }

@@ -34,7 +34,10 @@ async function cutsByAge(
   const { retentionMs } = retentionLimits(after)
   const timestampMs = nowMs - retentionMs
   if (retentionMs < 0 || timestampMs < topic.createdAtMs) return new Map()
-  const found = await lookUp((admin, call) => admin.listOffsets(topic.name, { timestampMs }, call))
+  // Retention does not stop at an open transaction.
+  const found = await lookUp((admin, call) =>
+    admin.listOffsets(topic.name, { timestampMs }, { ...call, isolation: 'read-uncommitted' }),
+  )
   if (found === undefined) return undefined
   const cuts = new Map(found.map(({ partition, offset }) => [partition, offset]))
   for (const { segment, starts } of segmentsOf(topic)) {
