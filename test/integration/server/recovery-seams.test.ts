@@ -97,7 +97,7 @@ test('an open transaction that has lost a record is aborted, and the next one co
     assert.equal(await countRecords(cluster, 'debits'), 1)
   }))
 
-test('an open transaction that has lost its coordinator cannot commit, and an operator aborts it [long]', () =>
+test('an open transaction that has lost its coordinator cannot commit, and is aborted after the gap [long]', () =>
   simulateZones({ zones: '     ' }, async (cluster) => {
     await createLedger(cluster, 5, 5)
     await assert.rejects(
@@ -107,10 +107,7 @@ test('an open transaction that has lost its coordinator cannot commit, and an op
       { code: 'UNKNOWN_TRANSACTIONAL_ID' },
     )
     await transfer(cluster, async () => {})
-    for (const topic of ['debits', 'credits']) {
-      await cluster.admin.abortHangingTransaction(topic, 0n as never)
-      assert.equal(await countRecords(cluster, topic), 1)
-    }
+    for (const topic of ['debits', 'credits']) assert.equal(await countRecords(cluster, topic), 1)
   }))
 
 async function epochOfNextOwner(client: Client): Promise<number> {

@@ -140,6 +140,7 @@ test('transactions whose markers are lost in a gap are aborted, and their produc
       await Promise.all([aborted.abort(), committed.commit()])
       await c.sleep(200)
     })
+    assert.deepEqual(await readValues(c.client, 't', SKIP), [])
     await producer.transaction((tx) => tx.send({ topic: 't', value: 'after' }))
     assert.deepEqual(await readValues(c.client, 't', SKIP), ['after'])
   }))
