@@ -5,11 +5,12 @@
 //   gossip shows a new boot    the peers that have not heard from that boot call it
 //   the call fails             another peer is asked, in case only the link is down
 //
-// A broker without named listeners, of any release, does not know the method. The addresses of a
-// broker that is down or starting stay as they were last heard.
+// A broker without named listeners does not know the method. The addresses of a broker that is
+// down or starting stay as they were last heard.
 
 import * as z from 'zod'
 import type { Address } from '../../base/address.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { repeat } from '../../base/periodic-task.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -114,13 +115,14 @@ export class ListenerDirectory {
     if (peer !== undefined) await this.exchange(peer, wanted)
   }
 
-  private async exchange({ nodeId }: PeerInfo, wanted: NodeId[]): Promise<void> {
+  private async exchange({ nodeId, boot }: PeerInfo, wanted: NodeId[]): Promise<void> {
     try {
       const request = { own: this.own, wanted }
       const entries = await this.deps.calls.call(nodeId, EXCHANGE, request, CALL_MS)
       for (const entry of entries) this.learn(entry)
-    } catch {
-      // The peer stays unheard, and the next round calls it again.
+    } catch (error) {
+      // After any other error the peer stays unheard, and the next round calls it again.
+      if (hasCode(error, 'UNKNOWN_OPERATION')) this.learn({ nodeId, boot, listeners: [] })
     }
   }
 
