@@ -71,9 +71,11 @@ export async function repairDataDir(options: RepairOptions): Promise<boolean> {
   )
   let dataDir: DataDir | undefined
   try {
-    const journals = await Promise.all(
-      [...(options.siblingDisks ?? []), locked.disk].map(readJournal),
-    )
+    // The repair of another core reports what is wrong with its journal, under that core's name.
+    const journals = await Promise.all([
+      ...(options.siblingDisks ?? []).map((sibling) => readJournal(sibling).catch(() => [])),
+      readJournal(locked.disk),
+    ])
     const state = journaledState(new Map(journals.flatMap((shards) => [...shards])))
     if (!(await options.accept(await scan(locked.disk, state)))) return false
     dataDir = await locked.open()
