@@ -98,7 +98,7 @@ async function restore(context: CommandContext, id: string, flags: RestoreFlags)
   const result = await follow(context, 'restored', (options) =>
     context.client.admin().restore({ ...options, ...request }),
   )
-  if (!flags.uploads)
+  if (request.backupId !== UPLOADS)
     checkConsistent(
       result,
       'it is restored; check the latest transactions and the outputs of pipelines',
@@ -106,13 +106,13 @@ async function restore(context: CommandContext, id: string, flags: RestoreFlags)
 }
 
 async function verify(context: CommandContext, id: string, flags: RestoreFlags): Promise<void> {
-  if (flags.uploads && flags.requireConsistent)
-    throw new UsageError('uploads are never consistent; leave out --require-consistent')
   const request = selection(id, flags)
+  if (request.backupId === UPLOADS && flags.requireConsistent)
+    throw new UsageError('uploads are never consistent; leave out --require-consistent')
   const result = await follow(context, 'verified', (options) =>
     context.client.admin().verifyBackup({ ...options, ...request }),
   )
-  if (!flags.uploads) checkConsistent(result, TAKE_ANOTHER)
+  if (request.backupId !== UPLOADS) checkConsistent(result, TAKE_ANOTHER)
 }
 
 /** An empty name is refused, because leaving it out could select all topics. */

@@ -35,3 +35,25 @@ test('verify-backup refuses to require that uploads are consistent', async () =>
   assert.equal(code, 2)
   assert.match(err, /uploads are never consistent/)
 })
+
+for (const command of ['verify-backup', 'restore']) {
+  test(`${command} takes uploads only if they were asked for, by flag or by id`, async (t) => {
+    const codeOf = async (...words: string[]) => {
+      const rig = new Rig()
+      const counts = { topicsDone: 1, groups: 0, users: 0, bytesDone: 0 }
+      const job = async () => ({
+        backupId: 'uploads',
+        ...counts,
+        warnings: [],
+        isConsistent: false,
+      })
+      const admin = { ...rig.client.admin(), verifyBackup: job, restore: job }
+      t.mock.method(rig.client, 'admin', () => admin)
+      return (await rig.run([command, ...words])).code
+    }
+    assert.deepEqual(
+      [await codeOf('--uploads'), await codeOf('uploads'), await codeOf()],
+      [0, 0, 1],
+    )
+  })
+}
