@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { SystemTopics } from '../../../src/broker/system/system-topics.ts'
 import type { Client } from '../../../src/client/api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
@@ -146,6 +147,26 @@ test('the owner keeps its name without the grant for a topic that it wrote earli
     await c.access.grant('admin', [topicGrant('delete', 'payments')])
     await c.admin.deleteTopic('payments')
     await sender(other)('fees')
+  }))
+
+test('an owner that is not recorded keeps its name after losing the grant for an earlier topic', (t) =>
+  simulate(secured(1), async (c) => {
+    const { owner, other } = await setUp(c)
+    // Release 0.1.0 wrote no user into the records of a group.
+    const append: SystemTopics['append'] = Reflect.get(SystemTopics.prototype, 'append')
+    const anonymous = t.mock.method(
+      SystemTopics.prototype,
+      'append',
+      function (this: SystemTopics, ...[name, at, key, value, options]: Parameters<typeof append>) {
+        return append.call(this, name, at, key, value, { ...options, user: undefined })
+      },
+    )
+    await sender(owner)('fees')
+    await sender(owner)('payments')
+    anonymous.mock.restore()
+    await c.access.revoke('owner', [topicGrant('produce', 'fees')])
+    await assert.rejects(sender(other)('scratch'), DENIED)
+    await sender(owner)('payments')
   }))
 
 test('a name expires although it is described, and others try to take it', () =>

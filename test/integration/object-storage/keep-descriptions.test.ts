@@ -143,6 +143,19 @@ test('of two topics with one name the later wins, and a damaged description is n
     assert.deepEqual((await readUploadedTopics(copy.connect())).damaged, damaged)
   }))
 
+test('a tiered topic that an earlier release left without a description gets one', () =>
+  simulate(withStore(), async (c) => {
+    await c.admin.createTopic('t', { policy: TIERED })
+    await writeRounds(c, 't', 2)
+    await matches(c, 4)
+    for (const index of [0, 1, 2]) c.kill(index)
+    await c.sleep(1000)
+    await c.store.connect().remove(c.store.keys('topics/'))
+    assert.deepEqual(await described(c), [])
+    await c.startAll()
+    await matches(c, 4)
+  }))
+
 test('the description of 10,000 segments is one object of at most 2.2 MB', () =>
   simulate(withStore(), async (c) => {
     await c.admin.createTopic('t', { policy: TIERED })

@@ -280,6 +280,18 @@ test('a broker without the store gets its replicas from the others', () =>
     assert.deepEqual(await recordsOf(c.client, 't'), records)
   }))
 
+test('a restored topic that an earlier release left without replicas gets them', () =>
+  simulateDamage({}, async (c, tap) => {
+    const records = await saved(c)
+    const unblock = await restoreBlocked(c, tap)
+    assert.deepEqual(await replicaCounts(c), [0, 0, 0])
+    for (const index of [0, 1, 2]) c.kill(index)
+    unblock()
+    await c.startAll()
+    await replicated(c)
+    await readsWithoutStore(c, records)
+  }))
+
 const ENDINGS: Readonly<Record<string, (c: Cluster) => Promise<unknown>>> = {
   retention: (c) => c.admin.alterTopic('t', { retentionMs: 1000 }),
   remote_storage: (c) => c.admin.alterTopic('t', { remoteStorage: 'enabled' }),

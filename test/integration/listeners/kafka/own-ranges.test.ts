@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { detailsOf } from '../../../../src/listeners/http/topic-json.ts'
+import { topicId as asTopicId } from '../../../../src/model/ids.ts'
 import { isBoundary } from '../../../../src/model/segment/boundary.ts'
 import type { PolicyInput } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
@@ -188,6 +189,32 @@ test('only a limit that newly takes effect on up to 256 partitions gives them ra
         name,
       )
     }
+  }))
+
+test('a shared limit that an earlier release stored passes unchanged, and only a new one converts', () =>
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { metadata } = cluster.machine(0).internals.parts
+    for (const [name, partitions] of [
+      [topic, 3],
+      ['wide', 300],
+    ] as const) {
+      const { topicId } = await cluster.admin.createTopic(name, { policy: { partitions } })
+      const stored = await metadata.propose({
+        kind: 'AlterTopic',
+        topicId: asTopicId(topicId),
+        changes: { retentionBytes: partitions * Number(LIMIT), kafkaConfigs: { [NAME]: LIMIT } },
+      })
+      assert.ok(stored.ok)
+      const { policy } = await cluster.admin.describeTopic(name)
+      const configs = await configsOf(cluster, name)
+      assert.equal(await configs.edit([[SET, NAME, LIMIT]]), 0)
+      assert.deepEqual((await cluster.admin.describeTopic(name)).policy, policy)
+      assert.equal(await configs.replace({ [NAME]: LIMIT, 'segment.ms': '60000' }), 0)
+      await cluster.sleep(3000)
+      assert.equal(await activeCount(cluster, name), 1)
+    }
+    await setLimit(cluster, '9000000')
+    await untilRanges(cluster, 3)
   }))
 
 test('a drop that was decided under an equal shared limit deletes nothing afterwards [long]', () =>
