@@ -489,10 +489,7 @@ export class OffsetCoordinator {
     return sender === 'kafka' ? offsets.map(fromKafka) : offsets
   }
 
-  async checkOffsets(
-    offsets: readonly OffsetCommit[],
-    least: number = NO_OFFSET,
-  ): Promise<ReadonlyMap<TopicId, Topic>> {
+  async checkOffsets(offsets: readonly OffsetCommit[], least: number = NO_OFFSET): Promise<void> {
     for (const { offset, metadata } of offsets) {
       if (!Number.isSafeInteger(offset) || offset < least) {
         throw new EastGuardError('INVALID_ARGUMENT', `${offset} is not a valid offset`)
@@ -500,7 +497,7 @@ export class OffsetCoordinator {
       if (metadata !== '')
         checkSize('commit metadata', utf8(metadata).length, COMMIT_METADATA_BYTES_MAX)
     }
-    return await this.checkPartitions(offsets)
+    await this.checkPartitions(offsets)
   }
 
   /** Returns the partitions' topics. Rejects with UNKNOWN_TOPIC or UNKNOWN_PARTITION. */

@@ -2,7 +2,6 @@
 
 import * as s from '../../base/schema.ts'
 import { nextTurn } from '../../base/timing.ts'
-import { featureLevel } from '../../core/metadata/features.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import type { QuorumStatus } from '../../model/cluster/raft-status.ts'
 import { countServers, serverOfPeer } from '../../model/cluster/servers.ts'
@@ -16,6 +15,7 @@ import type { PeerInfo } from '../common/options.ts'
 import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
 import { RESIZE_TIMEOUT_MS } from '../coordinator/timings.ts'
 import { Router } from '../forwarding/router.ts'
+import { clusterLevel } from '../metadata/feature-level.ts'
 import { refused } from '../metadata/refused.ts'
 import {
   countShards,
@@ -93,7 +93,7 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
     quorumProgress: quorumProgress(deps.calls, () => quorum().raft),
     describe: async ({ listener }) => withAddresses(await describe(), listener?.addressOf),
     featureLevels: () => ({
-      current: featureLevel(metadata.state),
+      current: clusterLevel(metadata),
       supported: options.supportedLevel,
     }),
     margin: (_context, stopping) => deps.margin.describe(stopping),

@@ -125,7 +125,7 @@ export class SystemTopics {
   /**
    * Appends one record with acks=all and resolves with its offset once the sections have applied
    * it. Rejects with the error that a section returned for it. The record counts towards the share
-   * of `user`, once every broker can apply that.
+   * of `user`.
    */
   async append(
     name: string,

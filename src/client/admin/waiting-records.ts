@@ -1,3 +1,5 @@
+// Lists, retries and gives up the waiting records of a group that uses `run`.
+
 import type { Deadline } from '../../base/timing.ts'
 import type { RecordRequest } from '../../model/group/progress.ts'
 import { summariseProgress } from '../../model/group/progress-summary.ts'

@@ -210,17 +210,6 @@ class FrameSink implements StreamSink {
     nextOffset: number,
     entries: readonly Entry[],
   ): void {
-    this.writeFrame(index, highWatermark, logStart, nextOffset, entries)
-    this.flushIfFull()
-  }
-
-  private writeFrame(
-    index: number,
-    highWatermark: number,
-    logStart: number,
-    nextOffset: number,
-    entries: readonly Entry[],
-  ): void {
     let bytes = 0
     for (const entry of entries) bytes += entry.batch.length
     const slot = this.indexes[index] as number
@@ -229,6 +218,7 @@ class FrameSink implements StreamSink {
       consumeDataHead(requestId, undefined, slot, highWatermark, logStart, nextOffset, bytes),
     )
     for (const entry of entries) writer.push(entry.batch)
+    this.flushIfFull()
   }
 
   ended(index: number, error: EastGuardError): void {
