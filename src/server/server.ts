@@ -228,7 +228,7 @@ async function catchUpMetadata(startup: Startup, member: MetadataOptions): Promi
   )
   await discovery.metadataLoaded(log)
   if (!(isForRecovery(member) && log.deferred.has(CLUSTER_SHARD)))
-    await startup.fatal.unlessAborted(ensureAdminUser(startup, log))
+    await startup.fatal.unlessAborted(ensureAdminUser(startup, metadata))
   return metadata
 }
 

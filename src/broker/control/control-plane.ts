@@ -156,6 +156,7 @@ export class ControlPlane implements CoordinatorClient {
         this.leases.onResponse(from, message)
         return this.options.replicas.resumeQueued()
       case 'load-report':
+      case 'access-check':
         return
       case 'broker-load':
       case 'range-rates':

@@ -330,7 +330,8 @@ export class ShardedLog implements MetadataLog {
     while ((await this.tryCatchUp(shard)) !== undefined);
   }
 
-  private async tryCatchUp(shard: number): Promise<EastGuardError | undefined> {
+  /** Resolves with the error if the shard has no quorum. */
+  async tryCatchUp(shard: number): Promise<EastGuardError | undefined> {
     try {
       await this.shards.readBarrier(shard)
       if (shard === CLUSTER_SHARD) this.unconfirmed = undefined

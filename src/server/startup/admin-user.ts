@@ -2,20 +2,19 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import { newCredentials } from '../../model/access/credentials.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import type { ServerOptions } from '../types.ts'
+import type { OpenedMetadata } from './metadata.ts'
 import { proposeWithRetry } from './registration.ts'
 
 export async function ensureAdminUser(
   { auth, ports, place }: ServerOptions,
-  log: ShardedLog,
+  { log, accessCheck }: OpenedMetadata,
 ): Promise<void> {
   if (auth === undefined) return
   const reset = auth.resetAdmin === true
-  // Users and grants from before the restart may since have been revoked.
-  if (log.deferred.has(CLUSTER_SHARD)) await log.catchUp(CLUSTER_SHARD)
+  if (log.deferred.has(CLUSTER_SHARD)) await accessCheck.confirmed()
   // The first core does it for its server.
   if (place !== undefined && place.core > 0) return
   if (log.state.access.users.size > 0 && !reset) return

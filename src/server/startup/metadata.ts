@@ -9,6 +9,7 @@ import { CAPABILITIES } from '../../broker/capabilities.ts'
 import { DegradedBrokers } from '../../broker/common/degraded-brokers.ts'
 import type { WallClocks } from '../../broker/common/wall-clocks.ts'
 import { answersToProbes } from '../../broker/degradation/link-prober.ts'
+import { AccessCheck } from '../../broker/metadata/access-check.ts'
 import { keepClusterState, readClusterState } from '../../broker/metadata/cluster-state-file.ts'
 import { checkFeatureLevel, reportFeatureLevel } from '../../broker/metadata/feature-level.ts'
 import {
@@ -70,6 +71,7 @@ interface Control {
 
 export interface OpenedMetadata {
   readonly log: ShardedLog
+  readonly accessCheck: AccessCheck
   readonly placement: VoterPlacement
   /** The cluster port. */
   readonly cluster: Address
@@ -102,12 +104,14 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
   const rebalancing = new Scope(options.ports.clock)
   const saving = new Scope(options.ports.clock)
   let control: Control | undefined
+  let accessCheck: AccessCheck | undefined
   const degraded = new DegradedBrokers()
   const isBanned = (node: NodeId): boolean =>
     options.recovery.isBanned(node) || log?.state.cluster?.recovery?.banned.includes(node) === true
   const receive: Receive = (from, messages) => {
     if (isBanned(from)) return
     peers.send(from, answersToProbes(messages))
+    accessCheck?.receive(from, messages)
     log?.shards.receive(from, messages)
     control?.receive(from, messages)
   }
@@ -130,6 +134,12 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     await dataDir.confirm('journal')
     const opened = shardsOf(options, peers, await readClusterState(options.ports.disk))
     log = opened
+    accessCheck = new AccessCheck({
+      nodeId: dataDir.nodeId,
+      log,
+      isServing: () => control !== undefined,
+      send: (to, message) => peers.send(to, [message]),
+    })
     discovery.onHint(({ shard, leader, term }) => opened.shards.onLeaderHint(shard, leader, term))
     const bound = await peers.listen(discovery.address)
     const rebalancer = createRebalancer(
@@ -142,6 +152,7 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     const voters = options.settings.membership.metadataReplicationFactor
     return {
       log,
+      accessCheck,
       placement: voterPlacement(opened, rebalancer, degraded, dataDir.nodeId, voters),
       cluster: bound.address,
       degraded,

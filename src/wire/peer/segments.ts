@@ -281,6 +281,8 @@ export const SEGMENT_MESSAGES = {
   'broker-faults': s.variant(36, { report: FAULT_REPORT }),
   /** The recipient answers with the same id. */
   'link-probe': s.variant(37, { id: VARINT, isAnswer: s.bool }),
+  /** From level 6. Without a checksum, it asks a serving broker for that of its users and grants. */
+  'access-check': s.variant(45, { checksum: s.optional(s.u32) }),
   /** Accompanies `broker-load`, and replaces the sender's previous report. */
   'broker-work': s.variant(38, {
     /** How busy its event loop is, including the work that it has just accepted. */

@@ -65,7 +65,31 @@ test('a broker with a full disk restarts without shard 0, and serves the other s
     assert.deepEqual(await readValues(clientOf(c, undefined, other), topic), ['v'])
   }))
 
-test('with logins, a restarted broker waits for shard 0, so that a deleted user stays out [long]', () =>
+test('with logins, a restarted broker serves without shard 0 if a serving one has the same users [long]', () =>
+  simulate(secured(4), FOUR, async (c) => {
+    const { voter, other, topic } = await withoutShardZero(c)
+    await addUser(c, 'reader', topicGrant('consume', topic))
+    await c.sleep(2000)
+    for (const at of c.machines.keys()) if (at !== other) c.kill(at)
+    await c.start(voter)
+    assert.deepEqual(await readValues(clientOf(c, login('reader'), voter), topic), ['v'])
+  }))
+
+test('with logins, a restarted broker waits if a serving one has other users [long]', () =>
+  simulate(secured(4), FOUR, async (c) => {
+    const { voter, other, topic } = await withoutShardZero(c)
+    await addUser(c, 'gone', topicGrant('consume', topic))
+    await c.sleep(2000)
+    c.kill(voter)
+    await clientOf(c, login('admin'), other).access().deleteUser('gone')
+    await c.sleep(2000)
+    for (const at of c.machines.keys()) if (at !== other) c.kill(at)
+    c.machine(voter).start()
+    await c.sleep(30_000)
+    assert.equal(c.machine(voter).ready, false)
+  }))
+
+test('with logins, restarted brokers wait for shard 0 if no other serves, so that a deleted user stays out [long]', () =>
   simulate(secured(4), FOUR, async (c) => {
     const { voter, other, down, topic } = await withoutShardZero(c)
     for (const user of ['reader', 'gone']) await addUser(c, user, topicGrant('consume', topic))

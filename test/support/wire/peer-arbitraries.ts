@@ -358,6 +358,10 @@ const SEGMENT: {
     }),
   }),
   'link-probe': fc.record({ kind: fc.constant('link-probe'), id: whole, isAnswer: bool }),
+  'access-check': fc.record({
+    kind: fc.constant('access-check'),
+    checksum: fc.option(fc.nat(0xffffffff), { nil: undefined }),
+  }),
   'broker-work': fc.record({
     kind: fc.constant('broker-work'),
     loadPermille: whole,
