@@ -44,7 +44,7 @@ export interface ApiBrokerDetails extends ApiBroker {
 
 export interface ApiBrokers {
   readonly brokers: readonly ApiBrokerDetails[]
-  readonly moves: MoveProgress | null
+  readonly moves: MoveProgress
 }
 
 export interface ApiBrokerRange {

@@ -91,7 +91,6 @@ export const BROKERS: z.ZodType<Api.ApiBrokers> = z.object({
   ),
   moves: z
     .object({ bytesLeft: z.number(), bytesPerSecond: z.number(), bytesWithoutRoom: z.number() })
-    .nullable()
     .describe('The progress of repairs and drains.'),
 })
 

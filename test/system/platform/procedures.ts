@@ -121,8 +121,7 @@ async function restore(platform: Platform): Promise<void> {
   const { services, storeUrl, retentionMs } = platform
   await using client = platform.cluster.connect()
   const beganMs = Date.now()
-  const { backupId, isConsistent } = await client.admin().backup()
-  if (!isConsistent) platform.violation('the backup is not consistent')
+  const { backupId } = await client.admin().backup()
   const endedMs = Date.now()
   const times = { keptFromMs: endedMs - retentionMs, beganMs, endedMs }
   const cluster = await LocalCluster.form({

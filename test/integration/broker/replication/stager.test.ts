@@ -12,7 +12,6 @@ import {
   Stager,
   storeSnapshot,
 } from '../../../../src/broker/staging/stager.ts'
-import { emptyState } from '../../../../src/core/metadata/machine.ts'
 import { RangeState } from '../../../../src/core/producers/range-state.ts'
 import { SegmentLeader } from '../../../../src/core/segment/leader.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
@@ -61,7 +60,7 @@ class World {
     const context = {
       clock: this.clock,
       producerIdExpiryMs: 1000,
-      metadata: { state: emptyState() },
+      store: { find: () => undefined },
       hooks: {
         onStaged: (_key: unknown, _token: unknown, report: StageReport) => this.told.push(report),
       },
