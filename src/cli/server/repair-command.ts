@@ -146,7 +146,12 @@ async function show(
     const unknown = losses.filter(({ entries }) => entries === undefined).length
     if (unknown === 0) await out.line(`${records} records in all`)
     else if (total > 0) await out.line(`${records} records in all, plus losses of unknown size (?)`)
-    else await out.line('no record is known to be lost, but those marked ? cannot be ruled out')
+    else await out.line('the number of lost records (?) is unknown')
+    if (unknown > 0) {
+      await out.line(
+        'after --accept-loss, the offsets of each ? continue after a gap, at which SDK consumers fail with RECORDS_LOST unless they set onUnreadable',
+      )
+    }
   }
   if (whole.length > 0) {
     await out.line(

@@ -8,6 +8,8 @@ import { IN_DATA_DIR } from './node-file.ts'
 const IF_LOST =
   'If it is lost, keep the data directory, and replace the broker with a new data_dir and wal_dir; a lone broker keeps its flushed records with'
 
+export const MISSING_IN_DATA_DIR: string = `put wal/ back. ${IF_LOST} 'eastguard repair <data_dir> --without-wal'`
+
 const HINTS: Readonly<Record<LogFault['kind'], string>> = {
   missing: `mount its device, or set wal_dir to where the log is now. ${IF_LOST} 'eastguard repair <data_dir> --without-wal'`,
   foreign: 'check the mounts, and give each broker a wal_dir of its own',

@@ -33,6 +33,7 @@ import {
   describeWal,
   elsewhereError,
   inUseError,
+  MISSING_IN_DATA_DIR,
   noDirectoryError,
   occupiedError,
   relocatedError,
@@ -288,8 +289,12 @@ export class WalLocation {
 const MISSING: LogFault = { kind: 'missing', text: 'is missing: the directory does not exist' }
 
 /** For a log in the data directory. */
-export function partError(dir: string, { text }: LogFault): EastGuardError {
-  return new EastGuardError('DATA_DIR_MISMATCH', `${dir}/ ${text}`, { detail: { part: dir } })
+export function partError(dir: string, { kind, text }: LogFault): EastGuardError {
+  const remedy = dir === WAL_DIR && kind === 'missing' && { hint: MISSING_IN_DATA_DIR }
+  return new EastGuardError('DATA_DIR_MISMATCH', `${dir}/ ${text}`, {
+    detail: { part: dir },
+    ...remedy,
+  })
 }
 
 function nameOf(dir: string): string {
