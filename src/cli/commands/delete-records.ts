@@ -12,7 +12,6 @@ import { previewOf } from './lookup.ts'
 import { parseUnambiguousTime } from './timestamp.ts'
 
 /** The present time may come from a machine whose clock is this far ahead. */
-const CLOCK_SKEW_MS = 60_000
 
 interface Options {
   readonly partition?: number
@@ -95,10 +94,6 @@ function parseBefore(out: Output, text: string): { before: number | OffsetAt; re
     )
   }
   const timestampMs = parseUnambiguousTime(text.slice(1), Date.now(), out)
-  if (timestampMs > Date.now() + CLOCK_SKEW_MS)
-    throw new UsageError(
-      `${new Date(timestampMs).toISOString()} is in the future; to delete all records, write latest`,
-    )
   return {
     before: { timestampMs },
     records: `the records before ${new Date(timestampMs).toISOString()}`,

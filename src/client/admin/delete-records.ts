@@ -6,6 +6,7 @@ import type { Deadline } from '../../base/timing.ts'
 import { backlogOf } from '../../model/group/lag.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
+import { checkTrimTime } from '../../model/topic/position-time.ts'
 import { deleteRecords } from '../../wire/native/records.ts'
 import type { OffsetAt, TrimmedPartition } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -39,6 +40,7 @@ export async function planTrim(
   const at = isOffset
     ? wholeArgument('the offset', before, Number.MAX_SAFE_INTEGER)
     : offsetAtArgument(before)
+  if (typeof at === 'object') checkTrimTime(at.timestampMs, cluster.ports.clock.wall())
   const what = `deleting records of '${topic}'`
   await cluster.checkSeeds(what, deadline)
   const route = await cluster.freshRoute(topic, deadline)

@@ -10,6 +10,7 @@ import { checkGroupName } from '../../model/group/name.ts'
 import { type CommittedOffset, type GroupOffsets, NO_OFFSET } from '../../model/group/offsets.ts'
 import { pinOf } from '../../model/group/output-pin.ts'
 import type { GroupOffset, GroupSummary } from '../../model/group/summary.ts'
+import { checkPositionTime } from '../../model/topic/position-time.ts'
 import * as wire from '../../wire/native/groups.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
@@ -345,8 +346,11 @@ function targetArgument(value: unknown): ResetTarget {
     throw invalidArgument('the position', value, 'write { offset } or { timestampMs }')
   }
   if (hasFields(value) && 'offsets' in value) return { offsets: offsetsArgument(value['offsets']) }
-  if (!hasFields(value) || !('offset' in value)) return offsetAtArgument(value)
-  return { offset: wholeArgument('offset', value['offset'], Number.MAX_SAFE_INTEGER) }
+  if (hasFields(value) && 'offset' in value)
+    return { offset: wholeArgument('offset', value['offset'], Number.MAX_SAFE_INTEGER) }
+  const at = offsetAtArgument(value)
+  if (typeof at === 'object') checkPositionTime(at.timestampMs)
+  return at
 }
 
 function offsetsArgument(value: unknown): GroupOffset[] {

@@ -5,6 +5,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { disconnected, type OffsetQuery } from '../../broker/api.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import { PARTITIONS_MAX } from '../../model/topic/policy.ts'
+import { checkPositionTime } from '../../model/topic/position-time.ts'
 import type { Isolation } from '../../model/transaction/types.ts'
 import { invalid } from './responses.ts'
 import type { Call } from './route.ts'
@@ -96,6 +97,7 @@ export async function resolvePosition(
   /** Runs before the lookups, once their memory is reserved. */
   onCharged?: () => Promise<void>,
 ): Promise<Map<number, number>> {
+  if (typeof position === 'object' && 'timestamp' in position) checkPositionTime(position.timestamp)
   // The body may be small, but the work and the response grow with the topic.
   const bytes = partitionsOf(topic, only).length * MEMORY_PER_PARTITION
   if (!(await call.memory.lastingCharge('polls').add(bytes))) throw disconnected()

@@ -75,7 +75,7 @@ test('delete-records counts, says that it is final, and refuses a time in the fu
     await c.admin.resetOffsets('g', { offset: 2 }, { topic: 't' })
     assertEnded(
       await runCli(c, `delete-records t @${new Date().getFullYear() + 2}-01-01T00:00:00Z --yes`),
-      2,
+      1,
       /is in the future/,
     )
     assertEnded(await runCli(c, 'reset-offsets g @1798761600 --yes'), 2, /read as milliseconds/)

@@ -16,6 +16,30 @@ function call(target: object, method: string, ...args: unknown[]): Promise<unkno
   return Reflect.apply(Reflect.get(target, method), target, args) as Promise<unknown>
 }
 
+test('the SDK and HTTP refuse a time that would delete, repeat or skip everything', () =>
+  simulate(unsecured(1, WITH_HTTP), async (c) => {
+    await filledTopic(c, 't', 5)
+    await c.admin.resetOffsets('g', { offset: 2 }, { topic: 't' })
+    const http = new HttpClient(c)
+    const nowMs = Math.floor(c.ports.clock.wall())
+    const refusal = { code: 'INVALID_ARGUMENT' }
+    const inOtherUnits = [Math.floor(nowMs / 1000), nowMs * 1000]
+    for (const timestamp of [nowMs + 3_600_000, ...inOtherUnits]) {
+      await assert.rejects(c.admin.deleteRecords('t', { timestampMs: timestamp }), refusal)
+      assert.equal(
+        (await http.send('POST /v1/topics/t/trim', { before: { timestamp } })).status,
+        400,
+      )
+    }
+    for (const timestamp of inOtherUnits) {
+      await assert.rejects(c.admin.resetOffsets('g', { timestampMs: timestamp }), refusal)
+      const reset = await http.send('POST /v1/groups/g/reset', { topic: 't', to: { timestamp } })
+      assert.match(JSON.stringify(reset.body), /not a likely time/)
+    }
+    const { impact } = await c.admin.deleteTopic('t', DRY_RUN)
+    assert.deepEqual([impact?.records, impact?.groups[0]?.unread], [5, 3])
+  }))
+
 test('a dry run says what a change would remove, and changes nothing', () =>
   simulate(unsecured(1, { undoWindowMs: 86_400_000 }), async (c) => {
     await filledTopic(c, 't', 5)

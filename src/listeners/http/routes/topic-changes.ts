@@ -11,6 +11,7 @@ import { defaultMode } from '../../../model/topic/deduplication-mode.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { isSystemTopic } from '../../../model/topic/name.ts'
 import { PARTITIONS_MAX } from '../../../model/topic/policy.ts'
+import { checkTrimTime } from '../../../model/topic/position-time.ts'
 import type { ResizeRequest } from '../../../model/topic/resize.ts'
 import { alteredPolicy } from '../../../model/topic/stored-policy.ts'
 import { POSITION, partitionsOf, resolvePosition } from '../offsets.ts'
@@ -63,6 +64,8 @@ async function trim(
 ): Promise<ApiTrimmed> {
   const { api, context, name } = call
   const { before, partition: only } = body
+  if (typeof before === 'object' && 'timestamp' in before)
+    checkTrimTime(before.timestamp, call.ports.clock.wall())
   const topic = await findSameTopic(call, name, query)
   if (isSystemTopic(name))
     throw new EastGuardError('TOPIC_PROTECTED', `the system topic '${name}' cannot be trimmed`)

@@ -1,0 +1,30 @@
+// Checks the time to which a group is reset, or before which records are deleted. A time in another
+// unit would repeat, skip or delete everything.
+
+import { EastGuardError } from '../../base/errors.ts'
+
+/** As seconds, these are the years 2001 to 2286. As milliseconds, they are all early in 1970. */
+const SECONDS_MIN = 1e9
+const SECONDS_MAX = 1e10
+/** As milliseconds, this is after the year 5000. */
+const FINER_UNIT_MIN = 1e14
+const CLOCK_SKEW_MS = 60_000
+
+export function checkPositionTime(timestampMs: number): void {
+  const isSeconds = timestampMs >= SECONDS_MIN && timestampMs < SECONDS_MAX
+  if (!isSeconds && timestampMs < FINER_UNIT_MIN) return
+  const hint = isSeconds
+    ? `if it is in seconds, write ${timestampMs}000`
+    : "convert it to milliseconds, or write 'latest' for the end"
+  const message = `${timestampMs} is not a likely time in milliseconds since 1970`
+  throw new EastGuardError('INVALID_ARGUMENT', message, { hint })
+}
+
+export function checkTrimTime(timestampMs: number, nowMs: number): void {
+  checkPositionTime(timestampMs)
+  if (timestampMs <= nowMs + CLOCK_SKEW_MS) return
+  const message = `${new Date(timestampMs).toISOString()} is in the future`
+  throw new EastGuardError('INVALID_ARGUMENT', message, {
+    hint: 'to delete all records, write latest',
+  })
+}
