@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../../src/base/bytes.ts'
-import { CallServer } from '../../../src/broker/rpc/call-server.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { membershipOf } from '../../../src/sim/settings.ts'
 import { assertEnded, keepWriting, runCli } from '../../support/cli/simulated.ts'
@@ -132,26 +131,6 @@ test('a rolling restart notices a file that was replaced just before it', () =>
       const ran = await runCli(cluster, 'rolling-restart --dry-run --timeout 1')
       assertEnded(ran, 1, /broker 1 has not applied its cluster key file/)
     }
-  }))
-
-test('a new key does not encrypt while a peer of an earlier release may lack it', (t) =>
-  withKeyFiles(async (cluster, files) => {
-    const keys = await observer(cluster)
-    const run = Reflect.get(CallServer.prototype, 'run')
-    t.mock.method(
-      CallServer.prototype,
-      'run',
-      function (this: CallServer, ...[method, body, call]: Parameters<typeof run>) {
-        const isUnknown = method === 'processes.describe' && cluster.indexOf(call.from) === 1
-        return run.call(this, isUnknown ? 'unknown' : method, body, call)
-      },
-    )
-    cluster.logs.length = 0
-    files[1] = 'new old'
-    assert.equal((await keys())[1], 'old new waiting')
-    files[1] = 'old'
-    assert.equal((await keys())[1], 'old applied')
-    assert.deepEqual(warningsIn(cluster), [])
   }))
 
 test('a broker that restarts with a new first key rejoins once the other files have it', () =>

@@ -223,9 +223,12 @@ test('a stopping broker that cannot hand over serves its members until it closes
     DEFAULT_DRAIN,
     { settings: { defaultReplicationFactor: 3 } },
     async (cluster) => {
-      const client = await connect(cluster, GROUP)
+      const seed = await connect(cluster, GROUP)
+      cluster.kill(cluster.machines.findIndex(({ host }) => host !== seed.socket.remote.host))
+      // The crash has its own fail-over, in which members get NOT_COORDINATOR.
+      await cluster.sleep(15_000)
+      const client = await findCoordinator(cluster, GROUP, seed)
       const member = await join(client)
-      cluster.kill(cluster.machines.findIndex(({ host }) => host !== client.socket.remote.host))
       const stopped = stop(cluster, client)
       const errors: number[] = []
       while (!client.isEnded) {
