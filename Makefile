@@ -15,7 +15,7 @@ lint: build ## check types, formatting, lint rules and dead code
 check: lint ## lint, then run the quick tests
 	npm run -s test -- --quick --short
 
-test: lint ## check, plus real-process tests, regression seeds and a sample of each simulation
+test: lint ## check, plus each area on real brokers
 	npm run -s test -- --short
 
 test-long: build ## only the long tests, which test leaves out
@@ -27,7 +27,7 @@ test-all: lint ## test and test-long in one run
 soak: build ## long tests, fresh seeds, torture and network partitions for MINUTES (30)
 	npm run -s soak -- --minutes $(MINUTES)
 
-release-check: build ## every suite on one commit; continues where it stopped. Some jobs: JOBS="torture compat"
+release-check: build ## each suite once, the kept seeds and fresh ones; continues where it stopped. Some jobs: JOBS="torture compat"
 	bash scripts/with-node.sh 26 node --enable-source-maps build/test/soak/release/main.js $(JOBS)
 
 test-install: build ## install the last commit into an empty project and use it

@@ -11,6 +11,7 @@ import { type StripeBroker, Striping } from '../../../../src/core/placement/stri
 import { TurnPlanner } from '../../../../src/core/placement/turn-planner.ts'
 import { type NodeId, nodeId } from '../../../../src/model/ids.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
+import { seedCount } from '../../../support/seed-count.ts'
 
 const idOf = (index: number): NodeId => nodeId(String(index).padStart(32, '0'))
 /** A repeatable number in [0, 1). */
@@ -97,13 +98,14 @@ function deviation(
   return Math.max(...loads.map((one) => Math.abs(one / mean - 1)))
 }
 
-test('100 brokers share 10,000 skewed ranges within 20 % and then stop moving them [long]', (t) => {
-  const brokers = brokersOf(100, 5)
-  // Zipf-like rates spanning a factor of 500. Ten brokers start empty.
-  const ranges = Array.from({ length: 10_000 }, (_, i) => {
-    const first = Math.floor(draw(`leader ${i}`) * 90)
+test('many brokers share skewed ranges within 20 % and then stop moving them [long]', (t) => {
+  const brokers = brokersOf(seedCount(100, 50), 5)
+  const loaded = 0.9 * brokers.length
+  // Zipf-like rates spanning a factor of 500. A tenth of the brokers start empty.
+  const ranges = Array.from({ length: seedCount(10_000, 2500) }, (_, i) => {
+    const first = Math.floor(draw(`leader ${i}`) * loaded)
     const rate = Math.round((1000 * MIB) / (20 + ((i * 7919) % 10_000)))
-    return rangeOn([first, (first + 1) % 90, (first + 2) % 90], rate)
+    return rangeOn([first, (first + 1) % loaded, (first + 2) % loaded], rate)
   })
   const table = tableOf(ranges)
   const assertEven = (): void => {
