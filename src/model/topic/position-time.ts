@@ -23,7 +23,7 @@ export function checkPositionTime(timestampMs: number): void {
 export function checkTrimTime(timestampMs: number, nowMs: number): void {
   checkPositionTime(timestampMs)
   if (timestampMs <= nowMs + CLOCK_SKEW_MS) return
-  const message = `${new Date(timestampMs).toISOString()} is in the future`
+  const message = `the time is in the future, by ${Math.round((timestampMs - nowMs) / 60_000)} min`
   throw new EastGuardError('INVALID_ARGUMENT', message, {
     hint: 'to delete all records, write latest',
   })
