@@ -74,7 +74,11 @@ export async function verifyFullStop(client: EastGuard, release: string): Promis
 export async function untilWaitingForOne(brokers: readonly BrokerProcess[]): Promise<void> {
   const reason = /needs level 5; waiting for these brokers to start with this release: \d+("|$)/m
   for (const broker of brokers) {
-    await within(60_000, () => broker.log(), () => reason.test(broker.log()))
+    await within(
+      60_000,
+      () => broker.log(),
+      () => reason.test(broker.log()),
+    )
     const response = await fetch(`http://127.0.0.1:${broker.httpPort}/readyz`)
     assert.equal(response.status, 503)
     assert.match(await response.text(), reason)

@@ -4,13 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DATA_PORT } from '../../../src/sim/settings.ts'
 import { NORMAL_MS, type SlowRun, slowRun } from '../slow-brokers/run.ts'
-import {
-  DATA_PORT_CLOSED,
-  FAULTY,
-  HUNG,
-  inject,
-  PARTIAL_CUT,
-} from './faults.ts'
+import { DATA_PORT_CLOSED, FAULTY, HUNG, inject, PARTIAL_CUT } from './faults.ts'
 
 /** The brokers that any broker has excluded within `ms`. */
 async function excludedWithin(run: SlowRun, ms: number): Promise<readonly string[]> {

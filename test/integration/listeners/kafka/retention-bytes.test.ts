@@ -135,13 +135,11 @@ test('a limit that an earlier release stored is shared, and warns once when it e
       retentionBytes: 3 * Number(LIMIT[NAME]),
       kafkaConfigs: { [NAME]: LIMIT[NAME] },
     }
-    await cluster
-      .machine(0)
-      .internals.parts.metadata.propose({
-        kind: 'AlterTopic',
-        topicId: asTopicId(topicId),
-        changes,
-      })
+    await cluster.machine(0).internals.parts.metadata.propose({
+      kind: 'AlterTopic',
+      topicId: asTopicId(topicId),
+      changes,
+    })
     assert.equal((await crowd(cluster, 0, 1)).quiet, 0)
     assert.equal(warningsOf(cluster), 1)
     await configs.edit([[SET, 'retention.ms', '1000']])
