@@ -39,13 +39,13 @@ export class AccessCheck {
 
   /** Resolves once shard 0 has caught up, or all answers of a round agree with this broker. */
   async confirmed(): Promise<void> {
-    const { nodeId, log, send } = this.deps
+    const { nodeId, log } = this.deps
     for (;;) {
       this.answers.clear()
       const peers = clusterLevel(log) >= FEATURE_LEVEL_6 ? log.state.nodes : []
       for (const [node, { role }] of peers)
         if (node !== nodeId && role !== 'removed')
-          send(node, { kind: 'access-check', checksum: undefined })
+          this.deps.send(node, { kind: 'access-check', checksum: undefined })
       if ((await log.tryCatchUp(CLUSTER_SHARD)) === undefined) return
       if (this.answers.size === 1 && this.answers.has(this.checksum())) return
     }
