@@ -10,6 +10,10 @@ export interface DatagramSocket {
 }
 
 export interface Datagrams {
+  /**
+   * The socket answers pings (base/echo.ts) by itself for as long as the process runs, however busy
+   * its event loop is. `onPacket` gets all other packets, including answers.
+   */
   bind(
     address: Address,
     onPacket: (packet: Uint8Array, from: Address) => void,

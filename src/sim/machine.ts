@@ -21,6 +21,7 @@ import { startServer } from '../server/server.ts'
 import type { RunningBroker, ServerOptions, ServerPorts, ServerSettings } from '../server/types.ts'
 import type { Crash, DiskImage, SimDisk } from './ports/disk.ts'
 import type { FaultPlan } from './ports/disk-faults.ts'
+import type { Stall } from './ports/gate.ts'
 import type { LogLine } from './ports/log.ts'
 import { type MachineClock, trueClock } from './ports/machine-clock.ts'
 import { subDisk } from './ports/sub-disk.ts'
@@ -279,12 +280,14 @@ export class Machine {
   }
 
   /** Suspends the process for `forMs` of global time. Returns false if it is down or paused. */
-  pause(forMs: number, timersFirst: boolean): boolean {
+  pause(forMs: number, timersFirst: boolean, stall: Stall = 'process'): boolean {
     const life = this.process
     if (life === undefined || life.paused) return false
-    this.trace(`is paused for ${forMs} ms`)
+    this.trace(
+      `${stall === 'process' ? 'is paused' : 'has its event loop blocked'} for ${forMs} ms`,
+    )
     this.pausedUntilMs = this.world.clock.monotonic() + forMs
-    life.pause()
+    life.pause(stall)
     this.world.clock.after(forMs, () => {
       if (life.alive && life.paused) this.trace('resumes')
       life.resume({ timersFirst })

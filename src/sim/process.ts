@@ -3,7 +3,8 @@
 // effect.
 //
 // While it is paused (SIGSTOP), events queue up and time passes. Its kernel still accepts
-// connections and acknowledges bytes until the receive window fills.
+// connections and acknowledges bytes until the receive window fills. If only its event loop is
+// blocked, it also answers pings.
 
 import { assert } from '../base/assert.ts'
 import { prng } from '../base/prng.ts'
@@ -21,7 +22,7 @@ import type { ServerPorts } from '../server/types.ts'
 import type { SimClock } from './ports/clock.ts'
 import { simCompute } from './ports/compute.ts'
 import type { Crash, SimDisk } from './ports/disk.ts'
-import { Gate } from './ports/gate.ts'
+import { Gate, type Stall } from './ports/gate.ts'
 import { type LogLine, type SimLog, simLog } from './ports/log.ts'
 import { type MachineClock, ownClock } from './ports/machine-clock.ts'
 import { simMetrics } from './ports/metrics.ts'
@@ -94,9 +95,9 @@ export class SimProcess {
     return this.gate.held
   }
 
-  /** Suspends the process, like SIGSTOP. */
-  pause(): void {
-    this.gate.hold()
+  /** Suspends the process, like SIGSTOP, or only its event loop. */
+  pause(stall: Stall = 'process'): void {
+    this.gate.hold(stall)
   }
 
   /** Delivers the queued events in order, optionally timers first. */

@@ -56,6 +56,7 @@ import {
   refusedAsOld,
   SeedLogger,
 } from './event-log.ts'
+import { Pings } from './pings.ts'
 import { Syncs } from './syncs.ts'
 import type { MembersOptions, ViewListener } from './types.ts'
 
@@ -75,6 +76,7 @@ export class Members {
   private readonly metrics: MembersMetrics
   private readonly syncs: Syncs
   private readonly packets: PacketCipher
+  private readonly pings: Pings
   private readonly keyRefusals: KeyRefusals
   private readonly seedLogger: SeedLogger
   private readonly listeners: ViewListener[] = []
@@ -142,6 +144,7 @@ export class Members {
     this.seedLogger = new SeedLogger(ports.log, cluster !== undefined)
     this.metrics = new MembersMetrics(ports.metrics, this.swim)
     this.packets = packetCipher(options.clusterKeys)
+    this.pings = new Pings(ports)
     this.keyRefusals = new KeyRefusals(ports)
     this.syncs = new Syncs({
       clock: ports.clock,
@@ -253,6 +256,19 @@ export class Members {
     this.step((now) => this.vacancies?.onConnectionFailed(node, now))
   }
 
+  // Pings.
+
+  /** Asks whether the peer's process runs. Requires feature level 6. */
+  ping(node: NodeId): void {
+    const address = this.addressOf(node)
+    if (address !== undefined) this.port?.send(this.pings.next(node), address)
+  }
+
+  /** Subscribes to the first answer to each recent ping. */
+  onPingAnswer(listener: (node: NodeId) => void): void {
+    this.pings.onAnswer(listener)
+  }
+
   // Queries.
 
   /** Undefined until this broker has joined or founded a cluster. */
@@ -334,6 +350,7 @@ export class Members {
   // Network input.
 
   private onPacket(bytes: Uint8Array, from: Address): void {
+    if (this.pings.receive(bytes)) return
     // No reply may be sent yet, so drop the packet. SWIM tolerates loss.
     if (this.writing) return
     const plain = this.packets.decrypt(bytes)

@@ -1,6 +1,5 @@
-// The datagrams port over node:dgram.
+// The datagrams port. It resolves names and reports errors; socket-thread.ts holds the socket.
 
-import { createSocket, type Socket } from 'node:dgram'
 import { isIP, isIPv4, isIPv6 } from 'node:net'
 import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -9,6 +8,7 @@ import type { Log } from '../../ports/log.ts'
 import type { Address } from '../../ports/streams.ts'
 import { HostCache } from '../dns/host-cache.ts'
 import { networkError, showAddress } from '../tcp/errors.ts'
+import { bindInThread, type SocketThread } from './socket-thread.ts'
 
 /** An IPv6 socket addresses IPv4 peers with this prefix (RFC 4291, 2.5.5.2). */
 const IPV4_MAPPED = '::ffff:'
@@ -29,24 +29,15 @@ export function nodeDatagrams(
     })
   }
   return {
-    bind: (address, onPacket) =>
-      new Promise((resolve, reject) => {
-        const socket = createSocket(isIPv6(address.host) ? 'udp6' : 'udp4')
-        const refuse = (cause: Error): void => {
-          socket.close()
-          reject(networkError(`cannot listen on ${showAddress(address)} (UDP)`, cause))
-        }
-        socket.once('error', refuse)
-        socket.on('message', (packet, from) => {
-          onPacket(packet, { host: unmapped(from.address), port: from.port })
-        })
-        socket.bind(address.port, address.host, () => {
-          socket.removeListener('error', refuse)
-          // A receive error counts as a lost packet.
-          socket.on('error', () => undefined)
-          resolve(boundSocket(socket, address.host, hosts, failed))
-        })
-      }),
+    bind: async (address, onPacket) => {
+      const socket = await bindInThread(isIPv6(address.host) ? 'udp6' : 'udp4', address, {
+        onPacket: (packet, ip, port) => onPacket(packet, { host: unmapped(ip), port }),
+        onUnsent: failed,
+      }).catch((cause: Error) => {
+        throw networkError(`cannot listen on ${showAddress(address)} (UDP)`, cause)
+      })
+      return boundSocket(socket, address.host, hosts, failed)
+    },
   }
 }
 
@@ -63,7 +54,7 @@ function destination(ips: readonly string[], ipv6: boolean): string | undefined 
 }
 
 function boundSocket(
-  socket: Socket,
+  socket: SocketThread,
   host: string,
   hosts: HostCache,
   failed: SendFailed,
@@ -75,12 +66,10 @@ function boundSocket(
     if (closed || to.port === 0) return
     const ip = destination(ips, ipv6)
     if (ip === undefined) return failed(to, new Error("it has no IPv4 address; set host to '::'"))
-    socket.send(packet, to.port, ip, (error) => {
-      if (error && !closed) failed(to, error)
-    })
+    socket.send(packet, ip, to)
   }
   return {
-    address: { host, port: socket.address().port },
+    address: { host, port: socket.port },
     send: (packet, to) => {
       if (isIP(to.host) !== 0) return sendTo(packet, to, [to.host])
       hosts.resolve(to.host, (result) => {
@@ -90,11 +79,9 @@ function boundSocket(
         sendTo(packet, to, ips)
       })
     },
-    close: () =>
-      new Promise((done) => {
-        if (closed) return done()
-        closed = true
-        socket.close(() => done())
-      }),
+    close: () => {
+      closed = true
+      return socket.close()
+    },
   }
 }

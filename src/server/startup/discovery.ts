@@ -50,6 +50,10 @@ export interface Discovery {
   membershipView(): LiveBrokers
   lead(shard: number, term: number): void
   onConnectionFailed(node: NodeId): void
+  /** Asks whether the peer's process runs, however busy it is. Requires feature level 6. */
+  ping(node: NodeId): void
+  /** Subscribes to the first answer to each recent ping. */
+  onPingAnswer(listener: (node: NodeId) => void): void
   /** Advertises the ports of the client listeners. */
   advertiseListeners(bound: ListenerAddresses): void
   /** Subscribes to gossiped shard leader hints. */
@@ -147,6 +151,8 @@ export async function openDiscovery(options: DiscoveryOptions): Promise<Discover
       membershipView: () => membershipViewOf(members),
       lead: (shard, term) => members.lead(shard, term),
       onConnectionFailed: (node) => members.onConnectionFailed(node),
+      ping: (node) => members.ping(node),
+      onPingAnswer: (handler) => members.onPingAnswer(handler),
       advertiseListeners: (bound) => members.setProfile(clientAddresses(settings, bound)),
       onHint: (handler) => {
         listener = handler

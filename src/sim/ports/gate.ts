@@ -6,8 +6,11 @@
 //
 // Events queue while the gate is held or draining, and are then delivered in order, one per turn. A
 // real event loop may run timers before reading sockets; `timersFirst` models that.
+// A hold stops either the whole process or only its event loop, as a long garbage collection does.
 
 import type { SimClock } from './clock.ts'
+
+export type Stall = 'process' | 'event-loop'
 
 type Kind = 'timer' | 'event'
 
@@ -19,6 +22,7 @@ interface Waiting {
 export class Gate {
   private readonly clock: SimClock
   private state: 'open' | 'held' | 'draining' | 'closed' = 'open'
+  private stall: Stall = 'process'
   private waiting: Waiting[] = []
 
   constructor(clock: SimClock) {
@@ -34,12 +38,18 @@ export class Gate {
     return this.state === 'held' || this.state === 'draining'
   }
 
+  /** Whether the threads beside the event loop run. */
+  get threadsRun(): boolean {
+    return this.state === 'held' ? this.stall === 'event-loop' : this.state !== 'closed'
+  }
+
   pass(run: () => void, kind: Kind = 'event'): void {
     if (this.state === 'open') run()
     else if (this.state !== 'closed') this.waiting.push({ kind, run })
   }
 
-  hold(): void {
+  hold(stall: Stall = 'process'): void {
+    this.stall = stall
     if (this.state !== 'closed') this.state = 'held'
   }
 

@@ -1,5 +1,6 @@
 // Simulated UDP. Packets are lost, duplicated, delayed or reordered according to link conditions.
 
+import { ANSWER_MAGIC, PING_MAGIC, readEcho, writeEcho } from '../../base/echo.ts'
 import type { Prng } from '../../base/prng.ts'
 import type { DatagramSocket, Datagrams } from '../../ports/datagrams.ts'
 import type { Address, Listener } from '../../ports/streams.ts'
@@ -31,11 +32,20 @@ export interface PacketWorld {
 export function simDatagrams(world: PacketWorld): Datagrams {
   return {
     bind: async (address, onPacket): Promise<DatagramSocket> => {
-      const bound = world.bind(address, gated(world, onPacket))
+      const deliver = gated(world, onPacket)
+      const answerLater = gated(world, (nonce, to) =>
+        socket.send(writeEcho(ANSWER_MAGIC, nonce), to),
+      )
+      const bound = world.bind(address, (packet, from) => {
+        const nonce = readEcho(PING_MAGIC, packet)
+        if (nonce === undefined) deliver(packet, from)
+        else if (world.gate.threadsRun) socket.send(writeEcho(ANSWER_MAGIC, nonce), from)
+        else answerLater(nonce, from)
+      })
       /** Latest scheduled arrival time, by destination host. */
       const arrivals = new Map<string, number>()
       let open = true
-      return {
+      const socket: DatagramSocket = {
         address: bound.address,
         send: (packet, to) => {
           if (open) send(world, packet, bound.address, to, arrivals)
@@ -45,6 +55,7 @@ export function simDatagrams(world: PacketWorld): Datagrams {
           return bound.close()
         },
       }
+      return socket
     },
   }
 }
