@@ -12,6 +12,7 @@ import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import { DeliveryMeter } from './range/delivery-meter.ts'
 import { IdMeter } from './range/id-meter.ts'
+import { LeaderAckMarks } from './range/leader-ack-marks.ts'
 import { LeaderTicker } from './range/leader-ticker.ts'
 import { PartitionMeter } from './range/partition-meter.ts'
 import { BlockedLeaders, ProduceQueueBudget } from './range/produce-queue.ts'
@@ -56,6 +57,7 @@ export function makeContext(
     systemProduceBudget: new ProduceQueueBudget(options.queuedProduceBytesMax / 4),
     blockedLeaders: new BlockedLeaders(),
     transactionalLeaders: new Set(),
+    leaderAckMarks: new LeaderAckMarks(scope, metadata),
     idMeter: new IdMeter(ports),
     ticker: new LeaderTicker(scope, detector, () => store.oldestSyncAgeMs()),
     staged: new StagedSnapshots(),

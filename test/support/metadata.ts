@@ -144,7 +144,8 @@ export function randomCommand(state: MetadataView, chance: Prng): Command {
       return randomMerge(one, topicId, chance)
     case 7: {
       const { range: number, segment, attempt } = randomEnd(range, chance)
-      return { kind: 'CancelEnd', topicId, range: number, segment, attempt }
+      const kind = range.segments.length % 2 === 0 ? 'MarkLeaderAcks' : 'CancelEnd'
+      return { kind, topicId, range: number, segment, attempt }
     }
     case 8:
       return {

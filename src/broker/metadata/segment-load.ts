@@ -3,7 +3,7 @@
 //
 // A planned roll reserves its replicas, so that concurrent rolls do not all choose one broker.
 
-import { openOf } from '../../core/metadata/lookup.ts'
+import { cancelledRolls, openOf } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import { LoadTable, LoadTotals, type RangeLoad } from '../../core/placement/load-table.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
@@ -22,6 +22,7 @@ export interface NodeLoad {
 }
 
 interface OpenReplicas extends Pick<Segment, 'attempt' | 'replicas'> {
+  readonly cancelled: number
   readonly key: SegmentKey
 }
 
@@ -141,7 +142,8 @@ export class SegmentLoad {
       const open = openOf(range)
       if (open === undefined) continue
       const { segment, attempt, replicas } = open
-      this.track({ key: { topicId, range: range.range, segment }, attempt, replicas }, topic)
+      const key = { topicId, range: range.range, segment }
+      this.track({ key, attempt, cancelled: cancelledRolls(open), replicas }, topic)
     }
   }
 
@@ -150,10 +152,10 @@ export class SegmentLoad {
     const id = rangeId(open.key)
     const before = this.open.get(id)
     const range = this.table.get(id)
-    const same = before?.key.segment === open.key.segment && before.attempt === open.attempt
-    if (same && range?.rotates === rotates) return
+    const same = before?.key.segment === open.key.segment && before.cancelled === open.cancelled
     const old = this.committedRange(id)
     this.open.set(id, open)
+    if (same && range?.rotates === rotates) return
     this.reservedMs.delete(id)
     const coordinates = isSystemTopic(name) ? name : undefined
     const now = { replicas: open.replicas, rate: this.rateOf(id), rotates, coordinates }

@@ -11,6 +11,7 @@
 // producers in entry order and wakes each waiting reader once. The hot path allocates only the
 // request and the entry: no promise, closure or map entry.
 
+import { cancelledRolls } from '../../core/metadata/lookup.ts'
 import type { RangeState } from '../../core/producers/range-state.ts'
 import type { Verdict } from '../../core/producers/types.ts'
 import { backoffDelayMs } from '../../core/segment/broker-backoff.ts'
@@ -27,7 +28,13 @@ import type { SegmentKey } from '../../model/segment/key.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { LogStore, SegmentLog } from '../../storage/types.ts'
-import { ACKS_ALL, KEY_HASH_MAX, type ProduceRequest, type ProduceSink } from '../common/sinks.ts'
+import {
+  ACKS_ALL,
+  ACKS_LEADER,
+  KEY_HASH_MAX,
+  type ProduceRequest,
+  type ProduceSink,
+} from '../common/sinks.ts'
 import {
   checkIds,
   fullRangeMessage,
@@ -39,6 +46,7 @@ import {
 } from './deduplication.ts'
 import { DuplicateBatchWaiters } from './duplicate-batch-waiters.ts'
 import type { IdMeter } from './id-meter.ts'
+import type { LeaderAckMarks } from './leader-ack-marks.ts'
 import type { PartitionMeter } from './partition-meter.ts'
 import { PendingRoll, type RollDeps } from './pending-roll.ts'
 import {
@@ -76,6 +84,7 @@ export interface LeaderDeps extends RollDeps {
   /** The leaders whose ranges may have open transactions. */
   readonly transactionalLeaders: Set<RangeLeader>
   readonly replicators: ReplicatorFactory
+  readonly leaderAckMarks: LeaderAckMarks
   readonly idMeter: IdMeter
   readonly partitionMeter: PartitionMeter
   readonly replicaIndex: Pick<ReplicaIndex, 'writes' | 'onProducerBlocked'>
@@ -107,8 +116,10 @@ export class RangeLeader implements RangeRole {
   private logTimeAnchor = 0
   /** Monotonic time at which the lease was last found valid, or the segment opened. */
   private leasedAtMs = 0
-  /** Number of cancelled rolls of this segment. */
+  /** The cancelled rolls of this segment, as of the last metadata that this leader has handled. */
   private cancelledRolls = 0
+  /** Those of them for which this leader had frozen. */
+  private wastedFreezes = 0
   private rollAfterMs = 0
   /** The segment's records in batches with ids. A restart decodes them all before the range can roll. */
   private deduplicatedRecords = 0
@@ -140,7 +151,8 @@ export class RangeLeader implements RangeRole {
     this.pendingRoll.clear()
     this.verified?.onSegmentOpened()
     this.refusal = undefined
-    this.cancelledRolls = 0
+    this.cancelledRolls = cancelledRolls(replica.open)
+    this.wastedFreezes = 0
     this.rollAfterMs = 0
     this.deduplicatedRecords = 0
     this.leasedAtMs = this.context.clock.monotonic()
@@ -272,6 +284,7 @@ export class RangeLeader implements RangeRole {
     const why = this.reachesRecordLimit(entry, now) ? 'full' : this.rollReason(log, now)
     if (why !== undefined) this.roll(why)
     else if (log.end === 1) this.startAgeTimer()
+    if (acks === ACKS_LEADER) context.leaderAckMarks.request(this)
   }
 
   /** Refuses new ids for a while, because the broker of a replica has no memory for them. */
@@ -376,10 +389,15 @@ export class RangeLeader implements RangeRole {
   onDurable(): void {
     const { segment, replica } = this
     if (segment === undefined || replica.log === undefined) return
-    const { durableEnd } = replica.log
-    segment.onDurable(durableEnd)
-    if (segment.highWatermark < durableEnd) replica.pending.answerLeaderAcks(durableEnd)
+    segment.onDurable(replica.log.durableEnd)
+    this.answerLeaderAcks(segment)
     this.onProgress()
+  }
+
+  /** Only the successor of a marked segment waits for this leader's lease. */
+  private answerLeaderAcks({ highWatermark, durableEnd }: SegmentLeader): void {
+    const { open, pending } = this.replica
+    if (open.leaderAcks === true && highWatermark < durableEnd) pending.answerLeaderAcks(durableEnd)
   }
 
   onFollowerAck(node: NodeId, end: number): void {
@@ -445,15 +463,28 @@ export class RangeLeader implements RangeRole {
 
   /** Handles a metadata change that left the segment open, such as a cancelled roll. */
   onMetadataChanged(): void {
-    const proposed = this.segment?.proposedEnd
-    this.segment?.onMetadataChanged({ state: 'open', attempt: this.replica.open.attempt })
-    if (proposed !== undefined && this.segment?.mayAppend === true) {
-      const pause = backoffDelayMs(++this.cancelledRolls, CANCELLED_ROLL_BACKOFF_MS_MIN)
-      this.rollAfterMs = this.context.clock.monotonic() + pause
-    }
+    if (this.segment !== undefined) this.followAttempt(this.segment)
     this.updateLimits()
     this.onProgress()
     this.resumeQueued()
+  }
+
+  /** After a cancelled roll the leader pauses its rolls. After the mark it offers its end again. */
+  private followAttempt(segment: SegmentLeader): void {
+    const { open } = this.replica
+    const proposed = segment.proposedEnd
+    const isCancelled = cancelledRolls(open) > this.cancelledRolls
+    this.cancelledRolls = cancelledRolls(open)
+    segment.onMetadataChanged({ state: 'open', attempt: open.attempt })
+    this.answerLeaderAcks(segment)
+    if (proposed === undefined || proposed === segment.proposedEnd) return
+    if (!isCancelled) {
+      segment.roll(proposed.why)
+      this.pendingRoll.sendEnd()
+    } else if (segment.mayAppend) {
+      const pause = backoffDelayMs(++this.wastedFreezes, CANCELLED_ROLL_BACKOFF_MS_MIN)
+      this.rollAfterMs = this.context.clock.monotonic() + pause
+    }
   }
 
   /** The coordinator cannot roll the segment. Fails waiting requests, and briefly new ones too. */

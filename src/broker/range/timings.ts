@@ -52,6 +52,8 @@ assert(
 )
 /** The pause before a leader tries again to cancel a roll. */
 export const ROLL_CANCEL_RETRY_MS = 1000
+/** The pause after the shard log has not taken a mark for acks=1. */
+export const MARK_RETRY_MS = 1000
 /** The bounds of the back-off after a segment could not be sealed on disk. */
 export const SEAL_RETRY_MS_MIN = 500
 export const SEAL_RETRY_MS_MAX = 30_000

@@ -207,6 +207,12 @@ export const COMMANDS = {
     fields: { ...TOPIC, ...GIVEN_END, gap: s.u53, placement: s.struct(PLACEMENT), timeMs: s.u53 },
   }),
   CancelEnd: command({ number: 6, level: BASE, fields: { ...SEGMENT, attempt: s.u32 } }),
+  /** Sets `Segment.leaderAcks` and increments the attempt. */
+  MarkLeaderAcks: command({
+    number: 101,
+    level: FEATURE_LEVEL_6,
+    fields: { ...SEGMENT, attempt: s.u32 },
+  }),
   /** `atPartition` is the first partition of the right child. */
   SplitRange: command({
     number: 7,
@@ -483,6 +489,7 @@ interface Answers {
   }
   ForceEnd: Answers['RollSegment']
   CancelEnd: { readonly attempt: number }
+  MarkLeaderAcks: object
   SplitRange: { readonly topic: Topic; readonly left: number; readonly right: number }
   MergeRange: { readonly topic: Topic; readonly child: number }
   SettleSegment: { readonly topic: Topic }

@@ -77,6 +77,11 @@ export function openOf(range: Range): Segment | undefined {
   return last?.state === 'open' ? last : undefined
 }
 
+/** The number of cancelled rolls of an open segment. The mark for acks=1 takes an attempt too. */
+export function cancelledRolls(open: Pick<Segment, 'attempt' | 'leaderAcks'>): number {
+  return open.attempt - (open.leaderAcks === true ? 1 : 0)
+}
+
 /**
  * Finds the segment that holds the offset, or the open one for an offset past the end. Undefined if
  * the partition does not exist or retention has dropped the segment.

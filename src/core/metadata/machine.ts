@@ -30,7 +30,14 @@ import { dropReservation, releaseTopic, reserveTopic } from './reservations.ts'
 import { lockRestarts, unlockRestarts } from './restart-lock.ts'
 import { replicateSegments } from './restored-segments.ts'
 import { dropSegments, setLogStart } from './retention.ts'
-import { cancelEnd, forceEnd, reassignSegment, rollSegment, settleSegment } from './segments.ts'
+import {
+  cancelEnd,
+  forceEnd,
+  markLeaderAcks,
+  reassignSegment,
+  rollSegment,
+  settleSegment,
+} from './segments.ts'
 import { refuse } from './topic.ts'
 import { addPartitions, alterTopic, createTopic, deleteTopic } from './topics.ts'
 import type { MetadataState, Topic } from './types.ts'
@@ -145,6 +152,8 @@ function stepOf(state: MetadataState, command: Command): Step {
       return rollSegment(topic, command)
     case 'CancelEnd':
       return cancelEnd(topic, command)
+    case 'MarkLeaderAcks':
+      return markLeaderAcks(topic, command)
     case 'SplitRange':
       return splitRange(topic, command)
     case 'MergeRange':

@@ -8,6 +8,9 @@
 // Retries compare and set on (range, segment, attempt), so the second of two rolls gets the first's
 // result.
 //
+// MarkLeaderAcks increments the attempt too. It lets the leader answer acks=1 before the commit, so a
+// roll that was planned for an unmarked segment, without a wait for the leader's lease, must fail.
+//
 // Some replicas of a sealed segment may lack its last entries, the tail. The successor's replicas
 // keep the tail until the segment is settled:
 //
@@ -173,6 +176,24 @@ export function cancelEnd(
   }
   const changed = withRange(topic, withNextAttempt(range))
   return { result: { ok: true, answer: { attempt: open.attempt + 1 } }, topic: changed }
+}
+
+export function markLeaderAcks(
+  topic: Topic,
+  command: CommandOf<'MarkLeaderAcks'>,
+): Step<ResultOf<'MarkLeaderAcks'>> {
+  const range = rangeByNumber(topic, command.range)
+  const open = range === undefined ? undefined : openOf(range)
+  if (range === undefined || open === undefined || open.segment !== command.segment) {
+    return { result: conflict(topic, command, 'has already sealed the segment') }
+  }
+  const result = { ok: true, answer: {} } as const
+  if (open.leaderAcks === true) return { result }
+  if (open.attempt !== command.attempt) {
+    return { result: conflict(topic, command, `is at attempt ${open.attempt}`) }
+  }
+  const marked: Segment = { leaderAcks: true, ...open, attempt: open.attempt + 1 }
+  return { result, topic: withRange(topic, withSegment(range, open, marked)) }
 }
 
 export function withNextAttempt(range: Range): Range {

@@ -1,6 +1,6 @@
 // The metadata snapshot format, used for checkpoints and for lagging Raft members.
 //
-//   u16 version (12), i64 applied index, i64 next producer id, [8] u32 deleted epoch,
+//   u16 version (12 or 13), i64 applied index, i64 next producer id, [8] u32 deleted epoch,
 //   bool founded, then 16B cluster id, u32 shards, i64 founded at, [5] u16 feature level (0: none recorded),
 //     [7] text id of its object store (empty: none), [7] i64 collections, [8] CLUSTER_DETAILS, [11] CLUSTER_LOCK
 //   u32 next node number, u32 nodes, then each:
@@ -13,12 +13,14 @@
 //         i64 number, i64 end entry (-1: open), replicas, first offsets, i64 opened at, u32 attempt, token,
 //         digest of the state, [3] digest of the entries, [3] optional tail (i64 from, holders, token),
 //         [4] optional i64 bytes, [5] optional i64 generation, [7] optional upload (model/segment/upload.ts)
+//       [13] bool: the open segment is marked for acks=1
 //     [5] optional compaction state, [8] optional i64 epoch base, [12] REMOVALS (topic-codec.ts)
 //   [8] the list of reservations, if there are any
 //
-// Versions 2 to 12 are read. A field marked [n] is missing below version n, and the policy is
-// positional below version 5. Topics are written in creation order, so equal states have equal bytes.
-// Decoding checks the invariants.
+// Versions 2 to 13 are read. Version 13 needs feature level 6, and is written only if a segment is
+// marked. A field marked [n] is missing below version n, and the policy is positional below version 5.
+// Topics are written in creation order, so equal states have equal bytes. Decoding checks the
+// invariants.
 
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
@@ -40,8 +42,10 @@ import { stateFault } from './invariants.ts'
 import { emptyState, putTopic } from './machine.ts'
 import { putReservation } from './reservations.ts'
 import {
+  isMarked,
   readTopic,
   VERSION_OF_LEVEL_3,
+  VERSION_WITH_MARKS,
   VERSION_WITH_REMOVALS,
   VERSION_WITH_UPLOADS,
   writeTopic,
@@ -51,7 +55,7 @@ import type { AccessState, MetadataState } from './types.ts'
 const VERSION_WITH_SERVERS = 9
 const VERSION_WITH_LOCKS = 10
 const VERSION_WITH_GROUP_CONFIGS = 11
-const VERSION = VERSION_WITH_REMOVALS
+const VERSION_NEWEST = VERSION_WITH_MARKS
 const VERSION_OLDEST = 2
 const NODE_BYTES = 21
 const TOPIC_BYTES_MIN = 100
@@ -87,7 +91,10 @@ const ACCESS = s.struct({ version: s.u53, decoySeed: s.text, users: s.list(USER)
 
 export function encodeSnapshot(state: MetadataState): Uint8Array {
   const w = new ByteWriter(4096)
-  w.u16(VERSION).i64(state.appliedIndex).i64(state.nextProducerId).u32(state.deletedEpoch)
+  const topics = [...state.topics.values()]
+  const hasMarks = topics.some(({ active }) => active.some(isMarked))
+  const version = hasMarks ? VERSION_WITH_MARKS : VERSION_WITH_REMOVALS
+  w.u16(version).i64(state.appliedIndex).i64(state.nextProducerId).u32(state.deletedEpoch)
   writeCluster(w, state)
   const users = [...state.access.users.values()]
   ACCESS.write(w, { ...state.access, users })
@@ -96,8 +103,8 @@ export function encodeSnapshot(state: MetadataState): Uint8Array {
     users.flatMap(({ name, isLocked }) => (isLocked ? name : [])),
   )
   GROUP_CONFIGS.write(w, listGroupConfigs(state))
-  w.u32(state.topics.size)
-  for (const topic of state.topics.values()) writeTopic(w, topic, VERSION)
+  w.u32(topics.length)
+  for (const topic of topics) writeTopic(w, topic, version)
   if (state.reservations.size > 0) RESERVATIONS.write(w, [...state.reservations.values()].flat())
   return w.finish()
 }
@@ -106,7 +113,7 @@ export function encodeSnapshot(state: MetadataState): Uint8Array {
 export function decodeSnapshot(bytes: Uint8Array): MetadataState {
   const r = new ByteReader(bytes)
   const version = r.u16()
-  if (version < VERSION_OLDEST || version > VERSION) {
+  if (version < VERSION_OLDEST || version > VERSION_NEWEST) {
     throw new Truncated(`unsupported metadata snapshot version ${version}`)
   }
   const state = emptyState()

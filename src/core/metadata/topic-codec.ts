@@ -12,13 +12,14 @@ import { NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
 import { UPLOAD } from '../../model/segment/upload.ts'
 import type { CompactionState } from '../../model/topic/compaction.ts'
 import { CHECKPOINTS, COMPACTION_JOB, OFFSETS, UNDO_WINDOW } from './fields.ts'
-import { activeOf } from './lookup.ts'
+import { activeOf, openOf } from './lookup.ts'
 import { POLICY, readPositionalPolicy } from './policy-codec.ts'
 import type { Range, Segment, Tail, Topic } from './types.ts'
 
 export const VERSION_WITH_UPLOADS = 7
 export const VERSION_OF_LEVEL_3 = 8
 export const VERSION_WITH_REMOVALS = 12
+export const VERSION_WITH_MARKS = 13
 const OPEN = -1
 const RANGE_BYTES_MIN = 24
 const SEGMENT_BYTES_MIN = 37
@@ -59,7 +60,7 @@ export function writeTopic(w: ByteWriter, topic: Topic, snapshot: number): void 
   w.i64(topic.createdAtMs).i64(topic.version).u32(topic.nextRange).text(topic.creationToken)
   OFFSETS.write(w, topic.logStartOffsets)
   w.u32(topic.ranges.length)
-  for (const range of topic.ranges) writeRange(w, range)
+  for (const range of topic.ranges) writeRange(w, range, snapshot)
   w.bool(topic.compaction !== undefined)
   if (topic.compaction !== undefined) COMPACTION.write(w, topic.compaction)
   if (snapshot >= VERSION_OF_LEVEL_3) OPTIONAL_NUMBER.write(w, topic.epochBase)
@@ -92,11 +93,12 @@ export function readTopic(r: ByteReader, snapshot: number): Topic {
   }
 }
 
-function writeRange(w: ByteWriter, range: Range): void {
+function writeRange(w: ByteWriter, range: Range, snapshot: number): void {
   w.u32(range.range).u32(range.firstPartition).u32(range.endPartition)
   NUMBERS.write(w, range.parents)
   NUMBERS.write(w, range.children)
   writeList(w, range.segments, writeSegment)
+  if (snapshot >= VERSION_WITH_MARKS) w.bool(isMarked(range))
 }
 function readRange(r: ByteReader, snapshot: number): Range {
   const range = r.u32()
@@ -104,9 +106,18 @@ function readRange(r: ByteReader, snapshot: number): Range {
   const endPartition = r.u32()
   const parents = NUMBERS.read(r)
   const children = NUMBERS.read(r)
-  const segments = readList(r, SEGMENT_BYTES_MIN, () => readSegment(r, snapshot))
+  let segments = readList(r, SEGMENT_BYTES_MIN, () => readSegment(r, snapshot))
+  if (snapshot >= VERSION_WITH_MARKS && r.bool()) {
+    const open = segments.at(-1)
+    if (open?.state !== 'open') throw new Truncated(`range ${range} has no open segment to mark`)
+    segments = segments.with(-1, { leaderAcks: true, ...open })
+  }
   const state = children.length === 0 ? 'active' : 'sealed'
   return { range, state, firstPartition, endPartition, segments, parents, children }
+}
+
+export function isMarked(range: Range): boolean {
+  return openOf(range)?.leaderAcks === true
 }
 
 export function writeSegment(w: ByteWriter, segment: Segment): void {

@@ -53,9 +53,15 @@ export function sealLast(
   endEntry: number,
   changes: Partial<Segment> = {},
 ): readonly Segment[] {
+  const open = unmarked(lastSegment(range))
   // Not a spread: see "Object spread" in docs/internals/style.md.
-  const sealed = Object.assign({}, lastSegment(range), { state: 'sealed', endEntry }, changes)
-  return range.segments.with(-1, sealed)
+  return range.segments.with(-1, Object.assign({}, open, { state: 'sealed', endEntry }, changes))
+}
+
+function unmarked(segment: Segment): Segment {
+  if (segment.leaderAcks === undefined) return segment
+  const { leaderAcks: _, ...rest } = segment
+  return rest
 }
 
 /** Always defined, because a range is removed with its last segment. */
@@ -124,7 +130,7 @@ export function placementFault(placement: Placement, policy: TopicPolicy): Refus
 
 export function lostSegment(segment: Segment, digest: string): Segment {
   return {
-    ...segment,
+    ...unmarked(segment),
     state: 'sealed',
     endEntry: 0,
     bytes: 0,

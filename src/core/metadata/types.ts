@@ -22,9 +22,15 @@ import type { StoredPolicy } from '../../model/topic/stored-policy.ts'
 
 export interface Segment extends SegmentView {
   /**
-   * Incremented by CancelEnd. A seal must name the current attempt (docs/internals/replication.md).
+   * Incremented by CancelEnd and MarkLeaderAcks. A seal must name the current attempt
+   * (docs/internals/replication.md).
    */
   readonly attempt: number
+  /**
+   * Set on an open segment whose leader may answer acks=1 before the commit. Its successor must wait
+   * until that leader has stopped or its lease has expired.
+   */
+  readonly leaderAcks?: true
   /**
    * Identifies the staged range state for `LogStore.loadState(key, token)`. If empty, the segment
    * starts from an empty state at `firstOffsets`.

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { decodeCommand, encodeCommand } from '../../../../src/core/metadata/command-codec.ts'
 import {
   activeRange,
+  cancelledRolls,
   isObsolete,
   rangeByNumber,
   segmentAt,
@@ -195,6 +196,28 @@ test('a cancelled roll attempt cannot commit, but the next attempt can', () => {
   assert.ok(retry.ok && retry.answer.attempt === 1, 'cancelling twice cancels once')
   assert.ok(run(state, { ...late, attempt: 1 }).ok)
   refused(run(state, { ...cancel, attempt: 1 }), 'METADATA_CONFLICT')
+})
+
+test('the mark for acks=1 refuses a roll planned before it, survives a snapshot and ends with its segment', () => {
+  const state = withTopic()
+  const early = rollAt(given(rangeOf(state, 0), 4))
+  const at = { topicId: topic(1), range: 0, segment: 1, attempt: 0 }
+  const mark = { kind: 'MarkLeaderAcks', ...at } as const
+  const versionOfSnapshot = (): number => Buffer.from(encodeSnapshot(state)).readUInt16BE()
+  refused(run(state, { ...mark, attempt: 1 }), 'METADATA_CONFLICT')
+  assert.equal(versionOfSnapshot(), 12)
+  assert.ok(run(state, mark).ok)
+  assert.ok(run(state, mark).ok, 'a retry')
+  const [open] = rangeOf(state, 0).segments
+  assert.ok(open !== undefined)
+  assert.deepEqual([open.leaderAcks, open.attempt, cancelledRolls(open)], [true, 1, 0])
+  assert.equal(versionOfSnapshot(), 13)
+  assert.deepEqual(decodeSnapshot(encodeSnapshot(state)), state)
+  refused(run(state, early), 'METADATA_CONFLICT')
+  assert.ok(run(state, { ...early, attempt: 1 }).ok)
+  refused(run(state, mark), 'METADATA_CONFLICT')
+  assert.ok(rangeOf(state, 0).segments.every((segment) => !('leaderAcks' in segment)))
+  assert.equal(versionOfSnapshot(), 12)
 })
 
 test('a roll may seal an empty segment, but not with offsets that contradict its entry count', () => {
