@@ -41,7 +41,9 @@ export function makeContext(
   const { clock, log, metrics } = ports
   const traffic = new TrafficMeter()
   const work = new RangeWorkMeter(metrics.eventLoopBusyMs?.bind(metrics))
-  const detector = new FollowerFailureDetector(options.segmentTiming.replicaAckTimeoutMs)
+  const detector = new FollowerFailureDetector(options.segmentTiming.replicaAckTimeoutMs, (node) =>
+    options.links.isDown(node),
+  )
   return {
     store,
     budget,

@@ -3,6 +3,7 @@
 // Placement, the balancer, shard rebalancing and alerts read it.
 
 import { type ClusterFaults, NO_FAULTS } from '../../model/cluster/faults.ts'
+import type { MemberState } from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
 
 const NONE: ReadonlySet<NodeId> = new Set()
@@ -11,10 +12,21 @@ export class DegradedBrokers {
   faults: ClusterFaults = NO_FAULTS
   /** The evidence against each slow broker. */
   private readonly slow = new Map<NodeId, string>()
+  private down = NONE
   private readonly listeners = new Set<() => void>()
 
   has(node: NodeId): boolean {
     return this.slow.has(node) || this.faults.excluded.has(node)
+  }
+
+  /** Whether its peers agree that it has just crashed, is frozen or is cut off. It may return at any time. */
+  isDown(node: NodeId): boolean {
+    return this.down.has(node)
+  }
+
+  /** The peer with the state that gossip will probably give it. */
+  judged<P extends { readonly nodeId: NodeId; readonly state: MemberState }>(peer: P): P {
+    return this.down.has(peer.nodeId) && peer.state !== 'left' ? { ...peer, state: 'dead' } : peer
   }
 
   /** Each with its evidence, for operators. */
@@ -46,6 +58,12 @@ export class DegradedBrokers {
     if (evidence === undefined) this.slow.delete(node)
     else this.slow.set(node, evidence)
     if (changes) this.notify()
+  }
+
+  setDown(down: ReadonlySet<NodeId>): void {
+    if (down.size === this.down.size && [...down].every((node) => this.down.has(node))) return
+    this.down = down
+    this.notify()
   }
 
   setFaults(faults: ClusterFaults): void {

@@ -141,7 +141,7 @@ export interface BrokerOptions extends ReplicationOptions, ReloadableOptions {
   /** Whether the shard's latest read barrier has timed out. */
   isShardStale(shard: number): boolean
   /** The broken links between brokers. */
-  readonly links: Pick<DegradedBrokers, 'isExcludedForLink' | 'unreachableFrom'>
+  readonly links: Pick<DegradedBrokers, 'isDown' | 'isExcludedForLink' | 'unreachableFrom'>
   /** The default topic policy for a replication factor. */
   readonly defaultPolicy: (replicationFactor: number) => TopicPolicy
   readonly defaultReplicationFactor: number

@@ -30,6 +30,7 @@ import type {
 } from '../range/types.ts'
 import { AlertBroadcaster } from './alert-broadcaster.ts'
 import { CoordinatorRequestHandler } from './coordinator-request-handler.ts'
+import { FailoverRequests } from './failover-requests.ts'
 import { LeaseRenewer } from './lease-renewer.ts'
 import { MessageBatcher } from './message-batcher.ts'
 import { DRAIN_POLL_MS, DRAIN_STALL_MS } from './timings.ts'
@@ -41,6 +42,7 @@ export class ControlPlane implements CoordinatorClient {
   private readonly batcher: MessageBatcher
   private readonly leases: LeaseRenewer
   private readonly requestHandler: CoordinatorRequestHandler
+  private readonly failovers: FailoverRequests
   private readonly coordinator: Coordinator
   private readonly alertBroadcaster: AlertBroadcaster
 
@@ -56,6 +58,7 @@ export class ControlPlane implements CoordinatorClient {
     const send: MessageBatcher['send'] = (to, message) => this.batcher.send(to, message)
     this.leases = new LeaseRenewer(options, send)
     this.requestHandler = new CoordinatorRequestHandler(options, send)
+    this.failovers = new FailoverRequests(options, send)
     this.coordinator = new Coordinator(options, send)
     this.alertBroadcaster = new AlertBroadcaster(options, send, () => this.coordinator.alerts())
     this.hooks = {
@@ -91,6 +94,20 @@ export class ControlPlane implements CoordinatorClient {
   isStopping(node: NodeId): boolean {
     if (node === this.options.nodeId) return this.leases.isDraining
     return this.coordinator.brokers.isStopping(node)
+  }
+
+  isDown(node: NodeId): boolean {
+    return !this.coordinator.brokers.isAlive(node)
+  }
+
+  onBrokersChanged(listener: () => void): () => void {
+    const { brokerListeners } = this.coordinator
+    brokerListeners.add(listener)
+    return () => brokerListeners.delete(listener)
+  }
+
+  requestFailover(key: Omit<SegmentKey, 'segment'>): void {
+    this.failovers.add(key)
   }
 
   isSilent(node: NodeId): boolean {
@@ -157,6 +174,7 @@ export class ControlPlane implements CoordinatorClient {
         return this.options.replicas.resumeQueued()
       case 'load-report':
       case 'access-check':
+      case 'brokers-down':
         return
       case 'broker-load':
       case 'range-rates':
@@ -191,6 +209,7 @@ export class ControlPlane implements CoordinatorClient {
       case 'stage-report':
       case 'partition-load':
       case 'work-move':
+      case 'range-awaited':
       case 'inspect-answer':
         return this.coordinator.receive(from, message)
     }

@@ -80,6 +80,7 @@ export class LeaseRenewer {
     this.table = new LeaseTable(options.timing.leaseTtlMs)
     this.seq = Math.floor(options.ports.random.float() * FIRST_SEQ_MAX)
     options.scope.onStop(options.metadata.onChange((_, shard) => this.onShardChanged(shard)))
+    options.shards.onNewTerm((shard) => this.requestSoon(shard))
     this.idleMs = idleIntervalMs(options)
     this.ticker = new AdaptiveTicker({
       scope: options.scope,
@@ -120,7 +121,10 @@ export class LeaseRenewer {
 
   /** Requests a missing lease early, in case the change made this broker a leader. */
   private onShardChanged(shard: number): void {
-    if (this.table.has(shard, this.options.ports.clock.monotonic())) return
+    if (!this.table.has(shard, this.options.ports.clock.monotonic())) this.requestSoon(shard)
+  }
+
+  private requestSoon(shard: number): void {
     this.fresh.add(shard)
     this.scheduleRound()
   }

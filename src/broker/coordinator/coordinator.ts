@@ -70,6 +70,7 @@ export type Report = Extract<
       | 'inspect-answer'
       | 'partition-load'
       | 'work-move'
+      | 'range-awaited'
   }
 >
 
@@ -77,6 +78,7 @@ export class Coordinator {
   readonly placer: Placer
   readonly moves: SegmentMoves
   readonly brokers: BrokerStatusTracker
+  readonly brokerListeners: Set<() => void> = new Set()
   private readonly options: ControlOptions
   private readonly load: SegmentLoad
   private readonly send: (to: NodeId, message: SegmentMessage) => void
@@ -128,6 +130,7 @@ export class Coordinator {
       timing,
       topic: (topicId) => ifPresent(metadata.topic(topicId)),
       drainTimeoutMs: options.drainTimeoutMs,
+      trustsLeases: options.trustsLeases,
       candidatesOf,
       isWritten: (key) => this.isWritten(key),
       // The limit is doubled, because `bytes` counts a snapshot once when it is built and once for
@@ -155,10 +158,12 @@ export class Coordinator {
     scope.onStop(metadata.onChange((changed, shard) => this.onMetadataChanged(changed, shard)))
     scope.onStop(
       options.degraded.onChange(() => {
+        this.brokers.refresh(this.now)
         this.brokers.stableSinceMs = this.now
         this.brokersChanged()
       }),
     )
+    options.shards.onNewTerm((shard) => this.ledOf(shard))
     this.registerGauges()
     this.ticker.wake()
   }
@@ -309,7 +314,7 @@ export class Coordinator {
       // Leases must not expire while this coordinator is unable to renew them.
       if (!shards.holdsLease(led.shard)) led.onResumed(this.now)
       if (!led.expireLeases(this.now, timing)) continue
-      this.unscanned.add(led)
+      this.rescan(led)
       timeoutCounter(this.options.ports.metrics)('lease')
     }
     this.scanShards()
@@ -319,10 +324,10 @@ export class Coordinator {
   }
 
   private brokersChanged(): void {
-    this.ticker.wake()
-    for (const led of this.led.values()) this.unscanned.add(led)
     this.ranges.brokersChanged()
+    for (const led of this.led.values()) this.rescan(led)
     this.moves.brokersChanged()
+    for (const listener of this.brokerListeners) listener()
   }
 
   // Shards.
@@ -342,9 +347,10 @@ export class Coordinator {
       topics: topics.values(),
       grantor: this.grantor,
       nowMs: this.now,
+      rivalLeaseMs: shards.rivalLeaseMs(shard),
     })
     this.led.set(shard, led)
-    this.unscanned.add(led)
+    this.rescan(led)
     return led
   }
 
@@ -377,6 +383,20 @@ export class Coordinator {
   }
 
   // Scanning for unhealthy ranges.
+
+  /** Starts the shard's fail-overs at once. The rest of the scan visits every segment, so it takes turns. */
+  private rescan(led: LedShard): void {
+    this.ticker.wake()
+    this.unscanned.add(led)
+    const { topics } = this.options.shards.stateMachineOf(led.shard).state
+    if (topics.size === 0) return
+    const status = this.statusOf(led)
+    for (const topic of topics.values()) {
+      for (const { range, priority } of findUnhealthyRanges(topic, status))
+        if (priority !== 'routine')
+          this.ranges.enqueue(led, { topicId: topic.topicId, range }, priority)
+    }
+  }
 
   private scanShards(): void {
     let left = SCANS_MAX
@@ -417,6 +437,7 @@ export class Coordinator {
       lost: (node) => this.moves.absences.lost.has(node),
       expectedBack: (node) => this.moves.absences.expectedBack.has(node),
       written: (key) => this.isWritten(key),
+      isLazy: !this.options.trustsLeases(),
       healthy: brokers.healthy(),
       serverOf: (node) => brokers.serverOf(node),
     }
@@ -444,6 +465,7 @@ export class Coordinator {
   receive(from: NodeId, message: Report): void {
     if (message.kind === 'lease-request') return this.leaseRequested(from, message)
     if (message.kind === 'work-move') return this.onWorkMove(message)
+    if (message.kind === 'range-awaited') return this.onAwaited(message.key)
     const { key } = message
     const led = this.ledOfTopic(key.topicId)
     if (led === undefined) return
@@ -479,6 +501,13 @@ export class Coordinator {
           reconciler.onStageReport(from, message.token, message.report, nowMs)
         })
     }
+  }
+
+  private onAwaited(key: RangeKey): void {
+    const led = this.ledOfTopic(key.topicId)
+    if (led === undefined) return
+    this.ticker.wake()
+    this.ranges.enqueue(led, key, 'blocked')
   }
 
   private openSegment({ topicId, range }: RangeKey): Segment | undefined {

@@ -25,6 +25,8 @@ interface LedShardOptions {
   readonly grantor: LeaseGrantor
   /** Must not precede this broker's election. */
   readonly nowMs: number
+  /** How much longer the previous coordinator may grant leases. */
+  readonly rivalLeaseMs: number
 }
 
 export class LedShard {
@@ -32,13 +34,15 @@ export class LedShard {
   readonly term: number
   /** When this broker began to coordinate the shard. */
   readonly sinceMs: number
+  readonly rivalGrantsEndMs: number
   readonly metadataLag: MetadataLagDetector = new MetadataLagDetector()
   private readonly grantor: LeaseGrantor
   private readonly leading = new Map<NodeId, LeaderLease>()
   /** The version of each topic that the index includes. */
   private readonly topics = new Map<TopicId, Topic>()
 
-  constructor({ shard, term, topics, grantor, nowMs }: LedShardOptions) {
+  constructor({ shard, term, topics, grantor, nowMs, rivalLeaseMs }: LedShardOptions) {
+    this.rivalGrantsEndMs = nowMs + rivalLeaseMs
     this.shard = shard
     this.term = term
     this.sinceMs = nowMs

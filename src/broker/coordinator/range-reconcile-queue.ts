@@ -17,7 +17,7 @@ import type {
   ReconcilerView,
 } from '../../core/segment/reconciler-types.ts'
 import { RollLimits } from '../../core/segment/roll-limits.ts'
-import { RestorePacer, SerialRolls } from '../../core/segment/roll-pacers.ts'
+import { IdlePacer, RestorePacer, SerialRolls } from '../../core/segment/roll-pacers.ts'
 import type { RollReason } from '../../core/segment/roll-requester.ts'
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
@@ -36,6 +36,7 @@ const LIMIT_SHARES: Readonly<Record<Exclude<Priority, 'drain'>, number>> = {
   written: 3 / 4,
   leader: 3 / 4,
   follower: 1 / 4,
+  idle: 0,
   routine: 1 / 8,
   'restore-written': 0,
   restore: 0,
@@ -84,6 +85,7 @@ export interface RangeReconcileQueueOptions {
   readonly random: Random
   readonly timing: SegmentTiming
   readonly drainTimeoutMs: number
+  readonly trustsLeases: () => boolean
   topic(topicId: TopicId): Topic | undefined
   /** Placement candidates for the range. */
   candidatesOf(range: string): Candidates
@@ -119,6 +121,7 @@ export class RangeReconcileQueue {
   /** The range whose turn it is to regain a replica, while it is stepped. */
   private restoring: RangeTask | undefined
   private readonly restorePacer = new RestorePacer()
+  private readonly idlePacer: IdlePacer
   private readonly serialRolls: SerialRolls
   private lastSerialRoll: RangeTask | undefined
   /** The written ranges of a stopping broker that wait for that roll, oldest first. */
@@ -132,6 +135,7 @@ export class RangeReconcileQueue {
   constructor(options: RangeReconcileQueueOptions) {
     this.options = options
     this.serialRolls = new SerialRolls(options.drainTimeoutMs)
+    this.idlePacer = new IdlePacer(options.timing.repairDelayMs)
     this.limits = new RollLimits(options.timing)
   }
 
@@ -166,7 +170,10 @@ export class RangeReconcileQueue {
     if (task?.reconciler.isEnding === true) {
       const isNew = event?.deliver(task.reconciler, this.now) ?? true
       if (isNew || !this.rolling.has(task)) this.step(task)
-    } else this.wait(led, key, priority, event)
+    } else {
+      // A range has a reconciler if it was asked for just before its broker was found to be down.
+      this.wait(led, key, priority === 'idle' && task !== undefined ? 'leader' : priority, event)
+    }
     this.fill()
   }
 
@@ -290,7 +297,14 @@ export class RangeReconcileQueue {
     const segment = found?.segments.at(-1)
     if (topic === undefined || segment?.state !== 'open') return undefined
     const { replicationFactor, minInsyncReplicas } = topic.policy
-    return { topicId, range, segment, policy: { replicationFactor, minInsyncReplicas } }
+    const trustsLease = this.options.trustsLeases() || 'leaderAcks' in segment
+    return {
+      topicId,
+      range,
+      segment,
+      policy: { replicationFactor, minInsyncReplicas },
+      trustsLease,
+    }
   }
 
   private wait(led: LedShard, key: RangeKey, priority: Priority, event?: RangeEvent): void {
@@ -327,6 +341,7 @@ export class RangeReconcileQueue {
   private admits(priority: Priority): boolean {
     if (priority === 'drain')
       return this.drainRolls.size < DRAIN_ROLLS_MAX && this.admits('routine')
+    if (priority === 'idle' && !this.idlePacer.admits(this.now)) return false
     if (priority === 'restore-written' && !this.admitsSerialRoll()) return false
     if (isRestore(priority) && !this.restorePacer.admits(priority === 'restore-written', this.now))
       return false
@@ -342,6 +357,7 @@ export class RangeReconcileQueue {
     }
     if (isRestore(priority)) this.restoring = task
     this.step(task)
+    if (priority === 'idle') this.idlePacer.onStarted(this.waiting.size, this.now)
     this.restoring = undefined
   }
 
@@ -354,6 +370,7 @@ export class RangeReconcileQueue {
       view,
       timing,
       confirmedMs: led.confirmedMs(leaderOf(view.segment)),
+      rivalGrantsEndMs: led.rivalGrantsEndMs,
       token: () => toHex(random.bytes(TOKEN_BYTES)),
       mayAsk: (reason) => this.mayAsk(task, reason),
       mayStage: () => this.mayStage(),

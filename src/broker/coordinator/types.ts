@@ -46,7 +46,13 @@ export interface ControlOptions {
     leaseIndex(node: NodeId, shard: number): number
     /** Whether this broker may soon be elected in a shard. */
     isElecting(): boolean
+    /** How long after this broker's election its predecessor may still grant leases. */
+    rivalLeaseMs(shard: number): number
+    /** The listener hears when this broker has applied the first entry of a shard's new leader. */
+    onNewTerm(listener: (shard: number) => void): void
   }
+  /** True below feature level 6, where a leader may answer on the strength of its lease. */
+  readonly trustsLeases: () => boolean
   readonly timing: SegmentTiming
   /** Lease renewal interval. */
   readonly leaseSyncMs: number

@@ -7,6 +7,7 @@ import { awaitsReturn, isHistory, liveCopies } from '../../core/segment/history.
 import { countServers, type ServerOf } from '../../model/cluster/servers.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type SegmentKey, storageNumber } from '../../model/segment/key.ts'
+import { isSystemTopic } from '../../model/topic/name.ts'
 import { changedSegments, rangeChanges } from '../metadata/changed-segments.ts'
 import type { Priority } from './waiting-ranges.ts'
 import type { UnhealthySegment } from './waiting-segments.ts'
@@ -29,6 +30,8 @@ export interface ClusterStatus {
   expectedBack(node: NodeId): boolean
   /** The range was written recently. */
   written(range: Omit<SegmentKey, 'segment'>): boolean
+  /** Whether brokers ask for the fail-over of a range that they need, so that the others can wait. */
+  readonly isLazy: boolean
   /** How many servers may be given a segment. */
   readonly healthy: number
   readonly serverOf: ServerOf
@@ -54,13 +57,14 @@ export function findUnhealthyRanges(
     const replicas = segments.at(-1)?.replicas ?? []
     const [leader] = replicas
     if (state !== 'active' || leader === undefined) continue
-    const isFailing = (node: NodeId): boolean =>
-      !status.alive(node) || status.stopping(node) || status.full(node)
+    const mustGo = (node: NodeId): boolean => status.stopping(node) || status.full(node)
+    const isFailing = (node: NodeId): boolean => !status.alive(node) || mustGo(node)
     const leaderFails = status.leaseExpired(leader) || isFailing(leader)
     if (leaderFails || replicas.some(isFailing)) {
       const role = leaderFails ? 'leader' : 'follower'
       const isWritten = status.written({ topicId: topic.topicId, range })
-      unhealthy.push({ range, priority: isWritten ? 'written' : role })
+      const mayWait = status.isLazy && !isSystemTopic(topic.name) && !replicas.some(mustGo)
+      unhealthy.push({ range, priority: isWritten ? 'written' : mayWait ? 'idle' : role })
     } else if (replicas.some((node) => status.degraded(node))) {
       const isWritten = status.written({ topicId: topic.topicId, range })
       unhealthy.push({ range, priority: isWritten ? 'written' : 'follower' })

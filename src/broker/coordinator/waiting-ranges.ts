@@ -13,6 +13,8 @@ const PRIORITIES = [
   'leader',
   /** A follower has failed or is stopping. */
   'follower',
+  /** A replica is down, and nothing is known to wait for the range. */
+  'idle',
   'routine',
   /** The range can regain a replica. Those written recently go first. */
   'restore-written',

@@ -82,3 +82,10 @@ assert(
 export const PROCESS_STALL_MS: number = LINK_PROBE_TIMEOUT_MS / 3
 /** After a stall this long, a broker's peers have closed their connections to it. */
 export const DISCONNECTING_STALL_MS: number = LINK_SETTINGS.pongTimeoutMs
+
+// Brokers that are down
+
+/** How often an overdue peer is pinged. */
+export const DOWN_TICK_MS = 50
+/** How often a broker looks for overdue peers. */
+export const DOWN_IDLE_TICK_MS = 200

@@ -125,6 +125,12 @@ export interface CoordinatorClient {
   diskFull(node: NodeId): boolean
   /** True if `node` has announced its shutdown to this broker. */
   isStopping(node: NodeId): boolean
+  /** True if its peers or gossip have declared `node` down. It may still run, and may return. */
+  isDown(node: NodeId): boolean
+  /** For every change of a broker's condition. Returns a function that removes the listener. */
+  onBrokersChanged(listener: () => void): () => void
+  /** Has the range fail over before idle ones. The request may be lost, so repeat it while waiting. */
+  requestFailover(key: Omit<SegmentKey, 'segment'>): void
   /** True if `node` is unreachable or late with an answer, which shows before gossip suspects it. */
   isSilent(node: NodeId): boolean
   /** The brokers that are slow or excluded, each with its evidence. */

@@ -40,6 +40,19 @@ assert(
   'a single pause does not make a broker intermittently slow',
 )
 
+// Brokers that are down
+
+/** A peer that has been silent for this long has missed a heartbeat, and is pinged. */
+export const PEER_OVERDUE_MS = 300
+/** A peer that also answers no ping shows a sign of being down after this much silence. */
+export const DOWN_SILENCE_MS = 750
+/** How often a broker repeats its signs to its peers. */
+export const DOWN_REPORT_MS = 1000
+/** A report outlasts the loss of the next one. */
+export const DOWN_REPORT_TTL_MS: number = 2.5 * DOWN_REPORT_MS
+/** A sign lapses after this long. By then gossip has found a crash, or the probes a broken link. */
+export const DOWN_SIGN_MS_MAX = 20_000
+
 // Faults
 
 /**

@@ -75,6 +75,10 @@ export class Raft implements RaftLeaderHost {
   private lastLedTerm: number
   private successionAt = Number.NEGATIVE_INFINITY
   private yieldedTerm = -1
+  /** The last leader was declared down, so this member does not wait for the end of its lease. */
+  isLeaderDown = false
+  /** The last campaign could win while an earlier leader still held its lease. */
+  wasCampaignEarly = false
   private votes = new Map<NodeId, boolean>()
   private incoming: PartialSnapshot | undefined
   private readonly outbox = new RaftOutbox()
@@ -135,7 +139,7 @@ export class Raft implements RaftLeaderHost {
     this.now = now
     if (this.leading !== undefined) this.leading.tick(graceMs, sink)
     else if (now >= this.electionDue + graceMs) {
-      if (this.mayLead()) this.campaign('pre-candidate', false)
+      if (this.mayLead()) this.campaign('pre-candidate', this.isLeaderDown)
       else {
         // This member may have been removed without notice, so drop its stale leader hint.
         this.leader = undefined
@@ -177,8 +181,19 @@ export class Raft implements RaftLeaderHost {
     if (from !== this.leader) return false
     this.now = now
     this.leaderContactAt = now
+    this.isLeaderDown = false
     this.resetElectionTimer()
     return true
+  }
+
+  /**
+   * Campaigns after `delayMs`, and supports others who do, unless the leader is heard again. The
+   * leader may be alive and still hold its lease.
+   */
+  onLeaderDown(now: number, delayMs: number): void {
+    if (this.role !== 'follower' || this.isLeaderDown) return
+    this.isLeaderDown = true
+    this.electionDue = Math.min(this.electionDue, now + delayMs)
   }
 
   /** The index that the command has if it commits in this term. */
@@ -321,6 +336,7 @@ export class Raft implements RaftLeaderHost {
     if (this.role !== 'follower' || this.leader !== leader) this.becomeFollower(this.term, leader)
     this.lastLedTerm = this.term
     this.leaderContactAt = this.now
+    this.isLeaderDown = false
     this.resetElectionTimer()
   }
 
@@ -343,6 +359,7 @@ export class Raft implements RaftLeaderHost {
   private campaign(role: 'pre-candidate' | 'candidate', transfer: boolean): void {
     this.leader = undefined
     this.role = role
+    this.wasCampaignEarly = transfer
     this.votes = new Map([[this.id, true]])
     if (role === 'candidate') {
       this.term++
@@ -373,10 +390,11 @@ export class Raft implements RaftLeaderHost {
   /** Advances to the next role and returns true if a quorum has granted its vote. */
   private tallyVotes(): boolean {
     if (!hasQuorum(this.members, (voter) => this.votes.get(voter) === true)) return false
-    if (this.role === 'pre-candidate') this.campaign('candidate', false)
+    if (this.role === 'pre-candidate') this.campaign('candidate', this.wasCampaignEarly)
     else {
       this.role = 'leader'
       this.leader = this.id
+      this.isLeaderDown = false
       this.lastLedTerm = this.term
       this.leading = new RaftLeader(this)
     }
@@ -391,7 +409,9 @@ export class Raft implements RaftLeaderHost {
 
   private onVote(message: VoteRequest): void {
     const { from, pre, term, transfer, lastIndex, lastTerm } = message
-    if (!transfer && term > this.term && this.isInLeaderLease()) return
+    // An early campaign begins with a pre-vote, which shows that a quorum finds the leader down.
+    const isEarly = transfer && (!pre || this.isLeaderDown)
+    if (!isEarly && term > this.term && this.isInLeaderLease()) return
     if (!pre && term > this.term) this.becomeFollower(term, undefined)
     const upToDate = this.log.isUpToDate({ index: lastIndex, term: lastTerm })
     const free = pre ? term > this.term : this.vote === undefined || this.vote === from
@@ -412,6 +432,9 @@ export class Raft implements RaftLeaderHost {
       pre,
       granted,
     })
+    // The candidate cannot win, so this member need not wait for its turn.
+    if (pre && isEarly && free && !upToDate && this.role === 'follower' && this.mayLead())
+      this.campaign('pre-candidate', true)
   }
 
   /** Avoids a split vote. Once per term, so that a rival that cannot win does not block others. */

@@ -26,6 +26,7 @@ const BUSY_FACTOR = 4
 
 export class FollowerFailureDetector {
   private readonly baseTimeoutMs: number
+  private readonly isDown: (node: NodeId) => boolean
   /** Sum of all event loop stalls. Stored times exclude it. */
   private stalledMs = 0
   private readonly ackedAtMs = new Map<NodeId, number>()
@@ -39,7 +40,8 @@ export class FollowerFailureDetector {
   private localDelayMs = 0
   private waitingSegments = 0
 
-  constructor(timeoutMs: number) {
+  constructor(timeoutMs: number, isDown: (node: NodeId) => boolean = () => false) {
+    this.isDown = isDown
     this.baseTimeoutMs = timeoutMs
   }
 
@@ -80,6 +82,7 @@ export class FollowerFailureDetector {
    * for it, and `allLate` whether that segment's other followers are late too.
    */
   check(node: NodeId, waitedMs: number, allLate: boolean, nowMs: number): string | undefined {
+    if (waitedMs > 0 && this.isDown(node)) return 'it is down'
     const { lastTimeout } = this
     const atMs = nowMs - this.stalledMs
     const closedMs = atMs - (this.closedAtMs.get(node) ?? atMs)

@@ -58,12 +58,16 @@ export class OpenSegment {
   forcedEnd: ForcedEnd | undefined
   /** Follows the topic's policy. */
   minInsyncReplicas: number
+  /** Follows the view. */
+  trustsLease: boolean
   /** The greatest high watermark reported by any replica. */
   highWatermark = 0
   private fencedReason: EndReason = 'leader-failed'
   private attempt: number
   private readonly boots: Map<NodeId, number>
   private confirmedMs: number
+  /** Until when an earlier coordinator can have confirmed the lease. */
+  private readonly rivalGrantsEndMs: number
   /** When the leader last asked for a lease, whether or not it got one. */
   leaseRequestedMs: number = Number.NEGATIVE_INFINITY
   /** The boot count under which the leader leads, once it has reported one. */
@@ -76,15 +80,18 @@ export class OpenSegment {
   private fullDiskRetryAtMs = 0
 
   constructor(
-    { segment, policy }: ReconcilerView,
+    { segment, policy, trustsLease = true }: ReconcilerView,
     boots: Map<NodeId, number>,
     confirmedMs: number,
+    rivalGrantsEndMs: number,
     openedMs?: number,
   ) {
     this.replicas = segment.replicas
     this.leader = segment.replicas[0] as NodeId
     this.attempt = segment.attempt
     this.minInsyncReplicas = policy.minInsyncReplicas
+    this.trustsLease = trustsLease
+    this.rivalGrantsEndMs = rivalGrantsEndMs
     this.boots = boots
     this.confirmedMs = confirmedMs
     this.openedMs = openedMs
@@ -177,7 +184,8 @@ export class OpenSegment {
   }
 
   /** The leader's end, if the leader was heard from recently. */
-  private freshReportedEnd(nowMs: number): LeadersEnd | undefined {
+  private freshReportedEnd(candidates: Candidates, nowMs: number): LeadersEnd | undefined {
+    if (candidates.down?.(this.leader) === true) return undefined
     return nowMs - this.heardMs < REPORTED_END_TTL_MS ? this.reportedEnd?.end : undefined
   }
 
@@ -254,7 +262,7 @@ export class OpenSegment {
     nowMs: number,
     timing: SegmentTiming,
   ): FoundEnd | 'unavailable' | undefined {
-    const proposed = this.freshReportedEnd(nowMs)
+    const proposed = this.freshReportedEnd(candidates, nowMs)
     if (proposed !== undefined && !this.isUnreliableHolder(this.leader)) {
       return { end: proposed.end, holders: [this.leader], why: proposed.why, fromLeader: true }
     }
@@ -269,11 +277,14 @@ export class OpenSegment {
     )
     const found = this.coversCommitted(useful) ? useful : this.reliableEnd(candidates)
     const forced = this.coversCommitted(found) ? undefined : this.forced(fencing, alive)
-    if (forced !== undefined) return forced
+    if (forced !== undefined) return this.mayLeaderAppend(nowMs, timing) ? undefined : forced
     if (found === undefined) {
       this.stuck = nowMs - fencing.sinceMs >= timing.fenceWaitMs
       return this.stuck ? 'unavailable' : undefined
     }
+    // Until then the leader may return, with acks=1 records that only it has.
+    if (this.trustsLease && this.coversCommitted(found) && this.mayLeaderAppend(nowMs, timing))
+      return undefined
     // Do not wait for a leader that has already been silent for a whole lease period.
     const silent = nowMs - this.confirmedMs >= timing.leaseGraceMs
     const expected = (node: NodeId): boolean => able(node) && !(silent && node === this.leader)
@@ -294,10 +305,9 @@ export class OpenSegment {
     }
   }
 
-  /** Whether the leader can no longer accept writes, so that a successor may open. */
-  canOpenSuccessor(nowMs: number, { leaseGraceMs }: SegmentTiming): boolean {
-    if (this.reportedEnd !== undefined) return true
-    return this.leaderStopped || nowMs - this.confirmedMs >= leaseGraceMs
+  private mayLeaderAppend(nowMs: number, { leaseGraceMs }: SegmentTiming): boolean {
+    const grantedMs = Math.max(this.confirmedMs, this.rivalGrantsEndMs)
+    return !this.leaderStopped && nowMs - grantedMs < leaseGraceMs
   }
 
   /** Returns why the leader is considered failed, or undefined. */
@@ -309,13 +319,14 @@ export class OpenSegment {
     const unfit = this.unfitReplicas.get(this.leader)
     if (unfit !== undefined) return { why: unfit, cause: unfit }
     if (this.leaderStopped) return { why: 'restarted', cause: 'restarted' }
+    if (candidates.down?.(this.leader) === true) return leaderFailed('it is down')
     if (this.reportedEnd !== undefined) {
       if (nowMs - this.heardMs >= timing.frozenTimeoutMs) {
         return leaderFailed('it stopped responding during a roll')
       }
       if (this.isUnreliableHolder(this.leader)) return leaderFailed('it cannot stage a successor')
     }
-    if (this.freshReportedEnd(nowMs) !== undefined) return undefined
+    if (this.freshReportedEnd(candidates, nowMs) !== undefined) return undefined
     const silentMs = nowMs - this.confirmedMs
     if (silentMs >= timing.leaseGraceMs) return leaderFailed('its lease expired')
     const dead = !candidates.alive(this.leader)

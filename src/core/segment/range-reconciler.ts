@@ -13,7 +13,8 @@
 //     reported high watermark. The response of a restarted broker needs a second one.
 //   - RollSegment names the attempt under which the end was found. It is proposed only after
 //     every replica of the successor has stored the range state and the tail.
-//   - A failed leader's successor opens only when that leader can no longer accept writes.
+//   - If the leader may answer on the strength of its lease, or the end is forced, no end is chosen
+//     while that leader can still append. Otherwise one fenced replica stops all its answers.
 //   - Once a fence has been sent, the leader's lease is not renewed.
 //
 // Event handlers record their input and `tick` makes the decisions. An idle reconciler may be
@@ -59,6 +60,8 @@ export interface RangeReconcilerOptions {
   readonly timing: SegmentTiming
   /** When the leader's lease was last confirmed, according to the LeaseGrantor. */
   readonly confirmedMs: number
+  /** Until when an earlier coordinator can have confirmed it. Default: not after `confirmedMs`. */
+  readonly rivalGrantsEndMs?: number
   readonly token: () => string
   /** Limits concurrent roll requests, each of which blocks producers. Default: no limit. */
   readonly mayAsk?: (reason: RollReason) => boolean
@@ -99,7 +102,7 @@ export class RangeReconciler {
     this.view = options.view
     this.timing = options.timing
     this.report = new ReconcilerLog(() => this.logFields())
-    this.open = new OpenSegment(options.view, this.boots, options.confirmedMs)
+    this.open = this.openSegment(options.confirmedMs)
   }
 
   /** Whether the segment's lease is withheld because a fence was sent. */
@@ -147,6 +150,7 @@ export class RangeReconciler {
     const before = this.view
     this.view = view
     this.open.minInsyncReplicas = view.policy.minInsyncReplicas
+    this.open.trustsLease = view.trustsLease ?? true
     if (view.segment.segment !== before.segment.segment) this.onSegmentOpened(nowMs)
     else if (view.segment.attempt !== before.segment.attempt) this.onEndCancelled(nowMs)
   }
@@ -413,10 +417,7 @@ export class RangeReconciler {
       this.scheduleRetry(nowMs)
       return
     }
-    if (staging.staged !== undefined) {
-      if (this.open.canOpenSuccessor(nowMs, this.timing)) this.roll(staging, nowMs, out)
-      return
-    }
+    if (staging.staged !== undefined) return this.roll(staging, nowMs, out)
     // The holder may need longer to prepare, so the time-out doubles after repeated expiries.
     const timeoutFactor =
       2 ** Math.min(STAGING_DOUBLINGS_MAX, Math.max(0, this.stagingTimeouts - 1))
@@ -524,7 +525,7 @@ export class RangeReconciler {
 
   private onSegmentOpened(nowMs: number): void {
     this.leaderFaults.onSegmentEnded(this.open, nowMs)
-    this.open = new OpenSegment(this.view, this.boots, nowMs, nowMs)
+    this.open = this.openSegment(nowMs, nowMs)
     this.staging = undefined
     this.proposal = undefined
     this.refusedMs = undefined
@@ -535,6 +536,11 @@ export class RangeReconciler {
     this.nextCountMs = 0
     this.stuck = false
     this.report.fault = undefined
+  }
+
+  private openSegment(confirmedMs: number, openedMs?: number): OpenSegment {
+    const { rivalGrantsEndMs = confirmedMs } = this.options
+    return new OpenSegment(this.view, this.boots, confirmedMs, rivalGrantsEndMs, openedMs)
   }
 
   private logFields(): Readonly<Record<string, unknown>> {

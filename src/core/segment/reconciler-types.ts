@@ -17,6 +17,8 @@ export interface ReconcilerView {
     readonly replicas: readonly NodeId[]
   }
   readonly policy: ReplicaPolicy
+  /** False if the leader gives no answer that rests on its lease. Default: true. */
+  readonly trustsLease?: boolean
 }
 
 export interface ReplicaPolicy {
@@ -44,6 +46,8 @@ export interface Candidates {
   dispensable?(replicas: readonly NodeId[]): readonly NodeId[]
   /** Whether SWIM considers the broker alive or suspect. */
   alive(node: NodeId): boolean
+  /** Whether it is not alive by its peers' verdict, which is quicker than SWIM and shows that it sends nothing. */
+  down?(node: NodeId): boolean
   /** Since when no broker's status has changed. */
   stableSince?(): number
   /** When the broker died or left, if known. */

@@ -1,7 +1,9 @@
 // Spreads out the rolls of a planned restart. Each costs every replica some milliseconds of CPU time,
 // so all of them at once would delay every write.
 
+import { TokenBucket } from '../../base/limits/token-bucket.ts'
 import {
+  IDLE_ROLL_INTERVAL_MS_MAX,
   RESTORE_INTERVAL_MS,
   RESTORE_RAMP_STEP_MS,
   ROLL_PACING_RESET_MS,
@@ -18,6 +20,38 @@ const SERIAL_ROLLS_MAX = 32
 const SERIAL_SHARE = 0.6
 /** The pause after a roll that runs alone, as a multiple of its duration. Replicas and clients catch up in it. */
 const REST_FACTOR = 4
+
+/** So many ranges that seem idle fail over at once. A small cluster has no more. */
+const IDLE_BURST = 32
+/** The others take at most this share of the repair delay. */
+const IDLE_SHARE = 0.75
+
+/**
+ * Spreads out the fail-over of idle ranges. That leaves the CPU to the others, and saves a roll if
+ * the broker returns. It cannot wait for that, because an open segment cannot be repaired.
+ */
+export class IdlePacer {
+  private readonly withinMs: number
+  private readonly bucket = new TokenBucket(IDLE_BURST, IDLE_ROLL_INTERVAL_MS_MAX)
+  private mostWaiting = 0
+
+  constructor(repairDelayMs: number) {
+    this.withinMs = repairDelayMs * IDLE_SHARE
+  }
+
+  admits(nowMs: number): boolean {
+    return this.bucket.hasToken(nowMs)
+  }
+
+  /** `waiting` counts all ranges that wait for a roll. */
+  onStarted(waiting: number, nowMs: number): void {
+    this.mostWaiting = Math.max(this.bucket.isFull(nowMs) ? 0 : this.mostWaiting, waiting, 1)
+    this.bucket.charge(
+      nowMs,
+      Math.min(1, this.withinMs / this.mostWaiting / IDLE_ROLL_INTERVAL_MS_MAX),
+    )
+  }
+}
 
 /** Gives a returning broker its replicas, and its write load gradually, while its code warms up. */
 export class RestorePacer {

@@ -75,8 +75,10 @@ assert(
   'a frozen leader repeats a lost request before it cancels the roll',
 )
 
-// Pacing planned rolls
+// Pacing rolls
 
+/** The longest pause between the fail-overs of two idle ranges of one shard leader. */
+export const IDLE_ROLL_INTERVAL_MS_MAX = 50
 /**
  * Rolls that only add a replica start in groups this far apart, so that they share frames and
  * syncs.

@@ -28,6 +28,12 @@ export interface FaultReport {
 
 export const NO_REPORT: FaultReport = { longestSyncMs: 0, disk: 'working', unreachable: [] }
 
+/** The sender has a sign that this boot of a peer has crashed, is frozen or is cut off. */
+export interface DownSign {
+  readonly node: NodeId
+  readonly boot: number
+}
+
 export interface BrokenLink {
   /** The broker that reported it. */
   readonly from: NodeId

@@ -190,7 +190,7 @@ function brokerOptions(
     producerIdExpiryMs: settings.producerIdExpiryMs,
     queuedProduceBytesMax: Math.min(settings.unflushedBytesMax, memory.limits.queuedProduceBytes),
     boot: dataDir.bootCount,
-    others: () => discovery.known(),
+    others: () => discovery.known().map((peer) => degraded.judged(peer)),
     segmentTiming: settings.segmentTiming,
     leaseSyncMs: settings.leaseSyncMs,
     hwStaleMs: settings.hwStaleMs,

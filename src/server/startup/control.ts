@@ -4,7 +4,9 @@ import { ControlPlane } from '../../broker/control/control-plane.ts'
 import { seenBroker } from '../../broker/coordinator/placement/eligibility.ts'
 import { diskUsageOf } from '../../broker/coordinator/placement/load-reports.ts'
 import type { ControlOptions, SeenBroker } from '../../broker/coordinator/types.ts'
+import { clusterLevel } from '../../broker/metadata/feature-level.ts'
 import type { Replicas } from '../../broker/range/types.ts'
+import { FEATURE_LEVEL_6 } from '../../model/cluster/versions.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { MetadataOptions, OpenedMetadata } from './metadata.ts'
 
@@ -37,11 +39,17 @@ export function openControl(
       isElecting: () => shards.isElecting,
       stateMachineOf: (shard) => shards.stateMachineOf(shard),
       leaderOf: (shard) => shards.leaderOf(shard),
+      rivalLeaseMs: (shard) => shards.groups.rivalLeaseMs(shard),
+      onNewTerm: (listener) => hooks.scope.onStop(shards.onNewTerm(listener)),
     },
+    trustsLeases: () => clusterLevel(metadata) < FEATURE_LEVEL_6,
     timing: settings.segmentTiming,
     leaseSyncMs: settings.leaseSyncMs,
     drainTimeoutMs: settings.drainTimeoutMs,
-    brokers: () => [own, ...discovery.known().map(seenBroker)],
+    brokers: () => [
+      own,
+      ...discovery.known().map((peer) => seenBroker(part.degraded.judged(peer))),
+    ],
     oldestSyncMs: () => store.oldestSyncAgeMs(),
     diskFull: () => store.isFull,
     diskUsage: diskUsageOf(store, ports.clock),

@@ -8,10 +8,15 @@ import { Scope } from '../../base/scope.ts'
 import { CAPABILITIES } from '../../broker/capabilities.ts'
 import { DegradedBrokers } from '../../broker/common/degraded-brokers.ts'
 import type { WallClocks } from '../../broker/common/wall-clocks.ts'
+import { DownMonitor } from '../../broker/degradation/down-monitor.ts'
 import { answersToProbes } from '../../broker/degradation/link-prober.ts'
 import { AccessCheck } from '../../broker/metadata/access-check.ts'
 import { keepClusterState, readClusterState } from '../../broker/metadata/cluster-state-file.ts'
-import { checkFeatureLevel, reportFeatureLevel } from '../../broker/metadata/feature-level.ts'
+import {
+  checkFeatureLevel,
+  clusterLevel,
+  reportFeatureLevel,
+} from '../../broker/metadata/feature-level.ts'
 import {
   openShardedLog,
   type ShardedLog,
@@ -26,8 +31,10 @@ import type { RecoveryFile } from '../../broker/recovery/recovery-file.ts'
 import type { ControlTransportOptions } from '../../broker/transport/control/control-transport.ts'
 import { ControlTransport } from '../../broker/transport/control/control-transport.ts'
 import { CONTROL_TRANSPORT_SETTINGS } from '../../broker/transport/control/settings.ts'
+import { serverOf } from '../../core/metadata/servers.ts'
 import type { StartMemory } from '../../model/cluster/boot-history.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
+import { FEATURE_LEVEL_6 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
@@ -104,21 +111,28 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
   const rebalancing = new Scope(options.ports.clock)
   const saving = new Scope(options.ports.clock)
   let control: Control | undefined
+  let down: DownMonitor | undefined
   let accessCheck: AccessCheck | undefined
   const degraded = new DegradedBrokers()
   const isBanned = (node: NodeId): boolean =>
     options.recovery.isBanned(node) || log?.state.cluster?.recovery?.banned.includes(node) === true
   const receive: Receive = (from, messages) => {
     if (isBanned(from)) return
+    down?.receive(from, messages)
     peers.send(from, answersToProbes(messages))
     accessCheck?.receive(from, messages)
     log?.shards.receive(from, messages)
     control?.receive(from, messages)
   }
   let onConnectionFailed: ConnectionFailureListener = () => {}
-  const peers = linksOf(options, isBanned, receive, (node, ms) => {
-    discovery.onConnectionFailed(node)
-    onConnectionFailed(node, ms)
+  const peers = linksOf(options, isBanned, {
+    receive,
+    onConnectionFailed(node, ms) {
+      discovery.onConnectionFailed(node)
+      onConnectionFailed(node, ms)
+    },
+    onLinkChanged: (...change) => down?.onLinkChanged(...change),
+    onDialRefused: (node) => down?.onDialRefused(node),
   })
   const transferLeadership = async (): Promise<void> => {
     void rebalancing.stop()
@@ -132,8 +146,9 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
   }
   try {
     await dataDir.confirm('journal')
-    const opened = shardsOf(options, peers, await readClusterState(options.ports.disk))
+    const opened = shardsOf(options, peers, degraded, await readClusterState(options.ports.disk))
     log = opened
+    down = monitorPeers(saving, options, opened, peers, degraded)
     accessCheck = new AccessCheck({
       nodeId: dataDir.nodeId,
       log,
@@ -189,8 +204,10 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
 function linksOf(
   options: MetadataOptions,
   isBanned: OpenedMetadata['isBanned'],
-  receive: Receive,
-  onConnectionFailed: ConnectionFailureListener,
+  handlers: Pick<
+    ControlTransportOptions,
+    'receive' | 'onConnectionFailed' | 'onLinkChanged' | 'onDialRefused'
+  >,
 ): ControlTransport {
   const { ports, wallClocks, discovery, cluster } = options
   const { nodeId, starts } = options.dataDir
@@ -199,8 +216,7 @@ function linksOf(
     ports: { ...ports, streams: discovery.streams },
     identity: { clusterId: cluster.id, nodeId, starts },
     directory: discovery,
-    receive,
-    onConnectionFailed,
+    ...handlers,
     settings: CONTROL_TRANSPORT_SETTINGS,
     memory: memoryOf(options, isBanned),
     versions: options.settings.capabilities?.peerVersions,
@@ -243,6 +259,7 @@ export function memoryOf(
 function shardsOf(
   options: MetadataOptions,
   peers: ControlTransport,
+  degraded: DegradedBrokers,
   savedClusterState: ShardedLogOptions['savedClusterState'],
 ): ShardedLog {
   const { ports, settings, dataDir, journal, cluster, discovery } = options
@@ -266,10 +283,38 @@ function shardsOf(
       peers.send(to, messages)
     },
     isConnected: (node) => peers.isConnected(node),
+    isDown: (node) => degraded.isDown(node),
     others,
     onLead: (shard, term) => discovery.lead(shard, term),
     onFailed: (error) => options.onFailed(error),
   })
+}
+
+function monitorPeers(
+  scope: Scope,
+  { ports, settings, dataDir, discovery }: MetadataOptions,
+  log: ShardedLog,
+  peers: ControlTransport,
+  degraded: DegradedBrokers,
+): DownMonitor {
+  const monitor = new DownMonitor({
+    scope,
+    log: ports.log,
+    nodeId: dataDir.nodeId,
+    serverOf: (node) => serverOf(log.state.nodes, node),
+    timeoutMs: settings.segmentTiming.leaseGraceMs,
+    degraded,
+    isEnabled: () => clusterLevel(log) >= FEATURE_LEVEL_6,
+    peers: () =>
+      discovery
+        .known()
+        .flatMap(({ nodeId, state }) => (state === 'alive' || state === 'suspect' ? nodeId : [])),
+    ping: (node) => discovery.ping(node),
+    send: (to, message) => peers.send(to, [message]),
+  })
+  discovery.onPingAnswer((node) => monitor.onPingAnswer(node))
+  degraded.onChange(() => log.shards.onBrokersChanged())
+  return monitor
 }
 
 function createRebalancer(

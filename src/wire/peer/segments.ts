@@ -330,6 +330,10 @@ export const SEGMENT_MESSAGES = {
     gap: VARINT,
     replicas: NODE_IDS,
   }),
+  /** The peers that the sender finds crashed, frozen or cut off. Replaces its previous report. */
+  'brokers-down': s.variant(46, { signs: s.list(s.struct({ node: NODE_ID, boot: VARINT })) }),
+  /** A request waits for this range to fail over. */
+  'range-awaited': s.variant(47, { key: s.struct({ topicId: TOPIC_ID, range: VARINT }) }),
 }
 
 export type SegmentMessage = s.Union<'kind', typeof SEGMENT_MESSAGES>
@@ -343,6 +347,7 @@ export type BalanceTurn = Extract<SegmentMessage, { kind: 'balance-turn' }>
 export type BalanceResult = Extract<SegmentMessage, { kind: 'balance-result' }>
 export type BrokerDelays = Extract<SegmentMessage, { kind: 'broker-delays' }>
 export type BrokerFaults = Extract<SegmentMessage, { kind: 'broker-faults' }>
+export type BrokersDown = Extract<SegmentMessage, { kind: 'brokers-down' }>
 export type LinkProbe = Extract<SegmentMessage, { kind: 'link-probe' }>
 export type BrokerWork = Extract<SegmentMessage, { kind: 'broker-work' }>
 export type BrokerStorage = Extract<SegmentMessage, { kind: 'broker-storage' }>

@@ -158,9 +158,9 @@ export class Node extends LinkNode {
       receive: (from, messages) => this.receive(from, messages),
       settings: { ...CONTROL_TRANSPORT_SETTINGS, ...options.settings },
       onWallClock: (node, wallMs) => this.clocks.set(node, wallMs),
-    })
-    this.peers.onLink((node, up) => {
-      this.events.push(`${nameOf(node)} ${up ? 'up' : 'down'}`)
+      onLinkChanged: (node, direction, up) => {
+        if (direction === 'out') this.events.push(`${nameOf(node)} ${up ? 'up' : 'down'}`)
+      },
     })
   }
 

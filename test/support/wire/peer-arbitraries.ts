@@ -362,6 +362,14 @@ const SEGMENT: {
     kind: fc.constant('access-check'),
     checksum: fc.option(fc.nat(0xffffffff), { nil: undefined }),
   }),
+  'brokers-down': fc.record({
+    kind: fc.constant('brokers-down'),
+    signs: fc.array(fc.record({ node, boot: whole }), few),
+  }),
+  'range-awaited': fc.record({
+    kind: fc.constant('range-awaited'),
+    key: key.map(({ topicId, range }) => ({ topicId, range })),
+  }),
   'broker-work': fc.record({
     kind: fc.constant('broker-work'),
     loadPermille: whole,

@@ -125,6 +125,7 @@ export class Placer {
     const { degraded } = this.options
     return {
       alive: (node) => brokers.isAlive(node),
+      down: (node) => degraded.isDown(node),
       leaving: (node) => brokers.isLeaving(node) || (state === 'open' && brokers.isStopping(node)),
       removed: (node) => brokers.isRemoved(node),
       stopping: (node) => brokers.isStopping(node),

@@ -1,7 +1,7 @@
 // Extra time before a broker with a slow event loop starts elections or steps down as leader. A
 // heartbeat round takes several turns, and electing all shards again would add to the overload.
-// If the leader's connection has closed, elections start early instead. Raft leases are neither
-// extended nor shortened, so safety is unaffected.
+// If the leader is down, its voters take turns at once, and if only its connection has closed, from
+// the end of its lease.
 
 import { RecentPeak } from '../../../base/recent-peak.ts'
 import { hasQuorum } from '../../../core/raft/members.ts'
@@ -14,6 +14,7 @@ const ELECTION_TIMEOUTS_MAX = 2
 /** As shares of the election time-out. The other voters may have heard the leader a little later. */
 const LEASE_SKEW = 0.03
 const TURN_SHARE = 0.2
+const EARLY_TURN_SHARE = 0.1
 
 export class ElectionGrace {
   private readonly lateMs = new RecentPeak(LATE_TICK_WINDOW_MS)
@@ -34,6 +35,7 @@ export class ElectionGrace {
 export function graceOf(raft: Raft, ownMs: number, options: ShardsOptions): number {
   const { leader, role, members, id } = raft
   const { isConnected, electionTimeoutMs } = options
+  if (leader !== undefined && raft.isLeaderDown) return 0
   if (isConnected === undefined || leader === undefined) return ownMs
   // A slow event loop does not explain the silence of a leader whose connection has closed.
   if (role !== 'leader') return isConnected(leader) ? ownMs : 0
@@ -54,12 +56,28 @@ export function headStartOf(
 ): number {
   const { leader, role, leaderContactAt } = raft
   const { isConnected, electionTimeoutMs } = options
-  if (role !== 'follower' || leader === undefined) return 0
+  if (role !== 'follower' || leader === undefined || raft.isLeaderDown) return 0
   if (now - leaderContactAt < electionTimeoutMs / 2 || isConnected?.(leader) !== false) return 0
-  const others = raft.members.voters.filter((voter) => voter !== leader)
-  if (!others.includes(raft.id)) return 0
-  const turn = (others.indexOf(raft.id) + shard) % others.length
+  const turn = turnOf(raft, shard)
+  if (turn === undefined) return 0
   const dueMs = leaderContactAt + electionTimeoutMs * (1 + LEASE_SKEW + turn * TURN_SHARE)
   // A negative result keeps a voter from campaigning before its turn.
   return raft.nextTick - dueMs
+}
+
+export function electEarlyIfDown(
+  raft: Raft,
+  shard: number,
+  now: number,
+  { isDown, electionTimeoutMs }: ShardsOptions,
+): void {
+  if (raft.leader === undefined || isDown?.(raft.leader) !== true) return
+  const turn = turnOf(raft, shard) ?? Number.POSITIVE_INFINITY
+  raft.onLeaderDown(now, turn * EARLY_TURN_SHARE * electionTimeoutMs)
+}
+
+/** The order differs by shard, so that the voters share a leader's shards. Undefined for a learner. */
+function turnOf({ members, leader, id }: Raft, shard: number): number | undefined {
+  const others = members.voters.filter((voter) => voter !== leader)
+  return others.includes(id) ? (others.indexOf(id) + shard) % others.length : undefined
 }

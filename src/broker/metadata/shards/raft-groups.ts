@@ -16,7 +16,7 @@ import type { FeedRequest, Propose } from '../../../wire/peer/shards.ts'
 import { SHARD_REMOVED_MS } from '../timings.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { CoalescedHeartbeats } from './coalesced-heartbeats.ts'
-import { ElectionGrace, graceOf, headStartOf } from './election-grace.ts'
+import { ElectionGrace, electEarlyIfDown, graceOf, headStartOf } from './election-grace.ts'
 import { FeedSource } from './feed-source.ts'
 import {
   commandFault,
@@ -225,7 +225,12 @@ export class RaftGroups {
     return raft && raftStatus(raft, this.now)
   }
 
-  /** Whether this broker holds the Raft leader lease, which rules out another leader. */
+  /** How long after this broker's election its predecessor may still hold the Raft lease. */
+  rivalLeaseMs(shard: number): number {
+    return this.replicas.get(shard)?.raft.wasCampaignEarly ? this.options.electionTimeoutMs : 0
+  }
+
+  /** Whether this broker holds the Raft leader lease. Only an early election can end it sooner. */
   holdsLease(shard: number): boolean {
     return this.replicas.get(shard)?.raft.holdsLease(this.now) ?? false
   }
@@ -250,6 +255,7 @@ export class RaftGroups {
     for (const replica of this.replicas.values()) {
       const { raft, shard } = replica
       const { leader, role } = raft
+      electEarlyIfDown(raft, shard, now, this.options)
       const headStartMs = headStartOf(raft, shard, now, this.options)
       const nextTick = raft.nextTick - headStartMs
       if (leader === undefined || (role !== 'leader' && nextTick < horizon)) {

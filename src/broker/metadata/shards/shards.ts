@@ -60,6 +60,8 @@ export class Shards {
   private readonly scope: Scope
   private readonly ticker: AdaptiveTicker
   private readonly stalls: StallGuard
+  private readonly appliedTerms = new Map<number, number>()
+  private readonly termListeners = new Set<(shard: number) => void>()
   private peerCursor = 0
   private changes = 0
   private closing = false
@@ -128,6 +130,7 @@ export class Shards {
       advanced: (copy, jumped) => {
         this.proposals.onAdvanced(copy, jumped)
         this.reads.onAdvanced(copy.shard)
+        this.announceTerm(copy)
       },
     })
     this.groups.restore()
@@ -236,7 +239,7 @@ export class Shards {
     return this.groups.leads(shard)
   }
 
-  /** Whether this broker holds the Raft leader lease, which rules out another leader. */
+  /** Whether this broker holds the Raft leader lease. Only an early election can end it sooner. */
   holdsLease(shard: number): boolean {
     return this.groups.holdsLease(shard)
   }
@@ -259,6 +262,25 @@ export class Shards {
 
   transferLeadership(shard: number, to: NodeId): Refusal | undefined {
     return this.groups.transferLeadership(shard, to)
+  }
+
+  /** Starts the elections of the shards whose leader is down. */
+  onBrokersChanged(): void {
+    if (this.ended !== undefined) return
+    this.groups.tick(0)
+    this.ticker.wake()
+  }
+
+  /** For the first applied entry of each term. Returns a function that removes the listener. */
+  onNewTerm(listener: (shard: number) => void): () => void {
+    this.termListeners.add(listener)
+    return () => this.termListeners.delete(listener)
+  }
+
+  private announceTerm({ shard, appliedTerm }: AppliedShard): void {
+    if (this.appliedTerms.get(shard) === appliedTerm) return
+    this.appliedTerms.set(shard, appliedTerm)
+    for (const listener of this.termListeners) listener(shard)
   }
 
   /** Records a leader hint. */

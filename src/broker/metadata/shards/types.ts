@@ -50,6 +50,8 @@ export interface ShardsOptions extends ShardTiming {
   send(to: NodeId, messages: readonly PeerMessage[]): void
   /** Whether the connection to the peer is open. Default: true. */
   readonly isConnected?: (node: NodeId) => boolean
+  /** Whether the peer has been declared down. Default: false. */
+  readonly isDown?: (node: NodeId) => boolean
   /** Whether a command only adds data. These are refused first, to keep space for deletions. */
   isGrowing(command: Uint8Array): boolean
   /** This broker has begun to lead a shard. */

@@ -16,6 +16,7 @@ import type { PeerMessage } from '../../../wire/peer/shards.ts'
 import { Links } from '../links/links.ts'
 import {
   type LinkCounters,
+  type LinksOptions,
   makeLinkCounters,
   type Protocol,
   type TransportOptions,
@@ -31,9 +32,9 @@ export interface ControlTransportOptions extends TransportOptions {
   readonly versions?: VersionRange | undefined
   /** Reports a peer's wall clock before its first message, after a step and every minute. */
   onWallClock?(node: NodeId, wallMs: number): void
+  readonly onLinkChanged?: LinksOptions<PeerMessage>['onLinkChanged']
+  onDialRefused?(node: NodeId): void
 }
-
-export type LinkListener = (node: NodeId, up: boolean) => void
 
 export const PROTOCOL: Protocol<PeerMessage> = {
   magic: PEER_MAGIC,
@@ -52,7 +53,6 @@ export class ControlTransport {
   private readonly options: ControlTransportOptions
   private readonly counters: LinkCounters
   private readonly writers = new Map<NodeId, ControlFrameWriter>()
-  private readonly listeners: LinkListener[] = []
 
   constructor(options: ControlTransportOptions) {
     const { metrics } = options.ports
@@ -70,9 +70,7 @@ export class ControlTransport {
         this.receivedAtMs.set(from, options.ports.clock.monotonic())
         options.receive(from, messages)
       },
-      onLinkChanged: (node, direction, up) => {
-        if (direction === 'out') for (const listener of this.listeners) listener(node, up)
-      },
+      onLinkChanged: (...change) => options.onLinkChanged?.(...change),
       onRefusedAsOld: (by) => options.onRefusedAsOld(by),
     })
     const { links } = this
@@ -128,11 +126,6 @@ export class ControlTransport {
 
   isSilent(to: NodeId): boolean {
     return this.links.isSilent(to)
-  }
-
-  /** Subscribes to link up and down events. `stop` emits none. */
-  onLink(listener: LinkListener): void {
-    this.listeners.push(listener)
   }
 
   /** Stops receiving and allows a short time to flush queued messages. */

@@ -149,8 +149,11 @@ export class Link<M> {
       },
       onClose: (error) => {
         this.shared.closed(connection)
-        if (this.connection === connection)
-          this.end(error?.message ?? 'connection closed by the peer')
+        if (this.connection !== connection) return
+        const wasDialling = this.state === 'dialling'
+        this.end(error?.message ?? 'connection closed by the peer')
+        // A proxy, or the kernel for a process that is ending, accepts the connection first.
+        if (wasDialling) this.options.onDialRefused?.(this.to)
       },
     })
     const { min: version, max: versionMax } = this.options.versions

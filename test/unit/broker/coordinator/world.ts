@@ -158,6 +158,8 @@ export class World {
   /** Isolated nodes. */
   readonly cut: Set<NodeId> = new Set()
   /** Nodes whose Raft leases have run out: another may lead by now. */
+  /** As below feature level 6. */
+  trustsLeases = true
   readonly unsure: Set<NodeId> = new Set()
   /** SWIM has noticed. */
   readonly dead: Set<NodeId> = new Set()
@@ -276,7 +278,10 @@ export class World {
         isElecting: () => false,
         stateMachineOf: (shard) => this.copyOf(shard),
         leaderOf: (shard) => this.leaders[shard],
+        rivalLeaseMs: () => 0,
+        onNewTerm: () => {},
       },
+      trustsLeases: () => this.trustsLeases,
       timing: SEGMENT_TIMING,
       leaseSyncMs: 100,
       brokers: () => this.seen(),

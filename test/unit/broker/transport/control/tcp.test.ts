@@ -14,10 +14,12 @@ function peersOf(
   name: string,
   addresses: ReadonlyMap<NodeId, Address>,
   receive: (messages: readonly PeerMessage[]) => void,
+  onConnected: () => void = () => {},
 ): ControlTransport {
   return new ControlTransport({
     ...tcpParts(name, addresses),
     receive: (_from, messages) => receive(messages),
+    onLinkChanged: (_node, _direction, up) => up && onConnected(),
     settings: CONTROL_TRANSPORT_SETTINGS,
   })
 }
@@ -27,7 +29,8 @@ test('control links carry small and large frames both ways over sockets, and clo
   const sizes = Array.from({ length: 300 }, (_, i) => (i % 50 === 49 ? 900_000 : i * 7))
   const got: number[] = []
   const [answer, answered] = deferred()
-  const a = peersOf('a', addresses, () => answered())
+  const [up, connected] = deferred()
+  const a = peersOf('a', addresses, () => answered(), connected)
   const b = peersOf('b', addresses, (messages) => {
     for (const message of messages) {
       assert.deepEqual(message, numbered(got.length, sizes[got.length]))
@@ -42,7 +45,6 @@ test('control links carry small and large frames both ways over sockets, and clo
     const { address } = await peers.listen({ host: '127.0.0.1', port: 0 })
     addresses.set(idOf(name), address)
   }
-  const up = new Promise<void>((resolve) => a.onLink((_node, isUp) => isUp && resolve()))
   assert.ok(a.send(idOf('b'), [numbered(0, sizes[0])]))
   await up
   for (const [number, size] of sizes.entries()) {
