@@ -16,6 +16,7 @@ import { Compactor } from './compaction/compactor.ts'
 import { makeContext } from './context.ts'
 import { LocalReplicas } from './control/local-replicas.ts'
 import { DataPlane } from './data-plane.ts'
+import { LeaderWatch } from './forwarding/leader-watch.ts'
 import { Router } from './forwarding/router.ts'
 import { TransactionOutcomes } from './forwarding/transaction-outcomes.ts'
 import { registerGauges } from './gauges.ts'
@@ -148,7 +149,8 @@ export class Broker {
     this.objectStorage = objectStorage
     const { reader: offloaded, connection: storeConnection } = objectStorage
     const creator = new TopicCreator(options, { ...parts, storeConnection, calls }, this.control)
-    const systemTopics = new SystemTopics(context, runtimes, creator)
+    const leaders = new LeaderWatch(scope, { metadata, control: this.control })
+    const systemTopics = new SystemTopics(context, runtimes, creator, leaders)
     this.groups = new GroupService(scope, systemTopics, parts.ports)
     const offsets = this.makeOffsetCoordinator(systemTopics, (): RecordsApi => records)
     this.offsets = offsets
@@ -156,7 +158,7 @@ export class Broker {
     const base = { ...parts, scope, options }
     this.systemMaintenance = new SystemMaintenance({ ...base, systemTopics, offsets })
     this.lifecycle.start()
-    const router = new Router(calls, clock, options.contact)
+    const router = new Router(calls, clock, leaders, options.contact)
     const outcomes = new TransactionOutcomes(router, runtimes)
     const compaction = { ...parts, scope, control: this.control, outcomes, offloaded }
     this.compactor = new Compactor(options, compaction, context, runtimes, calls)
@@ -336,6 +338,7 @@ export class Broker {
       ...shared,
       config,
       calls,
+      leaders: systemTopics.leaders,
       creator,
       topicList,
       topicUsage,

@@ -133,6 +133,7 @@ export class ObjectStorage {
     const rangeEnds = new RangeEnds({
       calls,
       runtimes,
+      leaders: services.systemTopics.leaders,
       checkLeads: (topicId, partition) => partitions.findOffset(topicId, partition, 'latest'),
     })
     const { abandonedMs } = settings ?? NO_STORE

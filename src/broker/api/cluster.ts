@@ -52,6 +52,8 @@ export interface ClusterApi {
   isCutOff(): boolean
   /** Whether the latest attempt to catch up with the topic's metadata shard has timed out. */
   isStale(topicId: TopicId): boolean
+  /** Resolves with true once the broker has been declared down, or with false after `waitMs`. */
+  awaitDown(context: RequestContext, node: NodeId, waitMs: number): Promise<boolean>
   /** This broker's view of the Raft group of metadata shard 0. */
   quorum(context: RequestContext): QuorumStatus
   /** That group as its leader sees it. Rejects with a retriable error if no leader responds. */

@@ -32,6 +32,8 @@ export interface CreateTopicRequest {
 }
 
 /** Asynchronous calls may reject with METADATA_UNAVAILABLE or, given a `ref`, UNKNOWN_TOPIC. */
+export type TopicVersion = Pick<TopicView, 'name' | 'topicId' | 'version'>
+
 export interface TopicsApi {
   create(
     context: RequestContext,
@@ -93,8 +95,21 @@ export interface TopicsApi {
   describe(context: RequestContext, ref: TopicRef): Promise<TopicView>
   /** From local metadata. Rejects with UNKNOWN_TOPIC. */
   remoteStorage(context: RequestContext, ref: TopicRef): Promise<RemoteStorageStatus>
-  /** For routing: falls back to local metadata if the shard leader does not respond promptly. */
-  route(context: RequestContext, ref: TopicRef): Promise<TopicView>
+  /**
+   * For routing: falls back to local metadata if the shard leader does not respond promptly. A caller
+   * that needs the leaders gives `failoverMs`. Those that are down are then replaced at once, and
+   * the call waits up to that long for it.
+   */
+  route(context: RequestContext, ref: TopicRef, failoverMs?: number): Promise<TopicView>
+  /**
+   * Waits until one of the topics has a newer version, and returns those that do. Their leaders that
+   * are down are replaced at once.
+   */
+  awaitNewer(
+    context: RequestContext,
+    known: readonly TopicVersion[],
+    waitMs: number,
+  ): Promise<readonly TopicView[]>
   /** Like `route`. `isFresh` is false if it has fallen back to local metadata. */
   lookUp(context: RequestContext, ref: TopicRef): Promise<{ topic: TopicView; isFresh: boolean }>
   /** The topic in the local metadata, which may be stale. Undefined does not mean that it is absent. */

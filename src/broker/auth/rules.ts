@@ -85,6 +85,7 @@ export const TOPIC_RULES: Rules<TopicsApi> = {
   describe: requires(([ref]) => [onTopic('describe', ref)]),
   remoteStorage: requires(([ref]) => [onTopic('describe', ref)]),
   route: requires(([ref]) => [onTopic('describe', ref)]),
+  awaitNewer: requires(([known]) => known.map(({ name }) => onTopic('describe', name))),
   lookUp: requires(([ref]) => [onTopic('describe', ref)]),
   local: (call, guard, name) => (context, ref) => {
     const topic = call(context, ref)
@@ -157,6 +158,7 @@ export const CLUSTER_RULES: Rules<ClusterApi> = {
   brokers: requiresSync(() => []),
   isCutOff: unrestricted,
   isStale: unrestricted,
+  awaitDown: requires(() => []),
   quorum: requiresSync(() => []),
   quorumProgress: requires(() => []),
   // Kafka clients get them before they log in.

@@ -19,6 +19,7 @@ import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import { duplicatesIn } from '../api/append.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
+import type { Condition } from '../rpc/peer-calls.ts'
 import { openReplicas, type PartitionRef, partitionName } from './locations.ts'
 import { assignSequence, type PooledProducer, type ProducerPool } from './producer-pool.ts'
 import { PRODUCE } from './record-methods.ts'
@@ -105,8 +106,9 @@ export class Forwarder {
         await this.router.run({
           what: `the write to ${partitionName(ref)}, which may or may not be stored,`,
           timeoutMs: first.deadline - this.router.clock.monotonic(),
+          ref,
           candidates: () => openReplicas(ref).slice(0, 1),
-          attempt: (node, timeoutMs) => this.send(group, node, timeoutMs),
+          attempt: (...attempt) => this.send(group, ...attempt),
         })
       } catch (thrown) {
         const error = toEastGuardError(thrown)
@@ -125,7 +127,12 @@ export class Forwarder {
     onEmpty()
   }
 
-  private async send(group: Group, node: NodeId, timeoutMs: number): Promise<void> {
+  private async send(
+    group: Group,
+    node: NodeId,
+    timeoutMs: number,
+    giveUp?: Condition,
+  ): Promise<void> {
     const { ref, acks, batches } = group
     if (group.borrowsId && group.producer === undefined) {
       const { name, policy } = ref.runtime.topic
@@ -135,7 +142,7 @@ export class Forwarder {
     }
     const call = { topicId: ref.runtime.topic.topicId, partition: ref.partition, acks, batches }
     group.attempts++
-    const { stored, error } = await this.router.calls.call(node, PRODUCE, call, timeoutMs)
+    const { stored, error } = await this.router.calls.call(node, PRODUCE, call, timeoutMs, giveUp)
     for (const { baseOffset, logTimeMs } of stored) {
       const request = batches.shift() as ProduceRequest
       this.bytes -= costOf(request)

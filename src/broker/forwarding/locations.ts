@@ -2,6 +2,7 @@
 
 import { isOffloaded } from '../../core/metadata/lookup.ts'
 import { type Segment } from '../../core/metadata/types.ts'
+import type { TopicPartition } from '../../model/group/offsets.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 
@@ -14,6 +15,10 @@ export interface PartitionRef {
 export function openReplicas({ runtime, partition }: PartitionRef): readonly NodeId[] {
   runtime.use()
   return runtime.openSegment(partition)?.replicas ?? []
+}
+
+export function idOf({ runtime, partition }: PartitionRef): TopicPartition {
+  return { topicId: runtime.topic.topicId, partition }
 }
 
 export function partitionName({ runtime, partition }: PartitionRef): string {

@@ -22,11 +22,12 @@ export async function findRemoteOffset(
   const outcome = await router.run<FoundOffset | number>({
     what: `the offset lookup in ${partitionName(ref)}`,
     timeoutMs: ROUTED_READ_TIMEOUT_MS,
+    ref,
     isRead: true,
     candidates: () =>
       typeof at === 'number' ? replicasFrom(ref, fromSegment) : openReplicas(ref).slice(0, 1),
-    attempt: (node, timeoutMs) =>
-      router.calls.call(node, FIND_OFFSET, query, timeoutMs).catch((error: unknown) => {
+    attempt: (node, timeoutMs, giveUp) =>
+      router.calls.call(node, FIND_OFFSET, query, timeoutMs, giveUp).catch((error: unknown) => {
         const { segment } = redirectIn(toEastGuardError(error))
         if (typeof at === 'number' && segment > fromSegment) return segment
         throw error

@@ -66,7 +66,7 @@ export class RemoteTails {
     const node =
       ref.runtime.isDeletedForClients || ref.runtime.isEvicted
         ? undefined
-        : openReplicas(ref).find((other) => !router.isSkipped(other))
+        : router.upFirst(openReplicas(ref)).find((other) => !router.isSkipped(other))
     if (node !== undefined) {
       try {
         const end = await router.calls.call(node, WAIT, position, TAIL_POLL_TIMEOUT_MS)

@@ -12,7 +12,8 @@ import { endOf } from '../read/committed.ts'
 import type { Cursor } from '../read/cursor.ts'
 import type { FileReads, ReadAccount } from '../read/file-reads.ts'
 import type { PartitionReader } from '../read/partition-reader.ts'
-import { openReplicas, partitionName, readersOf } from './locations.ts'
+import type { Condition } from '../rpc/peer-calls.ts'
+import { idOf, openReplicas, partitionName, readersOf } from './locations.ts'
 import { READ } from './record-methods.ts'
 import type { RemoteTails } from './remote-tails.ts'
 import type { Router } from './router.ts'
@@ -176,8 +177,14 @@ export class RoutedReader implements PartitionReader {
 
   /** If the leader is unavailable, reading continues with what the other replicas have. */
   private async loadEnd(leader: NodeId): Promise<void> {
+    const { leaders } = this.remote.router
     try {
-      await this.readFrom(leader, 0, LEADER_END_TIMEOUT_MS)
+      await this.readFrom(
+        leader,
+        0,
+        LEADER_END_TIMEOUT_MS,
+        leaders.failedOver(leader, [idOf(this.cursor)]),
+      )
       this.endIsFresh = true
     } catch (thrown) {
       const error = toEastGuardError(thrown)
@@ -204,14 +211,15 @@ export class RoutedReader implements PartitionReader {
     const read = router.run({
       what,
       timeoutMs: ROUTED_READ_TIMEOUT_MS,
+      ref: cursor,
       isRead: true,
       candidates: () =>
         isAtStableEnd
           ? openReplicas(cursor)
           : readersOf(cursor, segmentAt(cursor.runtime.topic, cursor.partition, offset)?.segment),
-      attempt: async (node, timeoutMs) => {
+      attempt: async (node, timeoutMs, giveUp) => {
         const entries = await budget.run(this.account, this, bytes + this.batchBytesMax, () =>
-          this.readFrom(node, bytes, timeoutMs),
+          this.readFrom(node, bytes, timeoutMs, giveUp),
         )
         if (entries.length > 0 || offset >= end || (await this.isBlocked())) return entries
         throw new EastGuardError('NOT_REPLICA', `the replica on broker ${node} is behind`)
@@ -230,7 +238,12 @@ export class RoutedReader implements PartitionReader {
     return await this.cursor.isBlocked().catch(() => false)
   }
 
-  private async readFrom(node: NodeId, maxBytes: number, timeoutMs: number): Promise<Entries> {
+  private async readFrom(
+    node: NodeId,
+    maxBytes: number,
+    timeoutMs: number,
+    giveUp?: Condition,
+  ): Promise<Entries> {
     const { runtime, partition, offset, isolation } = this.cursor
     const request = { topicId: runtime.topic.topicId, partition, offset, isolation, maxBytes }
     const { calls } = this.remote.router
@@ -238,10 +251,16 @@ export class RoutedReader implements PartitionReader {
       // A broker without the range state would have to ask for the last stable offset, so this
       // broker applies it.
       const stableOffset = this.committedEnd()
-      const all = await calls.call(node, READ, { ...request, isolation: 'uncommitted' }, timeoutMs)
+      const all = await calls.call(
+        node,
+        READ,
+        { ...request, isolation: 'uncommitted' },
+        timeoutMs,
+        giveUp,
+      )
       return all.entries.filter(({ baseOffset }) => baseOffset < stableOffset)
     }
-    const { end, entries } = await calls.call(node, READ, request, timeoutMs)
+    const { end, entries } = await calls.call(node, READ, request, timeoutMs, giveUp)
     // Only the replicas of the open segment know the last stable offset. Other brokers refuse a
     // read of no bytes.
     const knowsEnd =

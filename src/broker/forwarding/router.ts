@@ -7,7 +7,9 @@ import { redirectIn } from '../../model/topic/redirect.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { PeerContact } from '../common/options.ts'
-import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { Condition, PeerCalls } from '../rpc/peer-calls.ts'
+import type { LeaderWatch } from './leader-watch.ts'
+import { idOf, type PartitionRef } from './locations.ts'
 import {
   FORWARD_BACKOFF_MS_MAX,
   FORWARD_BACKOFF_MS_MIN,
@@ -19,6 +21,8 @@ export interface RoutedCall<T> {
   /** Names the operation in the timeout error. */
   readonly what: string
   readonly timeoutMs: number
+  /** The partition whose replicas the candidates are. With it, the call follows a fail-over at once. */
+  readonly ref?: PartitionRef
   /**
    * Whether a broker that is cut off gives up after one round. It learns of no fail-over, and a
    * reader loses nothing by trying another broker at once.
@@ -26,17 +30,19 @@ export interface RoutedCall<T> {
   readonly isRead?: true
   /** The brokers to try, best first. Evaluated for each round; throwing ends the call. */
   candidates(): readonly NodeId[]
-  /** Must be safe to repeat. */
-  attempt(node: NodeId, timeoutMs: number): Promise<T>
+  /** Must be safe to repeat, and pass `giveUp` to its call. */
+  attempt(node: NodeId, timeoutMs: number, giveUp?: Condition): Promise<T>
 }
 
 export class Router {
   readonly calls: PeerCalls
   readonly clock: Clock
+  readonly leaders: LeaderWatch
   readonly isCutOff: () => boolean
   private readonly skipUntil = new Map<NodeId, number>()
 
-  constructor(calls: PeerCalls, clock: Clock, contact?: PeerContact) {
+  constructor(calls: PeerCalls, clock: Clock, leaders: LeaderWatch, contact?: PeerContact) {
+    this.leaders = leaders
     this.isCutOff = () => contact?.isCutOff === true
     this.calls = calls
     this.clock = clock
@@ -46,22 +52,28 @@ export class Router {
   async run<T>(call: RoutedCall<T>): Promise<T> {
     const deadline = deadlineIn(this.clock, call.timeoutMs)
     const leftMs = (): number => remainingMs(this.clock, deadline)
+    const { ref } = call
     let attemptMs = ROUTED_ATTEMPT_MS
     let reason = 'no broker that can serve it responded'
     for (let round = 1; leftMs() > 0; round++) {
       this.calls.throwIfStopped()
       // Redirects extend the set, so a round visits each broker once.
-      const nodes = new Set(call.candidates())
+      const nodes = new Set(this.upFirst(call.candidates()))
+      const tried = new Set<NodeId>()
       for (const node of nodes) {
+        tried.add(node)
         if (leftMs() === 0 || this.isSkipped(node)) continue
         try {
-          return await call.attempt(node, Math.min(attemptMs, leftMs()))
+          const giveUp = ref && this.hasSubstitute(call, ref, node, tried)
+          return await call.attempt(node, Math.min(attemptMs, leftMs()), giveUp)
         } catch (thrown) {
           const error = toEastGuardError(thrown)
           this.onFailure(node, error)
           if (!isTransient(error)) throw error
           if (error.code === 'TIMEOUT') attemptMs *= 2
-          for (const { nodeId } of redirectIn(error).brokers) nodes.add(nodeId)
+          // A new leader that has not applied the fail-over yet names the old one.
+          for (const { nodeId } of redirectIn(error).brokers)
+            if (ref === undefined || !this.leaders.isDown(nodeId)) nodes.add(nodeId)
           reason = error.message
         }
       }
@@ -74,9 +86,37 @@ export class Router {
           },
         )
       const delayMs = backoffMs(round, FORWARD_BACKOFF_MS_MIN, FORWARD_BACKOFF_MS_MAX)
-      await sleep(this.clock, Math.min(delayMs, Math.ceil(leftMs())))
+      const pauseMs = Math.min(delayMs, Math.ceil(leftMs()))
+      if (ref === undefined) await sleep(this.clock, pauseMs)
+      else if (await this.leaders.pause(idOf(ref), pauseMs)) round = 0
     }
     throw new EastGuardError('TIMEOUT', `${call.what} timed out: ${reason}`)
+  }
+
+  /** Keeps the order, except that the brokers that are down come last. */
+  upFirst(nodes: readonly NodeId[]): readonly NodeId[] {
+    const rank = (node: NodeId): number => Number(this.leaders.isDown(node))
+    return nodes.length < 2 ? nodes : nodes.toSorted((a, b) => rank(a) - rank(b))
+  }
+
+  /** Met once `node` is down, and has been replaced or has a candidate behind it that is not. */
+  private hasSubstitute(
+    call: RoutedCall<unknown>,
+    ref: PartitionRef,
+    node: NodeId,
+    tried: ReadonlySet<NodeId>,
+  ): Condition {
+    const { leaders } = this
+    const { runtime } = ref
+    return leaders.when([runtime.topic.topicId], () => {
+      if (!leaders.isDown(node)) return false
+      if (runtime.isDeletedForClients || runtime.isEvicted) return true
+      const nodes = call.candidates()
+      if (!nodes.includes(node) || nodes.some((one) => !tried.has(one) && !leaders.isDown(one)))
+        return true
+      leaders.request(idOf(ref))
+      return false
+    })
   }
 
   isSkipped(node: NodeId): boolean {

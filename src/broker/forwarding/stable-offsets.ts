@@ -50,10 +50,11 @@ export class StableOffsets implements StableOffsetSource {
       await this.router.run({
         what,
         timeoutMs: OUTCOME_LOOKUP_TIMEOUT_MS,
+        ref,
         isRead: true,
         candidates: () => openReplicas(ref),
-        attempt: async (node, timeoutMs) => {
-          const index = await calls.call(node, ABORT_INDEX, request, timeoutMs)
+        attempt: async (node, timeoutMs, giveUp) => {
+          const index = await calls.call(node, ABORT_INDEX, request, timeoutMs, giveUp)
           if (index.highWatermark < sealedEnd)
             throw new EastGuardError('NOT_REPLICA', `the replica on broker ${node} is behind`)
           this.raise(ref, index.stableOffset)

@@ -16,7 +16,7 @@ import type { OutcomeSource, Outcomes } from '../read/committed.ts'
 import { isStale } from '../read/staleness.ts'
 import { openReplicas, type PartitionRef, partitionName, readersOf } from './locations.ts'
 import { ABORT_INDEX, READ, STABLE_OFFSETS } from './record-methods.ts'
-import type { Router } from './router.ts'
+import type { RoutedCall, Router } from './router.ts'
 import { StableOffsets } from './stable-offsets.ts'
 import { OUTCOME_LOOKUP_TIMEOUT_MS } from './timings.ts'
 
@@ -58,27 +58,24 @@ export class TransactionOutcomes implements OutcomeSource {
       return this.withPages(ref, index, from, to)
     }
     const request = { topicId: runtime.topic.topicId, partition, from, to }
-    return this.ask(ref, (node, timeoutMs) =>
-      this.router.calls.call(node, ABORT_INDEX, request, timeoutMs),
+    return this.ask(ref, (node, timeoutMs, giveUp) =>
+      this.router.calls.call(node, ABORT_INDEX, request, timeoutMs, giveUp),
     ).then((index) => this.withPages(ref, index, from, to))
   }
 
   /** By partition, for at least the range that holds `ref`. */
   async stableOffsets(ref: PartitionRef): Promise<ReadonlyMap<number, number>> {
     const request = { topicId: ref.runtime.topic.topicId, partition: ref.partition }
-    const { firstPartition, offsets } = await this.ask(ref, (node, timeoutMs) =>
-      this.router.calls.call(node, STABLE_OFFSETS, request, timeoutMs),
+    const { firstPartition, offsets } = await this.ask(ref, (node, timeoutMs, giveUp) =>
+      this.router.calls.call(node, STABLE_OFFSETS, request, timeoutMs, giveUp),
     )
     return new Map(offsets.map((offset, i) => [firstPartition + i, offset]))
   }
 
-  private ask<T>(
-    ref: PartitionRef,
-    attempt: (node: NodeId, timeoutMs: number) => Promise<T>,
-  ): Promise<T> {
+  private ask<T>(ref: PartitionRef, attempt: RoutedCall<T>['attempt']): Promise<T> {
     const what = `looking up the transactions of ${partitionName(ref)}`
     const candidates = (): readonly NodeId[] => openReplicas(ref)
-    return this.router.run({ what, timeoutMs: OUTCOME_LOOKUP_TIMEOUT_MS, candidates, attempt })
+    return this.router.run({ what, ref, timeoutMs: OUTCOME_LOOKUP_TIMEOUT_MS, candidates, attempt })
   }
 
   private async currentState(topicId: TopicId, partition: number): Promise<RangeState> {
@@ -118,9 +115,11 @@ export class TransactionOutcomes implements OutcomeSource {
       const { batch } = await this.router.run({
         what: `reading the aborted transactions at ${where}`,
         timeoutMs: OUTCOME_LOOKUP_TIMEOUT_MS,
+        ref,
         candidates: () => readersOf(ref, segmentAt(runtime.topic, partition, offset)?.segment),
-        attempt: async (node, timeoutMs) => {
-          const [entry] = (await this.router.calls.call(node, READ, request, timeoutMs)).entries
+        attempt: async (node, timeoutMs, giveUp) => {
+          const [entry] = (await this.router.calls.call(node, READ, request, timeoutMs, giveUp))
+            .entries
           if (entry !== undefined) return entry
           throw new EastGuardError('NOT_REPLICA', `the replica on broker ${node} is behind`)
         },

@@ -101,6 +101,7 @@ export class GroupService {
     user?: string,
   ): Promise<PublishResult> {
     checkGroupName(group)
+    await this.awaitLeader(group)
     const offset = await this.append(group, message, user).catch(async (error: unknown) => {
       const isFull = error instanceof EastGuardError && error.code === 'GROUP_FULL'
       if (!isFull || message.kind !== 'join') throw error
@@ -204,12 +205,21 @@ export class GroupService {
 
   private async watch({ group, version }: WatchRequest): Promise<GroupUpdate> {
     checkGroupName(group)
+    await this.awaitLeader(group)
     return await this.read(group, (table, nextOffset) => {
       const update = table.updateSince(group, version, nextOffset)
       return 'changes' in update && update.changes.length === 0
         ? this.nextChange(group, version)
         : update
     })
+  }
+
+  /** During a fail-over, a member is sent to the next leader, and not to the one that is down. */
+  private async awaitLeader(group: string): Promise<void> {
+    const partition = groupPartition(group)
+    if (this.topics.leads(ASSIGNMENTS_TOPIC, partition)) return
+    const { topicId } = await this.topics.ensure(ASSIGNMENTS_TOPIC)
+    await this.topics.leaders.settleForClient({ topicId, partition })
   }
 
   private nextChange(group: string, version: number): Promise<GroupUpdate> {

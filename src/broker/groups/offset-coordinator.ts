@@ -106,7 +106,7 @@ export class OffsetCoordinator {
     this.deps = deps
     this.missed = new MissedRecords(deps)
     this.idle = new IdleGroups(this, deps.ports)
-    this.outputs = new OutputPositions(deps)
+    this.outputs = new OutputPositions({ ...deps, leaders: deps.systemTopics.leaders })
   }
 
   async claim(

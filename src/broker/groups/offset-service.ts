@@ -15,7 +15,7 @@ import type { RequestContext } from '../api/request-context.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { PeerMethod } from '../rpc/method.ts'
 import {
-  findLeader,
+  findCoordinator,
   type LeaderCallDeps,
   leaderCall,
   withHiddenRetries,
@@ -79,7 +79,7 @@ export function offsetsApi(
   return {
     async findCoordinator(_context, group) {
       checkGroupName(group)
-      return await findLeader(systemTopics, OFFSETS_TOPIC, groupPartition(group))
+      return await findCoordinator(systemTopics, OFFSETS_TOPIC, groupPartition(group))
     },
     commit: forwarded(deps, COMMIT, (request) => local.commit(request)),
     reset: change(deps, RESET, (request) => local.reset(request)),

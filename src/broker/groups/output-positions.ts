@@ -15,6 +15,7 @@ import {
   sourceName,
 } from '../../model/group/source-span.ts'
 import type { NodeId } from '../../model/ids.ts'
+import type { LeaderWatch } from '../forwarding/leader-watch.ts'
 import type { Uses } from '../rpc/service-parts.ts'
 import { PIPELINE_LOOKUP_MS } from './timings.ts'
 
@@ -25,10 +26,14 @@ const RANGE_OUTPUTS = {
   response: STORED_OUTPUTS,
 }
 
-export class OutputPositions {
-  private readonly deps: Uses<'metadata' | 'calls' | 'runtimes'>
+interface Dependencies extends Uses<'metadata' | 'calls' | 'runtimes'> {
+  readonly leaders: LeaderWatch
+}
 
-  constructor(deps: Uses<'metadata' | 'calls' | 'runtimes'>) {
+export class OutputPositions {
+  private readonly deps: Dependencies
+
+  constructor(deps: Dependencies) {
     this.deps = deps
     deps.calls.register(RANGE_OUTPUTS, async ({ firstPartitions, ...query }) =>
       (await Promise.all(firstPartitions.map((first) => this.findInRange(first, query)))).flat(),
@@ -37,7 +42,8 @@ export class OutputPositions {
 
   /** Empty if the output topic does not exist. Rejects with NOT_READY. */
   async find(query: OutputsQuery): Promise<StoredOutput[]> {
-    const { metadata, calls } = this.deps
+    const { metadata, calls, leaders } = this.deps
+    await leaders.settle({ topicId: query.output })
     const topic = await metadata.load({ topicId: query.output })
     if (topic === undefined) return []
     const byLeader = groupBy(topic.active, ({ segments }) => segments.at(-1)?.replicas[0] as NodeId)

@@ -16,6 +16,9 @@ import { decodeBody, ERROR_CODEC, encodeBody, type PeerHandler, type PeerMethod 
 
 type Outcome = Pick<Reply, 'failed' | 'body'> | EastGuardError
 
+/** Calls `onMet` at most once, perhaps before it returns. Returns a function that cancels it. */
+export type Condition = (onMet: () => void) => () => void
+
 interface PendingCall {
   readonly id: number
   readonly method: string
@@ -72,16 +75,17 @@ export class PeerCalls {
   /**
    * Calls a broker, which may be this one. Rejects with the handler's error; with CONNECTION_FAILED
    * or TOO_MANY_REQUESTS if the handler did not run; or with TIMEOUT, CONNECTION_LOST or
-   * BROKER_STOPPED if it may have run.
+   * BROKER_STOPPED if it may have run. `giveUp` ends the call as a lost connection would.
    */
   async call<Q, R>(
     to: NodeId,
     method: PeerMethod<Q, R>,
     request: Q,
     timeoutMs: number,
+    giveUp?: Condition,
   ): Promise<R> {
     if (method.bulk === true && this.bulk !== undefined)
-      return this.bulk.call(to, method, request, timeoutMs)
+      return this.bulk.call(to, method, request, timeoutMs, giveUp)
     this.throwIfStopped()
     const busy = this.targets.get(to)
     if (busy !== undefined && (busy.calls.size >= CALLS_MAX || busy.bytes >= CALL_BYTES_MAX)) {
@@ -93,7 +97,11 @@ export class PeerCalls {
     const body = encodeBody(method.request, request)
     checkBodySize(method.name, body)
     const waitMs = Math.min(Math.max(0, Math.ceil(timeoutMs)), PEER_CALL_TIMEOUT_MS_MAX)
-    const outcome = await this.send(to, method.name, body, waitMs)
+    const id = this.nextId++
+    const sent = this.send(to, id, method.name, body, waitMs)
+    const cancel = to === this.nodeId ? undefined : giveUp?.(() => this.lose(to, id))
+    const outcome = await sent
+    cancel?.()
     if (outcome instanceof EastGuardError) throw outcome
     if (outcome.failed) throw decodeBody(ERROR_CODEC, outcome.body)
     return decodeBody(method.response, outcome.body)
@@ -105,13 +113,22 @@ export class PeerCalls {
     else this.settle(from, message.id, message)
   }
 
+  isConnected(node: NodeId): boolean {
+    return this.connected.has(node)
+  }
+
   throwIfStopped(): void {
     throwIfStopped(this.scope)
   }
 
-  private send(to: NodeId, method: string, body: Uint8Array, timeoutMs: number): Promise<Outcome> {
+  private send(
+    to: NodeId,
+    id: number,
+    method: string,
+    body: Uint8Array,
+    timeoutMs: number,
+  ): Promise<Outcome> {
     const target = this.targets.get(to) ?? this.addTarget(to)
-    const id = this.nextId++
     const deadline = this.scope.clock.monotonic() + timeoutMs
     const timer = this.scope.after(timeoutMs, () => {
       const message = `broker ${to} did not respond to ${method} within ${timeoutMs} ms`
@@ -162,13 +179,17 @@ export class PeerCalls {
 
   private onDisconnected(node: NodeId): void {
     this.connected.delete(node)
+    for (const id of this.targets.get(node)?.calls.keys() ?? []) this.lose(node, id)
+  }
+
+  private lose(node: NodeId, id: number): void {
     const target = this.targets.get(node)
-    if (target === undefined) return
-    const unsent = new EastGuardError('CONNECTION_FAILED', `broker ${node} is unreachable`)
-    const sent = new EastGuardError('CONNECTION_LOST', `lost the connection to broker ${node}`)
-    for (const call of target.calls.values()) {
-      this.settle(node, call.id, target.unsent.has(call) ? unsent : sent)
-    }
+    const call = target?.calls.get(id)
+    if (target === undefined || call === undefined) return
+    const error = target.unsent.has(call)
+      ? new EastGuardError('CONNECTION_FAILED', `broker ${node} is unreachable`)
+      : new EastGuardError('CONNECTION_LOST', `lost the connection to broker ${node}`)
+    this.settle(node, id, error)
   }
 
   private settle(node: NodeId, id: number, outcome: Outcome): void {

@@ -15,6 +15,7 @@ import type { PeerInfo } from '../common/options.ts'
 import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
 import { RESIZE_TIMEOUT_MS } from '../coordinator/timings.ts'
 import { Router } from '../forwarding/router.ts'
+import { FAILOVER_WAIT_MS } from '../forwarding/timings.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
 import { refused } from '../metadata/refused.ts'
 import {
@@ -31,7 +32,7 @@ import { forceEndCall } from './force-end.ts'
 import { notCoordinator } from './not-coordinator.ts'
 import { procedureApi } from './procedure-service.ts'
 import { processApi } from './process-service.ts'
-import { findFresh } from './topic-lookup.ts'
+import { findFresh, findWithLeaders } from './topic-lookup.ts'
 import { upgradeApi } from './upgrade-service.ts'
 
 const SPACE_AGE_MS_MAX = 1000
@@ -69,7 +70,7 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
     })
   }
   const resize = async (name: string, request: ResizeRequest): Promise<readonly number[]> => {
-    const topic = await findFresh(metadata, { name })
+    const topic = await findWithLeaders(deps, await findFresh(metadata, { name }), FAILOVER_WAIT_MS)
     const earlier = resultOf(topic, request)
     if (earlier !== undefined) return earlier
     validateResize(topic, request)
@@ -89,6 +90,7 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
     ...upgradeApi(deps, brokers),
     ...processApi(deps),
     ...procedureApi(deps),
+    awaitDown: (_context, node, waitMs) => deps.leaders.untilDown(node, waitMs),
     quorum,
     quorumProgress: quorumProgress(deps.calls, () => quorum().raft),
     describe: async ({ listener }) => withAddresses(await describe(), listener?.addressOf),
@@ -191,9 +193,9 @@ function cachedFor<T>(clock: Clock, ms: number, compute: () => T): () => T {
  * Takes a split or merge to the topic's coordinator, for a caller that cannot follow a redirect.
  * `resize` must be idempotent, and reject with NOT_LEADER naming the coordinator.
  */
-function forwardedResize({ calls, metadata, ports }: ServiceDeps, resize: Resize): Resize {
+function forwardedResize({ calls, metadata, ports, leaders }: ServiceDeps, resize: Resize): Resize {
   calls.register(RESIZE, ({ topic, request }) => resize(topic, request))
-  const router = new Router(calls, ports.clock)
+  const router = new Router(calls, ports.clock, leaders)
   return async (topic, request) => {
     // The router would retry an unknown topic until its deadline.
     await findFresh(metadata, { name: topic })

@@ -5,6 +5,7 @@ import type { TopicId } from '../../model/ids.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { AuthOptions } from '../auth/options.ts'
+import type { LeaderWatch } from '../forwarding/leader-watch.ts'
 import type { TopicList } from '../listing/topic-list.ts'
 import type { ClusterUsage } from '../listing/usage.ts'
 import type { RemovalDeadlines } from '../maintenance/removal-deadlines.ts'
@@ -36,6 +37,7 @@ export interface ServiceDeps
   readonly auth?: AuthOptions | undefined
   readonly context: RangeContext
   readonly control: CoordinatorClient
+  readonly leaders: LeaderWatch
   /** Without authorisation or request metrics. */
   readonly records: RecordsApi
   readonly creator: TopicCreator

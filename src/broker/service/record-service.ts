@@ -9,7 +9,7 @@ import { nextTurn } from '../../base/timing.ts'
 import { segmentAt } from '../../core/metadata/lookup.ts'
 import { isTransactional } from '../../model/batch/header.ts'
 import { ID_BYTES } from '../../model/id-bytes.ts'
-import type { TopicId } from '../../model/ids.ts'
+import type { NodeId, TopicId } from '../../model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import { redirectIn, redirects } from '../../model/topic/redirect.ts'
 import type { OffsetQuery, RecordsApi } from '../api/records.ts'
@@ -109,16 +109,20 @@ function countBatch(
 function orderedDeps(deps: Dependencies): OrderedDeps {
   const { partitions, store, router, options } = deps
   const { links } = options
+  // A broker that is down but connected may resume, and then passes on what it holds.
+  const isGone = (node: NodeId): boolean =>
+    router.leaders.isDown(node) && !router.calls.isConnected(node)
   return {
     clock: router.clock,
     calls: router.calls,
+    leaders: router.leaders,
     runtimes: deps.runtimes,
     metadata: deps.metadata,
     kafkaPeers: () =>
       options
         .others()
         .flatMap(({ nodeId, state, kafka }) =>
-          (state === 'alive' || state === 'suspect') && kafka ? [nodeId] : [],
+          (state === 'alive' || state === 'suspect') && kafka && !isGone(nodeId) ? [nodeId] : [],
         ),
     hasBrokenLink: () => links.isExcludedForLink(options.nodeId),
     isStale: (topicId) => options.isShardStale(deps.metadata.shardOf(topicId)),

@@ -43,7 +43,14 @@ import type { MetadataLog } from '../metadata/types.ts'
 import { remoteStatusOf } from '../object-storage/tiering/remote-status.ts'
 import type { ServiceDeps } from './dependencies.ts'
 import { openWindow, removalCalls } from './removal-service.ts'
-import { findFresh, findKnown, findRoute, lookUp } from './topic-lookup.ts'
+import {
+  findFresh,
+  findKnown,
+  findNewer,
+  findRoute,
+  findWithLeaders,
+  lookUp,
+} from './topic-lookup.ts'
 
 export function topicsApi(deps: ServiceDeps): TopicsApi {
   const { metadata, creator } = deps
@@ -86,7 +93,14 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
     },
     remoteStorage: async (_context, ref) =>
       remoteStatusOf(await findKnown(metadata, ref), deps.wallClocks.latest()),
-    route: (_context, ref) => findRoute(metadata, deps.ports.clock, ref),
+    async route(_context, ref, failoverMs) {
+      const { clock } = deps.ports
+      const startMs = clock.monotonic()
+      const topic = await findRoute(metadata, clock, ref)
+      if (failoverMs === undefined) return topic
+      return await findWithLeaders(deps, topic, startMs + failoverMs - clock.monotonic())
+    },
+    awaitNewer: (_context, known, waitMs) => findNewer(deps, known, waitMs),
     lookUp: (_context, ref) => lookUp(metadata, deps.ports.clock, ref),
     local: (_context, ref) => unlessDeleted(ifPresent(metadata.watch(ref))),
     resolvePolicy: (_context, policy) => creator.policyOf(policy),

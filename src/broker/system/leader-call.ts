@@ -1,6 +1,7 @@
 // Calls that run on the leader of a system topic's partition.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { backoffMs, sleep } from '../../base/timing.ts'
 import { type RedirectBroker, redirectIn } from '../../model/topic/redirect.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -33,7 +34,18 @@ export interface LeaderCallDeps {
   readonly calls: PeerCalls
 }
 
-export async function findLeader(
+/** For a client that will go to the leader itself. */
+export async function findCoordinator(
+  systemTopics: SystemTopics,
+  topic: string,
+  partition: number,
+): Promise<RedirectBroker> {
+  const { topicId } = await systemTopics.ensure(topic)
+  await systemTopics.leaders.settleForClient({ topicId, partition })
+  return await findLeader(systemTopics, topic, partition)
+}
+
+async function findLeader(
   systemTopics: SystemTopics,
   topic: string,
   partition: number,
@@ -43,7 +55,10 @@ export async function findLeader(
   throw new EastGuardError('NOT_READY', `partition ${partition} of ${topic} has no live leader`)
 }
 
-/** Registers the handler and returns a function that runs it on the leader. It does not retry. */
+/**
+ * Registers the handler and returns a function that runs it on the leader. A call is repeated only
+ * if its leader failed over before it was sent.
+ */
 export function leaderCall<Q, R>(
   { systemTopics, calls }: LeaderCallDeps,
   topic: string,
@@ -52,11 +67,20 @@ export function leaderCall<Q, R>(
   timeoutMs: number = LEADER_CALL_TIMEOUT_MS,
 ): (partition: number, request: Q) => Promise<R> {
   calls.register(method, handler)
-  return async (partition, request) => {
+  const call = async (partition: number, request: Q, mayRepeat: boolean): Promise<R> => {
+    const { topicId } = await systemTopics.ensure(topic)
     const { nodeId } = await findLeader(systemTopics, topic, partition)
+    const { leaders } = systemTopics
+    const failedOver = leaders.failedOver(nodeId, [{ topicId, partition }])
     try {
-      return await calls.call(nodeId, method, request, timeoutMs)
+      return await calls.call(nodeId, method, request, timeoutMs, failedOver)
     } catch (error) {
+      if (
+        mayRepeat &&
+        hasCode(error, 'CONNECTION_FAILED') &&
+        leaders.leaderOf({ topicId, partition }) !== nodeId
+      )
+        return await call(partition, request, false)
       if (!(error instanceof EastGuardError) || !LEADER_UNREACHABLE.has(error.code)) throw error
       if (redirectIn(error).brokers.length > 0) throw error
       // This broker may be the isolated one. NOT_READY makes the client try another.
@@ -64,6 +88,7 @@ export function leaderCall<Q, R>(
       throw new EastGuardError('NOT_READY', message, { cause: error })
     }
   }
+  return (partition, request) => call(partition, request, true)
 }
 
 /** For a caller with `hidesMoves`, repeats a call while its coordinator is changing or busy. */

@@ -20,6 +20,7 @@ import { type Redirect, redirectError } from '../../model/topic/redirect.ts'
 import { SYSTEM_POLICY } from '../../model/topic/system-policy.ts'
 import type { TransactionalProducer } from '../../model/transaction/types.ts'
 import { ACKS_ALL, type ProduceSink } from '../common/sinks.ts'
+import type { LeaderWatch } from '../forwarding/leader-watch.ts'
 import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
@@ -52,12 +53,19 @@ interface AppendOptions {
 }
 
 export class SystemTopics {
+  readonly leaders: LeaderWatch
   private readonly context: Context
   private readonly runtimes: TopicRuntimes
   private readonly topics: TopicCreator
   private readonly creating = new Map<string, Promise<Topic>>()
 
-  constructor(context: Context, runtimes: TopicRuntimes, topics: TopicCreator) {
+  constructor(
+    context: Context,
+    runtimes: TopicRuntimes,
+    topics: TopicCreator,
+    leaders: LeaderWatch,
+  ) {
+    this.leaders = leaders
     this.context = context
     this.runtimes = runtimes
     this.topics = topics
@@ -79,8 +87,9 @@ export class SystemTopics {
     return created
   }
 
-  /** The partition's leader according to local metadata. */
+  /** The partition's leader according to local metadata, after a wait if it is failing over. */
   async leaderOf(name: string, partition: number): Promise<Redirect> {
+    await this.leaders.settle({ topicId: (await this.ensure(name)).topicId, partition })
     return this.redirect(await this.ensure(name), partition)
   }
 

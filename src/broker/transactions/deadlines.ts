@@ -11,6 +11,8 @@ import { TRANSACTIONS_TOPIC } from '../../model/topic/system-topics.ts'
 import { isEnding, isOpen } from '../../model/transaction/types.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
+import type { MetadataLog } from '../metadata/types.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
 import {
@@ -27,6 +29,7 @@ interface Dependencies {
   readonly options: Pick<BrokerOptions, 'others'>
   readonly ports: Pick<BrokerPorts, 'clock' | 'log'>
   readonly systemTopics: Pick<SystemTopics, 'leads'>
+  readonly metadata: Pick<MetadataLog, 'onChange' | 'topicNamed'>
   readonly coordinator: TransactionCoordinator
   readonly idExpiryMs: number
   now(): ClusterTime
@@ -56,6 +59,19 @@ export class TransactionDeadlines {
 
   start(scope: Scope): void {
     repeat(scope, { intervalMs: TRANSACTION_CHECK_MS, aligned: true }, () => this.tick())
+    const { metadata, systemTopics } = this.deps
+    // Readers wait for the markers that the former coordinator did not send.
+    const takeOver = (): void => {
+      for (let partition = 0; partition < SYSTEM_PARTITIONS; partition++)
+        if (!this.led.has(partition) && systemTopics.leads(TRANSACTIONS_TOPIC, partition))
+          void this.check(partition, false)
+    }
+    scope.onStop(
+      metadata.onChange((changed) => {
+        const topic = ifPresent(metadata.topicNamed(TRANSACTIONS_TOPIC))
+        if (topic !== undefined && changed.includes(topic.topicId)) scope.nextTurn(takeOver)
+      }),
+    )
   }
 
   private tick(): void {
@@ -75,7 +91,7 @@ export class TransactionDeadlines {
       this.peerDownAtMs = ports.clock.monotonic()
   }
 
-  private async check(partition: number): Promise<void> {
+  private async check(partition: number, mayAbort: boolean = true): Promise<void> {
     const { clock, log } = this.deps.ports
     const { idExpiryMs } = this.deps
     // A new coordinator delays its first expiry check, so that producers can use their ids again
@@ -89,7 +105,7 @@ export class TransactionDeadlines {
     if (led.isBusy) return
     led.isBusy = true
     try {
-      await this.endOverdue(partition, led)
+      await this.endOverdue(partition, led, mayAbort)
       if (clock.monotonic() >= led.expiryCheckAtMs) {
         led.expiryCheckAtMs = clock.monotonic() + Math.min(ID_EXPIRY_CHECK_MS_MAX, idExpiryMs / 10)
         await this.expireIds(partition)
@@ -100,7 +116,7 @@ export class TransactionDeadlines {
     led.isBusy = false
   }
 
-  private async endOverdue(partition: number, led: LogPartition): Promise<void> {
+  private async endOverdue(partition: number, led: LogPartition, mayAbort: boolean): Promise<void> {
     const { coordinator, ports } = this.deps
     const open = await coordinator.read(partition, (table) => [...table.open.values()])
     const nowMs = ports.clock.monotonic()
@@ -121,7 +137,7 @@ export class TransactionDeadlines {
     }
     // Nothing is aborted while a backup holds back commits, because an overdue transaction may be
     // waiting to commit.
-    if (coordinator.holds.isHeld(partition)) return
+    if (!mayAbort || coordinator.holds.isHeld(partition)) return
     await forEachConcurrently(overdue, CONCURRENT_RECORDS, async (header) => {
       const { transactionalId, serial, timeoutMs } = header
       await coordinator.append({ type: 'abort', transactionalId, serial })

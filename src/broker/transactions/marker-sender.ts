@@ -7,6 +7,7 @@ import { commits, type TransactionState } from '../../core/transactions/rules.ts
 import type { TopicPartition } from '../../model/group/offsets.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
+import type { LeaderWatch } from '../forwarding/leader-watch.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
@@ -17,6 +18,7 @@ export interface MarkerSenderDeps {
   readonly clock: Clock
   readonly metadata: MetadataLog
   readonly calls: PeerCalls
+  readonly leaders: LeaderWatch
 }
 
 /** Resolves with false if it gave up because `isWanted` no longer holds. */
@@ -38,6 +40,7 @@ export async function sendMarkers(
               WRITE_MARKERS,
               { ...marker, partitions: led },
               MARKER_CALL_MS,
+              deps.leaders.failedOver(node, led),
             )
       for (const [at, partition] of led.entries()) if (stored[at] === true) left.delete(partition)
     })

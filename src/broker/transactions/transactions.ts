@@ -26,7 +26,7 @@ import { COMMIT_IN_TRANSACTION } from '../groups/kafka/methods.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
 import type { RangeLeader } from '../range/leader.ts'
 import type { Uses } from '../rpc/service-parts.ts'
-import { findLeader, leaderCall, withHiddenRetries } from '../system/leader-call.ts'
+import { findCoordinator, leaderCall, withHiddenRetries } from '../system/leader-call.ts'
 import type { SystemTopics, TransactionalAppend } from '../system/system-topics.ts'
 import { BatchVerifier } from './batch-verifier.ts'
 import type { CommitHolds } from './commit-holds.ts'
@@ -74,6 +74,7 @@ export class Transactions {
       clock,
       log,
       calls,
+      leaders: deps.router.leaders,
       timeoutMsMax,
       committed,
       aborted,
@@ -111,7 +112,11 @@ export class Transactions {
     return {
       async findCoordinator(_context, transactionalId) {
         checkTransactionalId(transactionalId)
-        return await findLeader(systemTopics, TRANSACTIONS_TOPIC, groupPartition(transactionalId))
+        return await findCoordinator(
+          systemTopics,
+          TRANSACTIONS_TOPIC,
+          groupPartition(transactionalId),
+        )
       },
       init: (context, request) =>
         this.retrying(context, () =>
@@ -196,6 +201,7 @@ export class Transactions {
       },
       async abortHanging(_context, target) {
         await offsets.checkPartitions([target])
+        await router.leaders.settle(target)
         const runtime = runtimes.get(target.topicId)
         const [leader] = runtime ? openReplicas({ runtime, partition: target.partition }) : []
         if (leader === undefined) throw new EastGuardError('UNKNOWN_TOPIC', 'the topic was deleted')

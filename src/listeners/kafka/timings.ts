@@ -44,7 +44,7 @@ export const STALE_FETCH_PAUSE_MS = 100
 /** The time for which Kafka protects an unused session from eviction. */
 export const FETCH_SESSION_UNUSED_MS_MAX = 120_000
 /**
- * While a shard has no leader, each chunk of topics waits for it. After this long, the rest of a
+ * Each chunk of topics waits for the leaders of its shards and ranges. After this long, the rest of a
  * request is served from the local metadata.
  */
 export const FRESH_METADATA_WAIT_MS_MAX = 1000

@@ -51,6 +51,8 @@ export const NATIVE_COSTS: Readonly<Record<Decoded, NativeCost>> = {
   END_REMOVAL: NO_LIST,
   ALTER_TOPIC: POLICY,
   DESCRIBE_TOPICS: { ...list(DESCRIBE_TOPICS_MAX, 2, 2048), build: 'query' },
+  AWAIT_ROUTES: { ...list(DESCRIBE_TOPICS_MAX, 26, 2048), isPoll: true, build: 'encode' },
+  AWAIT_BROKER_DOWN: { ...NO_LIST, isPoll: true },
   LIST_TOPICS: STATUS,
   DESCRIBE_CLUSTER: CLUSTER_STATE,
   FETCH: { ...PARTITIONS, isPoll: true },

@@ -24,21 +24,24 @@ export function limit<T>(
   return within(clock, deadlineIn(clock, ms), waitingFor, work, timedOut)
 }
 
-/** Repeats an idempotent call that fails with a retriable error or gets no response. */
+/**
+ * Repeats an idempotent call that fails with a retriable error or gets no response. The first
+ * repeat needs no pause, because it waits in the broker for a fail-over.
+ */
 export async function retry<T>(
   caller: Caller,
   deadline: Deadline,
   waitingFor: string,
   call: () => Promise<T>,
 ): Promise<T> {
-  for (;;) {
+  for (let failures = 0; ; failures++) {
     try {
       const attemptMs = Math.min(CALL_ATTEMPT_MS, timeLeft(caller, deadline))
       return await limit(caller, deadline, waitingFor, call(), attemptMs)
     } catch (error) {
       const retriable = error instanceof EastGuardError && error.retriable
       if (!retriable || timeLeft(caller, deadline) <= CALL_RETRY_MS) throw error
-      await sleep(caller.ports.clock, CALL_RETRY_MS)
+      if (failures > 0) await sleep(caller.ports.clock, CALL_RETRY_MS)
     }
   }
 }

@@ -6,7 +6,7 @@ import { assert } from '../../base/assert.ts'
 export const REQUEST_TIMEOUT_MS = 4500
 /** The time-out of one call to the broker, so that a request has three attempts. */
 export const CALL_ATTEMPT_MS: number = REQUEST_TIMEOUT_MS / 3
-/** The pause between those attempts. */
+/** The pause before each attempt from the third on. */
 export const CALL_RETRY_MS = 50
 /** How long a request waits for a starting broker. */
 export const STARTUP_WAIT_MS = 3000

@@ -6,7 +6,7 @@ import { CONFIG_ENTRIES_MAX } from '../../../src/model/cluster/config.ts'
 import { LOST_BROKERS_MAX } from '../../../src/model/cluster/recovery.ts'
 import { GROUP_PARTITIONS_MAX } from '../../../src/model/group/membership.ts'
 import { encodeProgress } from '../../../src/model/group/progress-codec.ts'
-import { nodeId } from '../../../src/model/ids.ts'
+import { nodeId, topicId as toTopicId } from '../../../src/model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../../src/model/limits.ts'
 import { PARTITIONS_MAX } from '../../../src/model/topic/policy.ts'
 import * as access from '../../../src/wire/native/access.ts'
@@ -20,6 +20,7 @@ import {
   consumeUncommitted,
 } from '../../../src/wire/native/consume.ts'
 import { DESCRIBE_TOPICS_MAX, describeTopics } from '../../../src/wire/native/describe-topics.ts'
+import { awaitBrokerDown, awaitRoutes } from '../../../src/wire/native/failover.ts'
 import { fetch } from '../../../src/wire/native/fetch.ts'
 import * as groups from '../../../src/wire/native/groups.ts'
 import { requestFrame } from '../../../src/wire/native/header.ts'
@@ -204,6 +205,14 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
       nodeId: nodeId('ab'.repeat(16)),
       role: 'member' as const,
     })),
+    AWAIT_ROUTES: one(awaitRoutes, () => ({
+      topics: times(DESCRIBE_TOPICS_MAX, (i) => ({
+        name: `topic-${i}`,
+        topicId: toTopicId(i.toString(16).padStart(32, '0')),
+        version: 0,
+      })),
+    })),
+    AWAIT_BROKER_DOWN: one(awaitBrokerDown, () => ({ nodeId: nodeId('ab'.repeat(16)) })),
     DRAIN_BROKER: one(cluster.drainBroker, () => ({
       nodeId: nodeId('ab'.repeat(16)),
       staying: Array.from({ length: cluster.STOPPING_MAX }, () => nodeId('cd'.repeat(16))),

@@ -7,7 +7,7 @@
 
 import { assert } from '../../../base/assert.ts'
 import type { EastGuardError, ErrorCode } from '../../../base/errors.ts'
-import { backoffMs, nextTurn, sleep, waitAtMost } from '../../../base/timing.ts'
+import { backoffMs, nextTurn, waitAtMost } from '../../../base/timing.ts'
 import { NO_PRODUCER, producerId } from '../../../model/batch/header.ts'
 import { setLogAppendTime } from '../../../model/batch/validate.ts'
 import type { NodeId } from '../../../model/ids.ts'
@@ -19,7 +19,8 @@ import { toEastGuardError } from '../../common/errors.ts'
 import { ACKS_NONE, type ProduceRequest, type ProduceSink } from '../../common/sinks.ts'
 import { isRecentMove, type LeadershipTerm } from '../../range/leadership-terms.ts'
 import { ORDERED_LEASE_WAIT_MS } from '../../range/timings.ts'
-import { type PartitionRef, partitionName } from '../locations.ts'
+import type { Condition } from '../../rpc/peer-calls.ts'
+import { idOf, type PartitionRef, partitionName } from '../locations.ts'
 import { PRODUCE_EACH, PRODUCE_SEQUENCED, type ProduceOutcome } from '../record-methods.ts'
 import {
   FORWARD_ANSWER_MARGIN_MS,
@@ -368,15 +369,23 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     first: QueuedBatch,
     sent: readonly QueuedBatch[],
   ): Promise<readonly ProduceOutcome[]> {
-    const { calls } = this.deps
+    const { calls, leaders } = this.deps
     const { runtime, partition } = this.ref
     const { acks, transaction } = first.request
     const batches = sent.map(({ request }) => request)
     const call = { topicId: runtime.topic.topicId, partition, acks, batches }
     const callMs = Math.max(1, this.leftMs(first) - FORWARD_ANSWER_MARGIN_MS)
-    if (!isSequenced(first)) return calls.call(leader, PRODUCE_EACH, call, callMs)
+    const failedOver = leaders.failedOver(leader, [idOf(this.ref)])
+    if (!isSequenced(first)) {
+      // While a leader is connected, its answer may still come, and a retry could repeat the batches.
+      const giveUp: Condition = (onMet) =>
+        failedOver(() => {
+          if (!calls.isConnected(leader)) onMet()
+        })
+      return calls.call(leader, PRODUCE_EACH, call, callMs, giveUp)
+    }
     const request = { call, transaction, allowsAnyFirstSequence: allowsAnyFirstSequence(first) }
-    return calls.call(leader, PRODUCE_SEQUENCED, request, callMs)
+    return calls.call(leader, PRODUCE_SEQUENCED, request, callMs, failedOver)
   }
 
   private takeForCall(first: QueuedBatch): QueuedBatch[] {
@@ -436,8 +445,8 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     if ((isHopeless && hasRetried) || this.deps.scope.stopped) this.failAll(reason)
     else if ((isLate || isAbandoned) && hasRetried) this.failAll(reason, oldest.writes)
     else
-      await sleep(
-        clock,
+      await this.deps.leaders.pause(
+        idOf(this.ref),
         backoffMs(++this.retries.count, FORWARD_BACKOFF_MS_MIN, FORWARD_BACKOFF_MS_MAX),
       )
   }

@@ -7,11 +7,13 @@ import type { MetadataLog } from '../../metadata/types.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
 import type { TopicRuntimes } from '../../range/topic-runtimes.ts'
 import type { PeerCalls } from '../../rpc/peer-calls.ts'
+import type { LeaderWatch } from '../leader-watch.ts'
 import type { Deliveries } from './deliveries.ts'
 
 export interface OrderedDeps {
   readonly clock: Clock
   readonly calls: PeerCalls
+  readonly leaders: LeaderWatch
   readonly runtimes: TopicRuntimes
   readonly metadata: Pick<MetadataLog, 'readBarrier'>
   /** The other brokers that have a Kafka listener and may be alive. */

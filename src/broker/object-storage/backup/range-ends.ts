@@ -9,6 +9,7 @@ import { SOURCES_SECTION } from '../../../core/producers/source-positions.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
 import type { SegmentKey } from '../../../model/segment/key.ts'
 import type { RangeSummary, TopicSummary } from '../../../model/topic/summary.ts'
+import type { LeaderWatch } from '../../forwarding/leader-watch.ts'
 import { JSON_TOPIC_ID, json } from '../../rpc/json.ts'
 import type { Uses } from '../../rpc/service-parts.ts'
 import { PIPELINE_POSITION, type PipelinePosition } from '../format/manifest.ts'
@@ -61,6 +62,7 @@ interface Question extends Partition {
 }
 
 interface Dependencies extends Uses<'runtimes' | 'calls'> {
+  readonly leaders: LeaderWatch
   /** Rejects unless this broker knows the partition's end for certain. */
   checkLeads(topicId: TopicId, partition: number): Promise<unknown>
 }
@@ -114,7 +116,11 @@ export class RangeEnds {
   /** Asks for the roll of the range's open segment, and does not wait for it. */
   async roll({ topicId, name }: Topic, range: Range): Promise<void> {
     const key = { topicId, range: range.range, segment: lastSegment(range).segment }
-    await this.deps.calls.call(leaderOf(range), ROLL, key, CALL_MS).catch((error: unknown) => {
+    const leader = leaderOf(range)
+    const failedOver = this.deps.leaders.failedOver(leader, [
+      { topicId, partition: range.firstPartition },
+    ])
+    await this.deps.calls.call(leader, ROLL, key, CALL_MS, failedOver).catch((error: unknown) => {
       throw leaderNotReady(name, messageOf(error))
     })
   }
@@ -122,7 +128,13 @@ export class RangeEnds {
   private ask(leader: NodeId, questions: readonly Question[]): Promise<readonly (Ends | string)[]> {
     const partitions = questions.map(({ topicId, partition }) => ({ topicId, partition }))
     return this.deps.calls
-      .call(leader, RANGE_ENDS, partitions, CALL_MS)
+      .call(
+        leader,
+        RANGE_ENDS,
+        partitions,
+        CALL_MS,
+        this.deps.leaders.failedOver(leader, partitions),
+      )
       .catch((error: unknown) => partitions.map(() => messageOf(error)))
   }
 

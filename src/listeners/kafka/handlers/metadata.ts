@@ -68,7 +68,7 @@ async function respond(
       topicAuthorizedOperations: operationsOn(topic.name, topic.policy.tier ?? 'standard'),
       ...describe(topic, brokers, version >= LISTENER_NOT_FOUND_VERSION),
     })
-  const find = topicFinder(session, mayCreate)
+  const find = topicFinder(session, mayCreate, true)
   const found = await mapInChunks(session, named, async (requested) => {
     const ref =
       requested.name || requested.topicId === ZERO_UUID
@@ -115,10 +115,14 @@ export async function listAll(
   }
 }
 
-/** Looks up the topics of one request. */
+/**
+ * Looks up the topics of one request. With `needsLeaders` it waits for their fail-overs, since a
+ * client that is sent to a broker that is down backs off.
+ */
 export function topicFinder(
   session: KafkaClientSession,
   mayCreate: boolean,
+  needsLeaders: boolean = false,
 ): (ref: TopicRef) => Promise<TopicSummary> {
   const { broker, context } = session
   const { clock } = session.ports
@@ -126,8 +130,10 @@ export function topicFinder(
     clock.monotonic() + (broker.cluster.isCutOff() ? 0 : FRESH_METADATA_WAIT_MS_MAX)
   const creations = { left: CREATIONS_MAX }
   return async (ref) => {
-    const local = clock.monotonic() < freshUntilMs ? undefined : broker.topics.local(context, ref)
-    return summarize(local ?? (await findOrCreate(session, ref, mayCreate, creations)))
+    const leftMs = freshUntilMs - clock.monotonic()
+    const local = leftMs > 0 ? undefined : broker.topics.local(context, ref)
+    const failoverMs = needsLeaders ? leftMs : undefined
+    return summarize(local ?? (await findOrCreate(session, ref, mayCreate, creations, failoverMs)))
   }
 }
 
@@ -136,11 +142,12 @@ async function findOrCreate(
   ref: TopicRef,
   mayCreate: boolean,
   creations: { left: number },
+  failoverMs: number | undefined,
 ): Promise<TopicView> {
   const { name } = ref
   if (name !== undefined) checkTopicName(name)
   try {
-    return await topics.route(context, ref)
+    return await topics.route(context, ref, failoverMs)
   } catch (error) {
     if (!mayCreate || name === undefined || !hasCode(error, 'UNKNOWN_TOPIC')) throw error
     if (KAFKA_INTERNAL_TOPICS.has(name)) throw error

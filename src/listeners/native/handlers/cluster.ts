@@ -19,6 +19,7 @@ import {
   unlockRestarts,
 } from '../../../wire/native/cluster.ts'
 import { alterConfig, describeConfig, finalizeUpgrade } from '../../../wire/native/config.ts'
+import { awaitBrokerDown, FAILOVER_POLL_MS } from '../../../wire/native/failover.ts'
 import { readOrphans, recoverAndReport, resumeCollection } from '../../../wire/native/recovery.ts'
 import { resizeRanges } from '../../../wire/native/topics.ts'
 import { type HandlerEntry, handler } from './handler.ts'
@@ -40,6 +41,9 @@ export const CLUSTER_HANDLERS: readonly HandlerEntry[] = [
   handler(describeMargin, (api, context, { stopping }) => api.cluster.margin(context, stopping)),
   handler(setBrokerRole, async (api, context, { nodeId, role }) => ({
     role: await api.cluster.setRole(context, nodeId, role),
+  })),
+  handler(awaitBrokerDown, async (api, context, { nodeId }) => ({
+    isDown: await api.cluster.awaitDown(context, nodeId, FAILOVER_POLL_MS),
   })),
   handler(drainBroker, async (api, context, { nodeId, staying }) => ({
     isDraining: await api.cluster.drain(context, nodeId, staying),

@@ -6,6 +6,7 @@ import type { Upload } from '../../../model/segment/upload.ts'
 import type { SegmentView, TopicView } from '../../../model/topic/metadata.ts'
 import { isCompacted } from '../../../model/topic/policy.ts'
 import { describeTopics, type TopicDescription } from '../../../wire/native/describe-topics.ts'
+import { awaitRoutes, FAILOVER_POLL_MS } from '../../../wire/native/failover.ts'
 import {
   addPartitions,
   alterTopic,
@@ -54,6 +55,10 @@ export const TOPIC_HANDLERS: readonly HandlerEntry[] = [
     // A route is a reference to the metadata, and producers must not wait behind slow queries.
     ({ brief }) => (brief ? 'encode' : 'query'),
   ),
+  handler(awaitRoutes, async (api, context, { topics }) => {
+    const newer = await api.topics.awaitNewer(context, topics, FAILOVER_POLL_MS)
+    return { topics: newer.map((topic) => descriptionOf(topic, true)) }
+  }),
   handler(listTopics, async (api, context, { after, limit }) => {
     const found = await api.topics.list(context, { after, limit: limit + 1 })
     return {
@@ -76,16 +81,21 @@ async function describe(
   brief: boolean,
 ): Promise<TopicDescription> {
   try {
+    // One topic's fail-over must not hold up the others, so a client waits for it with AWAIT_ROUTES.
     const topic = brief
-      ? await topics.route(context, { name })
+      ? await topics.route(context, { name }, 0)
       : withOffloadedSizes(await topics.describe(context, { name }))
-    return { topic: wasCompacted(topic) ? { ...topic, wasCompacted: true } : topic, brief }
+    return descriptionOf(topic, brief)
   } catch (error) {
     const known = toEastGuardError(error)
     // A retriable error fails the whole request, so that the client resends it.
     if (known.retriable) throw known
     return { error: known.code, message: known.message, name }
   }
+}
+
+function descriptionOf(topic: TopicView, brief: boolean): TopicDescription {
+  return { topic: wasCompacted(topic) ? { ...topic, wasCompacted: true } : topic, brief }
 }
 
 /** Compaction replaces a range's first segments. A restore, too, can give segments a generation. */
