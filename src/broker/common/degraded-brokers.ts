@@ -24,6 +24,10 @@ export class DegradedBrokers {
     return this.down.has(node)
   }
 
+  get isAnyDown(): boolean {
+    return this.down.size > 0
+  }
+
   /** The peer with the state that gossip will probably give it. */
   judged<P extends { readonly nodeId: NodeId; readonly state: MemberState }>(peer: P): P {
     return this.down.has(peer.nodeId) && peer.state !== 'left' ? { ...peer, state: 'dead' } : peer

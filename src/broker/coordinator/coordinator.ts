@@ -392,9 +392,8 @@ export class Coordinator {
     if (topics.size === 0) return
     const status = this.statusOf(led)
     for (const topic of topics.values()) {
-      for (const { range, priority } of findUnhealthyRanges(topic, status))
-        if (priority !== 'routine')
-          this.ranges.enqueue(led, { topicId: topic.topicId, range }, priority)
+      for (const { range, priority, isFailover } of findUnhealthyRanges(topic, status))
+        if (isFailover) this.ranges.enqueue(led, { topicId: topic.topicId, range }, priority)
     }
   }
 

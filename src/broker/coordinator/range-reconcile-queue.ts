@@ -297,7 +297,7 @@ export class RangeReconcileQueue {
     const segment = found?.segments.at(-1)
     if (topic === undefined || segment?.state !== 'open') return undefined
     const { replicationFactor, minInsyncReplicas } = topic.policy
-    const trustsLease = this.options.trustsLeases() || 'leaderAcks' in segment
+    const trustsLease = this.options.trustsLeases() || segment.leaderAcks === true
     return {
       topicId,
       range,

@@ -40,6 +40,8 @@ export interface ClusterStatus {
 export interface UnhealthyRange {
   readonly range: number
   readonly priority: Priority
+  /** A replica is down, or the leader's lease has expired. */
+  readonly isFailover?: boolean
 }
 
 /** Given an earlier version of the topic, it examines only the ranges that have changed. */
@@ -58,13 +60,17 @@ export function findUnhealthyRanges(
     const [leader] = replicas
     if (state !== 'active' || leader === undefined) continue
     const mustGo = (node: NodeId): boolean => status.stopping(node) || status.full(node)
-    const isFailing = (node: NodeId): boolean => !status.alive(node) || mustGo(node)
-    const leaderFails = status.leaseExpired(leader) || isFailing(leader)
-    if (leaderFails || replicas.some(isFailing)) {
-      const role = leaderFails ? 'leader' : 'follower'
+    const leaderFails = status.leaseExpired(leader) || !status.alive(leader)
+    const isFailover = leaderFails || !replicas.every((node) => status.alive(node))
+    if (isFailover || replicas.some(mustGo)) {
+      const role = leaderFails || mustGo(leader) ? 'leader' : 'follower'
       const isWritten = status.written({ topicId: topic.topicId, range })
-      const mayWait = status.isLazy && !isSystemTopic(topic.name) && !replicas.some(mustGo)
-      unhealthy.push({ range, priority: isWritten ? 'written' : mayWait ? 'idle' : role })
+      const mayWait = status.isLazy && isFailover && !isSystemTopic(topic.name)
+      unhealthy.push({
+        range,
+        priority: isWritten ? 'written' : mayWait ? 'idle' : role,
+        isFailover,
+      })
     } else if (replicas.some((node) => status.degraded(node))) {
       const isWritten = status.written({ topicId: topic.topicId, range })
       unhealthy.push({ range, priority: isWritten ? 'written' : 'follower' })

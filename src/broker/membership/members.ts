@@ -315,6 +315,10 @@ export class Members {
     return this.known().filter(({ state }) => state !== 'left')
   }
 
+  withoutUdp(): readonly NodeId[] {
+    return this.swim.withoutUdp()
+  }
+
   /** All other known brokers. */
   known(): readonly PeerInfo[] {
     const all: PeerInfo[] = []

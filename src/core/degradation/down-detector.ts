@@ -48,6 +48,8 @@ export interface DownDetectorOptions {
   readonly serverOf: ServerOf
   /** The silence after which a broker is replaced without a verdict. */
   readonly timeoutMs: number
+  /** False where a firewall drops UDP, so that a busy peer could not answer either. */
+  canPing(node: NodeId): boolean
 }
 
 export class DownDetector {
@@ -111,7 +113,8 @@ export class DownDetector {
     const overdue: NodeId[] = []
     for (const [node, peer] of this.peers) {
       if (peer.signMs !== undefined || nowMs - peer.heardMs < PEER_OVERDUE_MS) continue
-      if (nowMs - peer.expectedMs >= this.options.timeoutMs || nowMs < peer.quietUntilMs) {
+      const isExpected = nowMs - peer.expectedMs < this.options.timeoutMs
+      if (!isExpected || nowMs < peer.quietUntilMs || !this.options.canPing(node)) {
         peer.unansweredPings = 0
         continue
       }

@@ -13,6 +13,7 @@ export interface ReconcilerView {
   readonly segment: {
     readonly segment: number
     readonly attempt: number
+    readonly leaderAcks?: true
     /** replicas[0] leads. */
     readonly replicas: readonly NodeId[]
   }

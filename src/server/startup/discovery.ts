@@ -38,6 +38,8 @@ export interface Discovery {
   /** The data port, bound and advertised before it is served. */
   readonly data: DataPort
   dataAddressOf(node: NodeId): Address | undefined
+  /** The live peers whose UDP packets do not arrive. */
+  withoutUdp(): readonly NodeId[]
   /** The known peers on other servers. */
   remote(): readonly PeerInfo[]
   /** Undefined for an unknown peer. */
@@ -144,6 +146,7 @@ export async function openDiscovery(options: DiscoveryOptions): Promise<Discover
       addressOf: (node) => members.addressOf(node),
       data,
       dataAddressOf: (node) => members.dataAddressOf(node),
+      withoutUdp: () => members.withoutUdp(),
       remote,
       serverOf: (node) => members.serverOf(node),
       activePeers: () => members.neighbours(),

@@ -285,7 +285,12 @@ function shardsOf(
     isConnected: (node) => peers.isConnected(node),
     isDown: (node) => degraded.isDown(node),
     others,
-    onLead: (shard, term) => discovery.lead(shard, term),
+    onLead(shard, term) {
+      discovery.lead(shard, term)
+      // Brokers that are no members need the new leader's commits for their part in a fail-over.
+      if (degraded.isAnyDown)
+        for (const to of others()) peers.send(to, [{ kind: 'elected', shard, term }])
+    },
     onFailed: (error) => options.onFailed(error),
   })
 }
@@ -310,6 +315,7 @@ function monitorPeers(
         .known()
         .flatMap(({ nodeId, state }) => (state === 'alive' || state === 'suspect' ? nodeId : [])),
     ping: (node) => discovery.ping(node),
+    canPing: (node) => !discovery.withoutUdp().includes(node),
     send: (to, message) => peers.send(to, [message]),
   })
   discovery.onPingAnswer((node) => monitor.onPingAnswer(node))

@@ -69,6 +69,8 @@ export const SHARD_MESSAGES = {
   ),
   /** The sender cannot serve the feed, or as leader has removed the receiver from the shard. */
   'feed-end': s.variant(8, { shard: s.u32, leader: s.optional(SHARD_LEADER) }),
+  /** From level 6. The sender has been elected while a broker is down. Gossip would be too slow. */
+  elected: s.variant(48, { shard: s.u32, term: VARINT }),
   /**
    * Starts or renews a subscription to some topics of a shard, which are named by
    * their hashes. The source answers each request with an update.

@@ -178,6 +178,7 @@ const SHARD: {
     }),
   ),
   'feed-end': fc.record({ kind: fc.constant('feed-end'), shard, leader }),
+  elected: fc.record({ kind: fc.constant('elected'), shard, term: whole }),
   'view-request': fc.record({
     kind: fc.constant('view-request'),
     shard,

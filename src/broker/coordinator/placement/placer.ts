@@ -1,5 +1,6 @@
 // Chooses replicas for the coordinator's reconcilers and carries out the balancer's moves.
 
+import { cancelledRolls } from '../../../core/metadata/lookup.ts'
 import { type BrokerLoads, LoadTotals, type RangeLoad } from '../../../core/placement/load-table.ts'
 import { OwnMoves } from '../../../core/placement/own-moves.ts'
 import { RecentPlacements } from '../../../core/placement/recent-placements.ts'
@@ -245,7 +246,7 @@ export class Placer {
     why: EndReason,
   ): readonly NodeId[] {
     const { load, now } = this
-    const { replicas: current, segment, attempt } = view.segment
+    const { replicas: current, segment } = view.segment
     const count = view.policy.replicationFactor
     const id = rangeId(view)
     for (const node of without) this.avoidedUntilMs.set(node, now + FAILED_BROKER_AVOID_MS)
@@ -260,7 +261,7 @@ export class Placer {
     if (range === undefined || (why === 'old' && !range.rotates)) return []
     // After a cancelled roll, do not risk a second pause on an untried broker.
     const mayJoin = (node: NodeId): boolean =>
-      attempt === 0 &&
+      cancelledRolls(view.segment) === 0 &&
       this.cluster.reportOf(node) !== undefined &&
       now >= (this.avoidedUntilMs.get(node) ?? now)
     const brokers = usable.filter(({ node }) => current.includes(node) || mayJoin(node))

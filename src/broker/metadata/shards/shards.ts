@@ -450,6 +450,8 @@ export class Shards {
         this.leaders.update(shard, message.leader)
         this.groups.onFeedEnd(from, shard)
         return feedFollower.onFeedEnd(from, shard)
+      case 'elected':
+        return this.leaders.update(shard, { node: from, term: message.term })
       case 'view-request':
         return viewSources.onRequest(from, message)
       case 'view-update':

@@ -65,6 +65,7 @@ class ActiveLeader {
       metadata: { onChange: () => () => {} },
       shards: {
         count: 64,
+        onNewTerm: () => {},
         leaderOf: (shard: number) => ({ node: node(1 + (shard % this.coordinators)), term: 1 }),
       },
       timing: SEGMENT_TIMING,

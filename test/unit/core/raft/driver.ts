@@ -252,6 +252,10 @@ export class Machine {
     })
   }
 
+  findLeaderDown(turnMs: number): void {
+    this.turn((raft) => raft.onLeaderDown(this.now, turnMs))
+  }
+
   /** Once the process runs, if it is stopped now. */
   private turn(run: (raft: Raft) => void): void {
     if (this.paused) {

@@ -69,6 +69,11 @@ export function injectFault(group: Group): void {
     case 'rivals':
       if (leader !== undefined) rivals(group, leader)
       return
+    case 'declare-down':
+      if (leader !== undefined && chance.below(2) === 0) split(group, [leader])
+      for (const one of group.machines)
+        if (chance.below(4) > 0) one.findLeaderDown(chance.below(3) * 0.1 * electionTimeoutMs)
+      return
     case 'heal':
     case undefined:
       group.cut.clear()

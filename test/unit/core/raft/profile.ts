@@ -21,6 +21,7 @@ type FaultKind =
   | 'lose-promises'
   | 'ambush'
   | 'rivals'
+  | 'declare-down'
   | 'heal'
 
 const KINDS: readonly FaultKind[] = [
@@ -40,6 +41,7 @@ const KINDS: readonly FaultKind[] = [
   'lose-promises',
   'ambush',
   'rivals',
+  'declare-down',
 ]
 
 /** The fault that remains in the stable phase. The group must work under each. */

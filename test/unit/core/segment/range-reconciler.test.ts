@@ -177,11 +177,73 @@ test("a fail-over waits until the dead leader's lease has expired", () => {
   script.passes(800)
   script.answers('B', 3)
   script.answers('C', 3)
-  script.stored()
   script.passes(leaseGraceMs - (script.nowMs - since) - 50)
-  assert.equal(script.all('roll').length, 0)
+  assert.equal(script.all('stage').length, 0)
   script.passes(50)
+  script.stored()
   assert.equal(script.all('roll').length, 1)
+})
+
+const QUICK = { trustsLease: false }
+
+test('a leader that trusts no lease is replaced at once when it is down, even during a roll', () => {
+  const script = after(1000, QUICK)
+  script.gives('A', { end: 3 })
+  script.goesDown('A')
+  script.answers('B', 3)
+  script.answers('C', 3)
+  script.stored()
+  assert.deepEqual(script.last('roll').placement.replicas.map(nameOf), ['B', 'C', 'D'])
+  assert.equal(script.nowMs, 1000)
+})
+
+test('a broker that is down may return, so a restarted replica does not end its segment alone', () => {
+  const script = after(1000, { ...QUICK, replicas: 'AB', replicationFactor: 2 })
+  script.goesDown('A')
+  script.answers('B', 3, { hasRestarted: true })
+  script.passes(60_000)
+  assert.equal(script.all('stage').length, 0)
+})
+
+test('a leader that answers acks=1 keeps its records if it returns within its lease', () => {
+  const script = after(1000)
+  script.goesDown('A')
+  script.answers('B', 3)
+  script.answers('C', 3)
+  script.passes(leaseGraceMs - 100)
+  script.lives('A')
+  script.passes(50)
+  script.answers('A', 9)
+  assert.deepEqual(
+    script.all('stage').map(({ end }) => end),
+    [9],
+  )
+})
+
+test('a mark for acks=1 that overtakes a quick roll makes it wait for the lease', () => {
+  const script = after(1000, QUICK)
+  script.goesDown('A')
+  script.answers('B', 3)
+  script.answers('C', 3)
+  script.view = { ...script.view, trustsLease: true }
+  script.apply({ ...script.view.segment, attempt: 1, leaderAcks: true })
+  script.stored()
+  script.passes(leaseGraceMs - 50)
+  assert.deepEqual([script.all('stage').length, script.all('roll').length], [1, 0])
+  script.passes(50)
+  assert.equal(script.all('stage').length, 2)
+})
+
+test('after an early election, the wait covers the leases that the old coordinator may grant', () => {
+  const script = after(1000)
+  script.another(1000)
+  script.goesDown('A')
+  script.answers('B', 3)
+  script.answers('C', 3)
+  script.passes(1000 + leaseGraceMs - 50)
+  assert.equal(script.all('stage').length, 0)
+  script.passes(50)
+  assert.equal(script.all('stage').length, 1)
 })
 
 test("the coordinator withholds a fenced segment's lease until the roll commits", () => {
@@ -196,8 +258,8 @@ test("the coordinator withholds a fenced segment's lease until the roll commits"
   script.passes(100)
   script.answers('B', 3)
   script.answers('C', 3)
-  script.stored()
   script.passes(leaseGraceMs - script.nowMs)
+  script.stored()
   assert.equal(script.all('roll').length, 1)
   script.commits()
   assert.equal(script.reconciler.isLeaseWithheld, false)
@@ -208,9 +270,11 @@ test('a fail-over waits for the lease of a leader that reports a damaged disk', 
   script.unfit('A', 'damaged')
   script.answers('B', 3)
   script.answers('C', 3)
-  script.passes(600)
-  script.stored()
-  assert.equal(script.all('roll').length, 0)
+  script.passes(leaseGraceMs - 100)
+  script.silent()
+  assert.equal(script.all('stage').length, 0)
+  script.passes(100)
+  assert.equal(script.all('stage').length, 1)
 })
 
 test('a fail-over does not wait for the lease of a leader that is known to have restarted', () => {

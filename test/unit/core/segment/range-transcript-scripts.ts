@@ -64,8 +64,8 @@ export const RANGE_SCRIPTS: Readonly<Record<string, () => ReconcilerScript>> = {
     script.passes(500)
     script.answers('B', 5, { highWatermark: 3 })
     script.answers('C', 6, { highWatermark: 4 })
+    script.passes(1400)
     script.stored()
-    script.passes(2000)
     script.commits()
     script.passes(200)
     return script
@@ -368,8 +368,8 @@ export const RANGE_SCRIPTS: Readonly<Record<string, () => ReconcilerScript>> = {
     script.passes(800)
     script.answers('B', 5)
     script.answers('C', 6)
+    script.passes(1400)
     script.stored()
-    script.passes(1500)
     return script
   },
 

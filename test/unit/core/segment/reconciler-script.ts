@@ -32,6 +32,7 @@ interface Setup {
   readonly replicas?: string
   readonly replicationFactor?: number
   readonly minInsync?: number
+  readonly trustsLease?: boolean
 }
 
 /** Effects of one kind. */
@@ -46,6 +47,7 @@ export class ReconcilerScript {
   view: ReconcilerView
   private readonly names: string[]
   private readonly dead = new Set<NodeId>()
+  private readonly down = new Set<NodeId>()
   private readonly leaving = new Set<NodeId>()
   private readonly stopping = new Set<NodeId>()
   private readonly boots = new Map<NodeId, number>()
@@ -63,21 +65,23 @@ export class ReconcilerScript {
       range: 0,
       segment: { segment: 1, attempt: 0, replicas: replicas.split('').map(idOf) },
       policy: { replicationFactor, minInsyncReplicas: minInsync },
+      trustsLease: setup.trustsLease ?? true,
     }
     this.reconciler = this.elect()
   }
 
   /** Another coordinator: it knows nothing but the log. */
-  another(): void {
+  another(rivalLeaseMs = 0): void {
     this.line('another coordinator is elected')
-    this.reconciler = this.elect()
+    this.reconciler = this.elect(rivalLeaseMs)
   }
 
-  private elect(): RangeReconciler {
+  private elect(rivalLeaseMs = 0): RangeReconciler {
     const reconciler = new RangeReconciler({
       view: this.view,
       timing: SEGMENT_TIMING,
       confirmedMs: this.nowMs,
+      rivalGrantsEndMs: this.nowMs + rivalLeaseMs,
       token: () => `token${++this.tokens}`,
     })
     reconciler.updateBrokers(this.candidates())
@@ -89,6 +93,7 @@ export class ReconcilerScript {
       deadSince: () => undefined,
       diskFull: () => false,
       alive: (node) => !this.dead.has(node),
+      down: (node) => this.down.has(node),
       leaving: (node) => this.leaving.has(node),
       stopping: (node) => this.stopping.has(node),
       members: () => this.names.filter((name) => !this.leaving.has(idOf(name))).length,
@@ -139,11 +144,20 @@ export class ReconcilerScript {
     this.dead.add(idOf(name))
   }
 
+  goesDown(name: string): void {
+    this.line(`${name} is declared down`)
+    this.dead.add(idOf(name))
+    this.down.add(idOf(name))
+    if (idOf(name) === this.leader) this.confirmed = false
+    this.tick()
+  }
+
   lives(name: string, restarted = false): void {
     const id = idOf(name)
     if (restarted) this.boots.set(id, (this.boots.get(id) ?? 0) + 1)
     this.line(`SWIM: ${name} is alive${restarted ? `, in start ${this.boots.get(id)}` : ''}`)
     this.dead.delete(id)
+    this.down.delete(id)
   }
 
   drains(name: string): void {

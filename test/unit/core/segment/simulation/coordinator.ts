@@ -104,7 +104,8 @@ export class Coordinator {
   private view(): ReconcilerView | undefined {
     const segment = this.segments.at(-1)
     if (segment === undefined) return undefined
-    return { topicId: TOPIC, range: RANGE, segment, policy: this.policy }
+    const { trustsLease } = this.world.profile
+    return { topicId: TOPIC, range: RANGE, segment, policy: this.policy, trustsLease }
   }
 
   private sealedView(segment: Segment): SealedView {

@@ -78,6 +78,8 @@ export interface Profile {
   readonly seizeShare: number
   /** Until a proposer that is not answered gives up. */
   readonly patienceMs: number
+  /** If not, a leader that seems dead is replaced at once, and may go on appending for a while. */
+  readonly trustsLease: boolean
 }
 
 export function profileOf(chance: Prng): Profile {
@@ -106,6 +108,7 @@ export function profileOf(chance: Prng): Profile {
     startsAfterMs: pick(100, 1000, 4000),
     seizeShare: pick(0, 0.1, 0.4),
     patienceMs: pick(300, 2000),
+    trustsLease: pick(true, false),
   }
 }
 

@@ -57,7 +57,7 @@ export class SafetyChecker {
   /** Its leader accepts an entry. */
   appends(process: Process, number: number, entry: number, item: Item): void {
     const { sealedAt } = this.ghost(number)
-    if (sealedAt !== undefined) {
+    if (sealedAt !== undefined && this.world.profile.trustsLease) {
       this.violation(
         `I3: ${process.broker.name} accepts entry ${entry} of segment ${number}, which is sealed at ${sealedAt}`,
       )
@@ -194,8 +194,9 @@ export class SafetyChecker {
     }
   }
 
-  /** A sealed segment cannot accept writes. */
+  /** A leader that may answer acks=1 accepts no writes to a sealed segment. */
   private accepts(number: number): void {
+    if (!this.world.profile.trustsLease) return
     for (const { process, paused, name } of this.world.brokers) {
       const leading = process?.leading.get(number)
       if (leading?.machine.mayAppend !== true || paused) continue

@@ -335,6 +335,7 @@ export class World {
         return [...ordered].slice(0, n)
       },
       alive: (node) => this.alive(this.brokerOf(node)),
+      down: (node) => !this.profile.trustsLease && !this.alive(this.brokerOf(node)),
       leaving: (node) => this.brokerOf(node).draining,
       boot: (node) => this.brokerOf(node).knownBoot,
     }

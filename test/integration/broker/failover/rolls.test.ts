@@ -1,0 +1,60 @@
+// How soon the ranges of a failed broker roll, as the surviving brokers' metadata shows it.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { simulate } from '../../../support/simulate.ts'
+
+const REPLICATED = {
+  settings: { defaultReplicationFactor: 3, metadataShards: 16 },
+  warmUpMs: 15_000,
+}
+
+async function createTopics(cluster: Cluster, count: number): Promise<string[]> {
+  const names = Array.from({ length: count }, (_, i) => `t${i}`)
+  await Promise.all(
+    names.map((name) => cluster.admin.createTopic(name, { policy: { partitions: 1 } })),
+  )
+  return names
+}
+
+async function write(cluster: Cluster, topics: readonly string[]): Promise<void> {
+  await using producer = cluster.client.producer()
+  await Promise.all(topics.map((topic) => producer.send({ topic, value: 'v' })))
+  await cluster.sleep(3000)
+}
+
+/** The topics whose open segment has a replica on the broker, as broker 0 knows them. */
+function openOn(cluster: Cluster, node: string): string[] {
+  const topics = [...cluster.machine(0).internals.parts.metadata.localTopics().values()]
+  return topics.flatMap(({ name, active }) =>
+    active.some(({ segments }) => segments.at(-1)?.replicas.some((each) => each === node))
+      ? name
+      : [],
+  )
+}
+
+async function msUntil(cluster: Cluster, isDone: () => boolean): Promise<number> {
+  const sinceMs = cluster.now
+  while (!isDone()) await cluster.sleep(1)
+  return cluster.now - sinceMs
+}
+
+const FAULTS = {
+  crash: { withinMs: 60, apply: (cluster: Cluster) => cluster.kill(2) },
+  freeze: { withinMs: 900, apply: (cluster: Cluster) => cluster.machine(2).pause(60_000, false) },
+}
+
+for (const [name, { withinMs, apply }] of Object.entries(FAULTS)) {
+  for (const brokers of [3, 5]) {
+    test(`written ranges roll within ${withinMs} ms of a ${name} of one of ${brokers} brokers`, () =>
+      simulate(REPLICATED, { brokers }, async (cluster) => {
+        await write(cluster, await createTopics(cluster, 48))
+        const { nodeId } = cluster.broker(2)
+        assert.ok(openOn(cluster, nodeId).length > 0)
+        apply(cluster)
+        const ms = await msUntil(cluster, () => openOn(cluster, nodeId).length === 0)
+        assert.ok(ms <= withinMs, `${ms} ms`)
+      }))
+  }
+}
