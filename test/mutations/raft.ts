@@ -53,10 +53,10 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     replace: '',
   },
   {
-    name: 'serve a read from a leader whose lease ran out',
+    name: 'serve a read without asking a quorum',
     file: 'src/core/raft/leader.js',
-    find: 'return now - this.quorumRoundBegan() < lease;',
-    replace: 'return true;',
+    find: 'if (this.termBegun && this.isSoleVoter()) {',
+    replace: 'if (this.termBegun) {',
   },
   {
     name: 'keep leading after a leadership transfer',
@@ -120,14 +120,14 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'read before an entry of the current term has committed',
     file: 'src/core/raft/leader.js',
-    find: 'if (this.termBegun && this.holdsLease(this.host.now)) {',
-    replace: 'if (this.holdsLease(this.host.now)) {',
+    find: 'if (this.termBegun && this.isSoleVoter()) {',
+    replace: 'if (!this.termBegun || this.isSoleVoter()) {',
   },
   {
     name: 'let a lone voter answer a read before an entry of its own term',
     file: 'src/core/raft/leader.js',
-    find: 'if (this.termBegun && this.holdsLease(this.host.now)) {',
-    replace: 'if ((this.termBegun || this.isSoleVoter()) && this.holdsLease(this.host.now)) {',
+    find: 'if (this.termBegun && this.isSoleVoter()) {',
+    replace: 'if (this.isSoleVoter()) {',
   },
   {
     name: 'ignore vote requests unless the local membership lists this node as a voter',

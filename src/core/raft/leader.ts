@@ -6,10 +6,11 @@
 //
 //      r begins                 quorum has answered r
 //   ───┼────────────────────────┼──────────────────────────> its own clock
-//      |<-- lease: LEASE_SHARE of the election time-out -->|    reads are answered at once
+//      |<-- lease: LEASE_SHARE of the election time-out -->|    it may grant the leases of ranges
 //      |<-- check-quorum: the election time-out ---------------->| then it steps down
 //
-// LEASE_SHARE allows for 5 % clock drift in either direction.
+// LEASE_SHARE allows for 5 % clock drift in either direction. No read trusts the lease, because the
+// voters elect another leader at once if this one is declared down.
 
 import { assert } from '../../base/assert.ts'
 import type {
@@ -26,8 +27,8 @@ import { applyMembersChange, isMember, isVoter, quorumValue } from './members.ts
 import { Progress } from './progress.ts'
 import type { MembersChange, RaftOptions, ReadAnswer } from './types.ts'
 
-/** A follower that missed more rounds than this is not chosen for a leadership transfer. */
-const ROUNDS_RECENT = 3
+/** A follower that missed more heartbeats than this is not chosen for a leadership transfer. */
+const HEARTBEATS_RECENT = 3
 const LEASE_SHARE = 0.85
 
 /** The parts of a Raft member that the leader role uses. */
@@ -66,6 +67,11 @@ export class RaftLeader {
   private round = 0
   /** [round, start time] of the last round confirmed by a quorum and of all later rounds. */
   private rounds: (readonly [number, number])[]
+  /**
+   * The rounds of the latest periodic heartbeats. A peer's lag is counted in these, because reads
+   * start rounds as fast as the quorum answers.
+   */
+  private readonly heartbeatRounds: number[] = [0]
   private heartbeatDue: number
   private reads: PendingRead[] = []
   private transfer: { readonly to: NodeId; readonly due: number } | undefined
@@ -135,12 +141,13 @@ export class RaftLeader {
     )
   }
 
-  /** Whether the peer has all committed entries and answered the last confirmed round. */
+  /** Whether the peer has all committed entries and answered the last confirmed heartbeat. */
   hasCaughtUp(node: NodeId): boolean {
     const progress = this.peers.get(node)
     if (progress === undefined || progress.match < this.host.commit) return false
-    const oldest = this.rounds[0]?.[0] ?? 0
-    return progress.round > 0 && progress.round >= oldest
+    const confirmed = this.rounds[0]?.[0] ?? 0
+    const needed = this.heartbeatRounds.findLast((round) => round <= confirmed) ?? confirmed
+    return progress.round > 0 && progress.round >= needed
   }
 
   private append(payload: Payload): number {
@@ -165,6 +172,8 @@ export class RaftLeader {
     }
     if (now < this.heartbeatDue) return
     this.heartbeatDue = now + heartbeatMs
+    if (this.heartbeatRounds.push(this.round + 1) > HEARTBEATS_RECENT + 1)
+      this.heartbeatRounds.shift()
     this.beginRound(sink)
   }
 
@@ -210,10 +219,10 @@ export class RaftLeader {
 
   // Reads.
 
-  /** Starts a linearizable read, using the lease if held and ReadIndex otherwise. */
+  /** Starts a linearizable read (ReadIndex). A sole voter is its own quorum, and needs no round. */
   read(id: string): void {
     const { commit } = this.host
-    if (this.termBegun && this.holdsLease(this.host.now)) {
+    if (this.termBegun && this.isSoleVoter()) {
       this.host.answerRead({ id, index: commit })
       return
     }
@@ -418,7 +427,7 @@ export class RaftLeader {
     for (const node of log.members.voters) {
       const progress = this.peers.get(node)
       if (node === options.id || progress === undefined) continue
-      if (progress.round + ROUNDS_RECENT < this.round || progress.match <= highest) continue
+      if (progress.round < (this.heartbeatRounds[0] ?? 0) || progress.match <= highest) continue
       best = node
       highest = progress.match
     }

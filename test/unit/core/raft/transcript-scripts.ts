@@ -66,7 +66,6 @@ export const SCRIPTS: Readonly<Record<string, () => Script>> = {
     script.comes({ kind: 'vote-answer', from, to, term: 2, pre: true, granted: false })
     const ask = { kind: 'vote', from, to, term: 2, pre: false, transfer: false } as const
     script.comes({ ...ask, lastIndex: 1, lastTerm: 1 })
-    script.read('A', 'r1')
     return script
   },
 
@@ -171,7 +170,7 @@ export const SCRIPTS: Readonly<Record<string, () => Script>> = {
     return script
   },
 
-  'a leader being removed serves no lease reads': () => {
+  'a leader being removed answers no read by itself': () => {
     const script = led(2)
     script.note(
       'B is alone once it knows that A is removed, and a lone voter need not wait: A can count on nothing.',
@@ -319,25 +318,15 @@ export const SCRIPTS: Readonly<Record<string, () => Script>> = {
     return script
   },
 
-  'a leader with a lease serves reads locally': () => {
+  'a read waits for a heartbeat round despite the lease': () => {
     const script = led(3)
     script.note(
-      'A quorum has just heard A: until an election time-out later it elects nobody, and A answers by itself.',
+      'A quorum has just heard A, but it elects another leader at once if A is declared down: A asks again.',
     )
     script.propose('A', 'c1')
     script.read('A', 'r1')
     script.note('A follower knows of nothing.')
     script.read('B', 'r2')
-    return script
-  },
-
-  'a read without a lease waits for a heartbeat round': () => {
-    const script = led(3)
-    script.note(
-      'A was stopped so long that others may lead by now: it asks whether a quorum still follows.',
-    )
-    script.now += 270
-    script.read('A', 'r1')
     return script
   },
 
