@@ -50,8 +50,8 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     name: 'return an out-of-range error from a lagging follower',
     judge: onThreeBrokers('a follower returns an empty read'),
     file: 'src/broker/read/cursor.js',
-    find: 'if (this.offset <= end || !this.hasAuthoritativeEnd || this.mayBeSealed)',
-    replace: 'if (this.offset <= end)',
+    find: 'this.offset > end && this.knowsEnd(this.replica()) ?',
+    replace: 'this.offset > end ?',
   },
   ofSegments('accept writes without a lease'),
   {

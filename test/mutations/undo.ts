@@ -32,7 +32,7 @@ export const UNDO_MUTATIONS: readonly Mutation[] = [
   {
     name: "take a producer's batch after an undo for a retry",
     file: 'src/broker/range/leader.js',
-    find: 'mayHaveRestarted(replica.topic, request.partition, verdict)',
+    find: 'mayHaveRestarted(topic, partition, verdict)',
     replace: 'false',
     also: {
       file: 'src/client/producer/sender.js',

@@ -11,6 +11,7 @@
 // producers in entry order and wakes each waiting reader once. The hot path allocates only the
 // request and the entry: no promise, closure or map entry.
 
+import { ERRORS } from '../../base/errors.ts'
 import { cancelledRolls } from '../../core/metadata/lookup.ts'
 import type { RangeState } from '../../core/producers/range-state.ts'
 import type { Verdict } from '../../core/producers/types.ts'
@@ -35,6 +36,7 @@ import {
   type ProduceRequest,
   type ProduceSink,
 } from '../common/sinks.ts'
+import { type BarrierLog, needsBarrier } from './barrier.ts'
 import {
   checkIds,
   fullRangeMessage,
@@ -45,6 +47,7 @@ import {
   timeMarker,
 } from './deduplication.ts'
 import { DuplicateBatchWaiters } from './duplicate-batch-waiters.ts'
+import { HeldRefusals } from './held-refusals.ts'
 import type { IdMeter } from './id-meter.ts'
 import type { LeaderAckMarks } from './leader-ack-marks.ts'
 import type { PartitionMeter } from './partition-meter.ts'
@@ -76,6 +79,7 @@ import { FENCED_BY_UNDO, mayHaveRestarted } from './undone-deletion.ts'
 import { VerifiedTransactions } from './verified-transactions.ts'
 
 export interface LeaderDeps extends RollDeps {
+  readonly metadata: RollDeps['metadata'] & BarrierLog
   readonly store: LogStore
   readonly produceBudget: ProduceQueueBudget
   /** Separate, so that producers cannot have heartbeats and commits refused. */
@@ -101,6 +105,14 @@ type Appended = Pick<
   'partition' | 'batch' | 'acks' | 'slot' | 'markerSerial' | 'leastKeyHash' | 'greatestKeyHash'
 >
 
+const QUEUE_FULL =
+  "the broker's produce queue is full of batches that wait for their ranges; send the batch again later"
+
+/** A duplicate needs no barrier: its entry has committed, or the answer waits for that. */
+function isFinalRefusal(verdict: Verdict): verdict is Exclude<Verdict & string, 'accept'> {
+  return typeof verdict === 'string' && verdict !== 'accept' && !ERRORS[verdict].retriable
+}
+
 export class RangeLeader implements RangeRole {
   readonly replica: RangeReplica
   /** Undefined if the segment predates this boot. Such a segment is never appended to. */
@@ -110,6 +122,7 @@ export class RangeLeader implements RangeRole {
   private readonly duplicateWaiters = new DuplicateBatchWaiters()
   private readonly pendingRoll: PendingRoll
   private readonly replicator: Replicator
+  private heldRefusals: HeldRefusals | undefined
   private verified: VerifiedTransactions | undefined
   /** The log time at which this leader took over. */
   logTimeBase = 0
@@ -133,12 +146,15 @@ export class RangeLeader implements RangeRole {
     this.replica = replica
     this.context = context
     this.limits = segmentLimits(replica.topic, replica.range)
-    const budget = replica.isSystem ? context.systemProduceBudget : context.produceBudget
-    this.queue = new ProduceQueue(budget)
+    this.queue = new ProduceQueue(this.queueBudget)
     this.pendingRoll = new PendingRoll(context, this)
     this.replicator = this.context.replicators.create(this)
     this.onSegmentOpened()
     if (replica.state !== undefined) this.onLoaded()
+  }
+
+  private get queueBudget(): ProduceQueueBudget {
+    return this.replica.isSystem ? this.context.systemProduceBudget : this.context.produceBudget
   }
 
   get followers(): readonly NodeId[] {
@@ -210,19 +226,10 @@ export class RangeLeader implements RangeRole {
     }
     if (!context.leased(replica.key)) return false
     const verdict = this.check(request, state)
-    if (verdict === 'DEDUPLICATION_FULL') {
-      this.storeLogTime(request.partition, state, segment)
-      sink.refused(
-        slot,
-        verdict,
-        this.idShortage() ?? fullRangeMessage(replica.topic, replica.range),
-      )
-      return true
-    }
     if (verdict !== 'accept') {
-      if (markerSerial === undefined && mayHaveRestarted(replica.topic, request.partition, verdict))
-        sink.refused(slot, 'PRODUCER_FENCED', FENCED_BY_UNDO)
-      else this.duplicateWaiters.answer(verdict, this.logTime(), sink, slot)
+      if (verdict === 'DEDUPLICATION_FULL') this.storeLogTime(request.partition, state, segment)
+      if (isFinalRefusal(verdict) && needsBarrier(this)) this.holdRefusal(request)
+      else this.answer(request, verdict)
       return true
     }
     const exhausted = offsetShortage(state, request)
@@ -241,6 +248,34 @@ export class RangeLeader implements RangeRole {
     }
     this.append(request, sink, state, segment)
     return true
+  }
+
+  /** Answers a batch that is not appended. */
+  private answer(request: ProduceRequest, verdict: Exclude<Verdict, 'accept'>): void {
+    const { partition, sink, slot, markerSerial } = request
+    const { topic, range } = this.replica
+    if (verdict === 'DEDUPLICATION_FULL')
+      sink.refused(slot, verdict, this.idShortage() ?? fullRangeMessage(topic, range))
+    else if (markerSerial === undefined && mayHaveRestarted(topic, partition, verdict))
+      sink.refused(slot, 'PRODUCER_FENCED', FENCED_BY_UNDO)
+    else this.duplicateWaiters.answer(verdict, this.logTime(), sink, slot)
+  }
+
+  private holdRefusal(request: ProduceRequest): void {
+    this.heldRefusals ??= new HeldRefusals(this.context.metadata, this, this.queueBudget)
+    if (!this.heldRefusals.hold(request))
+      request.sink.refused(request.slot, 'TOO_MANY_REQUESTS', QUEUE_FULL)
+  }
+
+  /** Later batches may have overtaken the held one, so only its producer may append it again. */
+  answerHeld(request: ProduceRequest, fault: Fault | undefined): void {
+    const { state, name } = this.replica
+    if (fault === undefined && state !== undefined && this.segment !== undefined) {
+      const verdict = this.check(request, state)
+      if (isFinalRefusal(verdict)) return this.answer(request, verdict)
+    }
+    const message = `${name} changed while the batch was being checked; send the batch again`
+    this.failUnstored(request, fault ?? { code: 'NOT_LEADER', message })
   }
 
   private append(
@@ -508,12 +543,16 @@ export class RangeLeader implements RangeRole {
     this.failQueued(fault)
   }
 
-  private failQueued({ code, message, redirect }: Fault): void {
+  private failQueued(fault: Fault): void {
+    this.heldRefusals?.failAll(fault)
+    for (const request of this.takeQueued()) this.failUnstored(request, fault)
+    this.context.blockedLeaders.delete(this)
+  }
+
+  private failUnstored({ sink, slot }: ProduceRequest, { code, message, redirect }: Fault): void {
     // A redirect tells an ordered queue that the batch is not stored, so that it can send it again.
     const here = { segment: this.replica.open.segment, brokers: [] }
-    for (const { sink, slot } of this.takeQueued())
-      sink.refused(slot, code, message, redirect ?? (sink.isOrderedByArrival ? here : undefined))
-    this.context.blockedLeaders.delete(this)
+    sink.refused(slot, code, message, redirect ?? (sink.isOrderedByArrival ? here : undefined))
   }
 
   /** Stops appends and returns the number of entries in the local segment. */
@@ -535,9 +574,7 @@ export class RangeLeader implements RangeRole {
       return
     }
     if (!this.queue.push(request)) {
-      const message =
-        "the broker's produce queue is full of batches that wait for their ranges; send the batch again later"
-      request.sink.refused(request.slot, 'TOO_MANY_REQUESTS', message)
+      request.sink.refused(request.slot, 'TOO_MANY_REQUESTS', QUEUE_FULL)
       return
     }
     this.markBlocked()

@@ -28,6 +28,7 @@ import type { Isolation } from '../../model/transaction/types.ts'
 import { READ_AHEAD_BYTES } from '../../storage/segment/reader.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { Watcher } from '../common/sinks.ts'
+import { mayBeSealed, needsBarrier, passBarrier } from '../range/barrier.ts'
 import type { RangeContext } from '../range/context.ts'
 import { RangeLeader } from '../range/leader.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
@@ -79,6 +80,8 @@ export class Cursor implements PartitionReader {
   private log: SegmentLog | undefined
   private watched: RangeReplica | undefined
   private cancellations = 0
+  /** The barrier (range/barrier.ts) that began after `offset` was given: running, passed or failed. */
+  private barrier: Promise<void> | 'passed' | EastGuardError | undefined
 
   constructor(
     context: CursorDeps,
@@ -94,6 +97,7 @@ export class Cursor implements PartitionReader {
     this.runtime = runtime
     this.partition = partition
     this.offset = offset
+    void this.checkOffset()
   }
 
   get batchBytesMax(): number {
@@ -122,10 +126,15 @@ export class Cursor implements PartitionReader {
 
   /** The `committedEnd` once the range is loaded. It asks no other broker for it. */
   localEnd(): number | Promise<number> {
+    return this.prepare()?.then(() => this.localEnd()) ?? this.committedEnd()
+  }
+
+  /** Undefined once `committedEnd` and `offsetError` are valid. */
+  private prepare(): Promise<void> | undefined {
     const replica = this.replica()
-    const loading = replica?.ensureLoaded()
-    if (replica === undefined || loading === undefined) return this.committedEnd()
-    return this.loaded(replica, loading).then(() => this.localEnd())
+    if (replica === undefined) return undefined
+    const loading = replica.ensureLoaded()
+    return loading === undefined ? this.checkOffset() : this.loaded(replica, loading)
   }
 
   /** Ignores the failure if the replica is broken or was replaced: sealed segments stay readable. */
@@ -147,15 +156,18 @@ export class Cursor implements PartitionReader {
     return new EastGuardError(fault.code, fault.message)
   }
 
-  /** The reason this broker cannot report the latest offset, if any. Requires a loaded range. */
-  get latestOffsetError(): EastGuardError | undefined {
+  /**
+   * The reason this broker cannot vouch for the log end, if any. Requires `confirmEnd` and a loaded
+   * range. `code` is that of a redirect to the leader.
+   */
+  endError(code: 'NOT_LEADER' | 'NOT_REPLICA'): EastGuardError | undefined {
     const replica = this.replica()
-    if (replica === undefined || replica.status !== 'live' || this.hasAuthoritativeEnd)
-      return this.tailError
+    if (replica?.status !== 'live' || this.knowsEnd(replica)) return this.tailError
     const { open } = replica
+    if (this.barrier instanceof EastGuardError && open.replicas.length === 1) return this.barrier
     const leader = `topic ${this.runtime.topic.name}, partition ${this.partition}: only the leader knows its end`
     const brokers = this.context.reachable(open.replicas.slice(0, 1))
-    return redirectError('NOT_LEADER', leader, { segment: open.segment, brokers })
+    return redirectError(code, leader, { segment: open.segment, brokers })
   }
 
   committedEnd(): number {
@@ -182,48 +194,67 @@ export class Cursor implements PartitionReader {
   offsetError(): EastGuardError | undefined {
     const end = this.logEnd()
     if (this.offset < this.logStart) return this.outOfRange(end)
-    if (this.offset <= end || !this.hasAuthoritativeEnd || this.mayBeSealed) return undefined
-    return this.outOfRange(end)
+    return this.offset > end && this.knowsEnd(this.replica()) ? this.outOfRange(end) : undefined
   }
 
   /**
-   * Whether a roll may have committed without this leader knowing, so that a successor could have
-   * newer records.
+   * Takes the barrier if this leader is about to refuse `offset`. It begins as soon as the offset is
+   * given, so that the partitions of a fetch share it.
    */
-  private get mayBeSealed(): boolean {
-    const { role } = this.replica() ?? {}
-    return role instanceof RangeLeader && (role.segment?.mayBeSealed ?? true)
+  private checkOffset(): Promise<void> | undefined {
+    const replica = this.runtime.replicaOf(this.partition)
+    if (replica?.state === undefined) return undefined
+    if (this.offset <= replica.state.committedOffset(this.partition)) return undefined
+    const leader = this.servingLeader(replica)
+    return leader === undefined || mayBeSealed(leader) ? undefined : this.takeBarrier(leader)
   }
 
-  /**
-   * Catches up on metadata if the segment may be sealed, so that the log end covers all
-   * acknowledged writes.
-   */
-  async refreshEnd(): Promise<void> {
-    if (!this.mayBeSealed) return
-    await this.context.metadata.readBarrier({ topicId: this.runtime.topic.topicId })
-  }
-
-  /** Only a leader that holds the lease, or is the sole replica, knows the log end for certain. */
-  private get hasAuthoritativeEnd(): boolean {
+  /** Takes the barrier if this broker may then vouch for the log end. It does not reject. */
+  async confirmEnd(): Promise<void> {
     const replica = this.replica()
-    return (
-      replica?.role instanceof RangeLeader &&
-      replica.status === 'live' &&
-      replica.state !== undefined &&
-      (replica.open.replicas.length === 1 || (!replica.fenced && this.context.leased(replica.key)))
-    )
+    if (!(replica?.role instanceof RangeLeader)) return
+    if (mayBeSealed(replica.role) || this.servingLeader(replica) !== undefined)
+      await this.takeBarrier(replica.role)
+  }
+
+  /** Undefined once the barrier has passed or failed. */
+  private takeBarrier(leader: RangeLeader): Promise<void> | undefined {
+    if (this.barrier === undefined && !needsBarrier(leader)) this.barrier = 'passed'
+    if (this.barrier === undefined) {
+      const running: Promise<void> = passBarrier(this.context.metadata, leader).then((error) => {
+        if (this.barrier === running) this.barrier = error ?? 'passed'
+      })
+      this.barrier = running
+    }
+    return this.barrier instanceof Promise ? this.barrier : undefined
+  }
+
+  /** Whether the log end covers all that was acknowledged at acks=all before `offset` was given. */
+  private knowsEnd(replica: RangeReplica | undefined): boolean {
+    if (replica?.state === undefined || this.servingLeader(replica) === undefined) return false
+    return this.barrier === 'passed'
+  }
+
+  /** Without a lease, a leader sends its clients away and does not make them wait for the barrier. */
+  private servingLeader({
+    role,
+    status,
+    open,
+    fenced,
+    key,
+  }: RangeReplica): RangeLeader | undefined {
+    if (!(role instanceof RangeLeader) || status !== 'live') return undefined
+    return open.replicas.length === 1 || (!fenced && this.context.leased(key)) ? role : undefined
   }
 
   next(maxBytes: number): readonly Entry[] | Promise<readonly Entry[]> {
-    const replica = this.replica()
-    const loading = replica?.ensureLoaded()
-    if (replica !== undefined && loading !== undefined) {
-      return this.loaded(replica, loading).then(() => this.next(maxBytes))
-    }
+    const preparing = this.prepare()
+    if (preparing !== undefined) return preparing.then(() => this.next(maxBytes))
     const end = this.committedEnd()
     const misplaced = this.offsetError()
     if (misplaced !== undefined) throw misplaced
+    if (this.barrier instanceof EastGuardError && this.offset > this.logEnd())
+      throw this.redirectToReplicas(this.openSegment())
     if (this.offset >= end) {
       const { tailError } = this
       if (tailError !== undefined) throw tailError
@@ -279,6 +310,8 @@ export class Cursor implements PartitionReader {
   seek(offset: number): void {
     this.offset = offset
     this.log = undefined
+    this.barrier = undefined
+    void this.checkOffset()
   }
 
   advance(entries: readonly Entry[]): void {

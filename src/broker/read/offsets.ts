@@ -1,6 +1,7 @@
 // Offset lookup (ListOffsets): earliest, latest, or the first record at or after a timestamp. A
 // search by time finds the batch by its maximum timestamp, then decodes it to find the record.
 
+import type { EastGuardError } from '../../base/errors.ts'
 import { type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { NO_REDIRECT, redirectError } from '../../model/topic/redirect.ts'
@@ -18,10 +19,8 @@ const BYTES_AFTER_MARKERS_MAX = 64 * 1024 * 1024
 const READ_BYTES_MAX = 64 * 1024
 
 export async function latestOffset(cursor: Cursor): Promise<FoundOffset> {
-  await cursor.refreshEnd()
-  const offset = await cursor.highWatermark()
-  const { latestOffsetError } = cursor
-  if (latestOffsetError !== undefined) throw latestOffsetError
+  const { end: offset, endError } = await confirmedEnd(cursor, 'NOT_LEADER')
+  if (endError !== undefined) throw endError
   const { runtime, partition } = cursor
   const transactions = runtime.replicaOf(partition)?.state?.transactionsOf(partition)
   const recordsEnd = transactions?.beforeMarkers(offset) ?? offset
@@ -32,6 +31,16 @@ export async function latestOffset(cursor: Cursor): Promise<FoundOffset> {
     ...(recordsEnd < offset && { recordsEnd }),
     ...(cursor.committedEnd() < highWatermark && { highWatermark }),
   }
+}
+
+/** `end` is only a lower bound if there is an error. */
+async function confirmedEnd(
+  cursor: Cursor,
+  code: 'NOT_LEADER' | 'NOT_REPLICA',
+): Promise<{ end: number; endError: EastGuardError | undefined }> {
+  await cursor.confirmEnd()
+  const known = await cursor.highWatermark()
+  return { end: Math.max(known, cursor.committedEnd()), endError: cursor.endError(code) }
 }
 
 export async function earliestOffset(cursor: Cursor): Promise<FoundOffset> {
@@ -47,12 +56,9 @@ export async function offsetByTime(
   fromSegment: number,
   isRepeated: boolean = search.isRepeated(cursor.runtime.topic.topicId, cursor.partition),
 ): Promise<FoundOffset> {
-  // Read the high watermark first: the search may miss records committed while it runs.
-  await cursor.refreshEnd()
-  const known = await cursor.highWatermark()
-  // `tailError` is also read before the search, because a later redirect could name a segment
-  // beyond those searched.
-  const { tailError } = cursor
+  // Read the high watermark first: the search may miss records committed while it runs. The error is
+  // also read before the search, because a later redirect could name a segment beyond those searched.
+  const { end: known, endError } = await confirmedEnd(cursor, 'NOT_REPLICA')
   const segments = segmentsOf(cursor.runtime.topic, cursor.partition)
   if (segments.every(({ segment }) => segment.segment < fromSegment)) {
     const message = `this broker has no metadata for segment ${fromSegment} yet`
@@ -78,8 +84,8 @@ export async function offsetByTime(
       return offsetByTime(search, cursor, timestamp, segment.segment, isRepeated)
     }
   }
-  if (tailError !== undefined) throw tailError
-  // No match. Return the high watermark from before the search; a newer one could skip a match.
+  if (endError !== undefined) throw endError
+  // No match, which only the leader can tell. Return the high watermark from before the search; a newer one could skip a match.
   return { offset: known, timestamp: -1 }
 }
 

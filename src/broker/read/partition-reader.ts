@@ -15,7 +15,7 @@ export interface PartitionReader {
   readonly isSystemTopic: boolean
   /** Whether `offset` is before the partition's open segment. */
   readonly isInSealedSegment: boolean
-  /** The high watermark known to this broker; a promise while the range is loading. */
+  /** The high watermark known to this broker; a promise while `offsetError` is undecided. */
   highWatermark(): number | Promise<number>
   /** The high watermark without waiting. Valid once `highWatermark` or `next` has completed. */
   committedEnd(): number

@@ -92,11 +92,9 @@ export class LocalPartitions {
   async producers(topicId: TopicId, partition: number): Promise<readonly ProducerStatus[]> {
     const runtime = this.deps.runtimes.get(topicId)
     if (runtime === undefined || runtime.isDeletedForClients) throw this.unknownTopic(topicId)
-    try {
-      await runtime.leaderOf(partition)?.replica.ensureLoaded()
-    } catch (error) {
-      throw toEastGuardError(error)
-    }
+    if (runtime.leaderOf(partition) === undefined) throw this.routingError(runtime, partition)
+    // Only a leader that knows the end knows every producer.
+    await this.findOffset(topicId, partition, 'latest')
     const state = runtime.leaderOf(partition)?.replica.state
     if (state === undefined) throw this.routingError(runtime, partition)
     return state.producersOf(partition)

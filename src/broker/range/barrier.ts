@@ -1,0 +1,48 @@
+// The barrier before a leader answers from its range state: an end offset, a committed offset, the
+// state of a transaction, or a final refusal.
+//
+// A successor may open while the old leader still holds its lease, so the lease proves nothing.
+// After the barrier, this broker has applied every roll that had committed when the barrier began.
+// If it still leads the range, its state includes all that was acknowledged at acks=all by then.
+// The barriers that begin in one turn of the event loop share one request per metadata shard.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { SegmentLeader } from '../../core/segment/leader.ts'
+import type { MetadataLog } from '../metadata/types.ts'
+import type { RangeReplica } from './range-replica.ts'
+
+export type BarrierLog = Pick<MetadataLog, 'readBarrier'>
+
+export interface Leading {
+  readonly replica: Pick<RangeReplica, 'key' | 'name' | 'open'>
+  readonly segment: Pick<SegmentLeader, 'mayBeSealed'> | undefined
+}
+
+/** Whether a roll may have committed because of this leader's own offer, fence or restart. */
+export function mayBeSealed({ segment }: Leading): boolean {
+  return segment?.mayBeSealed ?? true
+}
+
+/** Only its own offer, fence or restart gives a sole replica a successor. */
+export function needsBarrier(leader: Leading): boolean {
+  return leader.replica.open.replicas.length > 1 || mayBeSealed(leader)
+}
+
+/**
+ * Resolves with a retriable error if the barrier has failed. Otherwise the caller must check that
+ * this broker still leads, and only then decide.
+ */
+export async function passBarrier(
+  metadata: BarrierLog,
+  { replica }: Leading,
+): Promise<EastGuardError | undefined> {
+  try {
+    await metadata.readBarrier({ topicId: replica.key.topicId })
+    return undefined
+  } catch (error) {
+    if (!(error instanceof EastGuardError)) throw error
+    if (replica.open.replicas.length === 1) return error
+    const message = `${replica.name}: another broker may be the leader, because ${error.message}`
+    return new EastGuardError('NOT_LEADER', message, { cause: error })
+  }
+}
