@@ -12,8 +12,8 @@ export const KAFKA_GROUP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'saved members never expire after a fail-over',
     file: 'src/broker/groups/kafka/coordinator.js',
-    find: 'if (header.members.length > 0)',
-    replace: 'if (false)',
+    find: 'if (members.length === 0)',
+    replace: 'if (true)',
   },
   {
     name: 'a replaced static member is not fenced',

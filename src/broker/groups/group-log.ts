@@ -108,7 +108,7 @@ export class GroupService {
       await this.evictTimedOut(group)
       return this.append(group, message, user)
     })
-    return this.read(group, (table, nextOffset) => {
+    return this.readLocal(group, (table, nextOffset) => {
       const state = table.get(group)
       if (state === undefined || state.version === offset)
         for (const { notify } of this.watchers.get(group) ?? []) notify(table, nextOffset)
@@ -139,7 +139,7 @@ export class GroupService {
     try {
       const timeMs =
         message.kind === 'join'
-          ? await this.read(group, (table) =>
+          ? await this.readLocal(group, (table) =>
               table.joinTime(clock.wall(), (member) => ages.hasExpired(member, startMs)),
             )
           : clock.wall()
@@ -175,7 +175,7 @@ export class GroupService {
   /** Evicts the timed-out members of a full group. */
   private async evictTimedOut(group: string): Promise<void> {
     const [ages, nowMs] = [this.agesOf(group), this.ports.clock.monotonic()]
-    const request = await this.read(group, (table): PublishRequest | undefined => {
+    const request = await this.readLocal(group, (table): PublishRequest | undefined => {
       const state = table.get(group)
       if (state === undefined) return undefined
       const targets = state.silentSince(Infinity, (member) => ages.hasTimedOut(member, nowMs))
@@ -244,10 +244,30 @@ export class GroupService {
 
   private read<T>(group: string, view: View<T>): Promise<T> {
     const partition = groupPartition(group)
-    return this.topics.read(ASSIGNMENTS_TOPIC, partition, GROUPS_SECTION, (table, nextOffset) => {
-      this.ages[partition]?.observe(nextOffset, this.ports.clock.monotonic())
+    return this.topics.read(
+      ASSIGNMENTS_TOPIC,
+      partition,
+      GROUPS_SECTION,
+      this.observing(group, view),
+    )
+  }
+
+  /** See SystemTopics.readLocal. */
+  private readLocal<T>(group: string, view: View<T>): Promise<T> {
+    const observing = this.observing(group, view)
+    return this.topics.readLocal(
+      ASSIGNMENTS_TOPIC,
+      groupPartition(group),
+      GROUPS_SECTION,
+      observing,
+    )
+  }
+
+  private observing<T>(group: string, view: View<T>): View<T> {
+    return (table, nextOffset) => {
+      this.agesOf(group).observe(nextOffset, this.ports.clock.monotonic())
       return view(table, nextOffset)
-    })
+    }
   }
 
   private agesOf(group: string): HeartbeatAges {

@@ -85,6 +85,8 @@ interface Dependencies extends PinDependencies, Uses<'calls' | 'runtimes'> {
 /** Only a Kafka client may commit an offset below NO_OFFSET. */
 type Sender = 'native' | 'kafka'
 
+type GroupView<T> = (state: GroupState | undefined, store: OffsetStore) => T
+
 /** A write, with the user towards whose share it counts. */
 export type ByUser<Request> = Request & {
   readonly user?: string | undefined
@@ -114,10 +116,10 @@ export class OffsetCoordinator {
     type: 'claim' | 'claimProgress' = 'claim',
   ): Promise<ClaimResult> {
     const topics = await this.checkPartitions(request.partitions)
-    if (hasOnlyResets(await this.load(request.group))) await this.markUnread(request)
+    if (hasOnlyResets(await this.loadLocal(request.group))) await this.markUnread(request)
     // Reading first would miss a commit of the previous owner that lands before the claim.
     await this.append({ ...request, type })
-    return this.read(request.group, (state, store) => {
+    return this.readLocal(request.group, (state, store) => {
       if (state === undefined) throw unknownGroup(request.group)
       checkStable(request, store.unstable(request.group))
       const offsets = request.partitions.map((claimed) =>
@@ -135,9 +137,11 @@ export class OffsetCoordinator {
   /** A Kafka producer's commit that names no member. It is not fenced by the group. */
   async put(request: ByUser<Pick<ResetRequest, 'group' | 'offsets'>>): Promise<void> {
     const offsets = await this.toStored(request.offsets, 'kafka')
-    if ((await this.load(request.group))?.kind === 'native')
-      await this.inactiveVersion(request.group)
-    await this.append({ ...request, offsets, type: 'put' })
+    const { group } = request
+    await this.decide(group, async () => {
+      if ((await this.loadLocal(group))?.kind === 'native') await this.inactiveVersion(group)
+      await this.append({ ...request, offsets, type: 'put' })
+    })
   }
 
   async reset(request: ByUser<ResetRequest>, sender: Sender = 'native'): Promise<void> {
@@ -147,14 +151,15 @@ export class OffsetCoordinator {
       await this.deps.kafkaGroupSaved(group)
       const version = await this.inactiveVersion(group)
       const others = sender === 'native' ? await this.leftOut(group, offsets) : []
-      const state = await this.read(group, (each) => each)
+      const state = await this.readLocal(group, (each) => each)
       // It may be the first commit of a returning consumer that assigns its own partitions.
       if (sender === 'kafka' && hasBacklog(group)) this.missed.check(group, offsets)
       await checkRewind(state, offsets, this.outputs)
       const pinned = await withPins(state, offsets, this.deps)
       await this.append({ ...request, offsets: [...pinned, ...others], type: 'reset', version })
     }
-    await (sender === 'kafka' ? run() : this.runSerially(group, run))
+    const decide = (): Promise<void> => this.decide(group, run)
+    await (sender === 'kafka' ? decide() : this.runSerially(group, decide))
   }
 
   /** Runs a group's resets one at a time, or a reset could mark a partition that another has just set. */
@@ -173,7 +178,7 @@ export class OffsetCoordinator {
   /** Marks the partitions that a topic's first reset omits, so that `from` still applies to them. */
   private async leftOut(group: string, offsets: readonly OffsetCommit[]): Promise<OffsetCommit[]> {
     const topics = await this.topicsOf(offsets)
-    return await this.read(group, (state) => {
+    return await this.readLocal(group, (state) => {
       const requested = new Set(offsets.map(positionKey))
       return [...unreadTopics(state, offsets)].flatMap((topicId) => {
         const count = topics.get(topicId)?.policy.partitions ?? 0
@@ -191,7 +196,7 @@ export class OffsetCoordinator {
    */
   private markUnread({ group, partitions, user }: ByUser<ClaimRequest>): Promise<void> {
     return this.runSerially(group, async () => {
-      const offsets = await this.read(group, (state) => {
+      const offsets = await this.readLocal(group, (state) => {
         if (!hasOnlyResets(state?.header)) return []
         const unread = unreadTopics(state, partitions)
         return partitions.filter(({ topicId }) => unread.has(topicId)).map(notStarted)
@@ -223,17 +228,24 @@ export class OffsetCoordinator {
    */
   async save(request: ByUser<SaveGroupRequest>): Promise<StoredGroup> {
     const { group } = request
-    const header = await this.load(group)
-    if (header?.kind === 'native' && (await this.membersOf(header)).length > 0)
-      throw otherKindActive(group, 'SDK')
-    await this.append({ ...request, type: 'save' })
-    const saved = await this.load(group)
+    await this.decide(group, async () => {
+      const header = await this.loadLocal(group)
+      if (header?.kind === 'native' && (await this.membersOf(header)).length > 0)
+        throw otherKindActive(group, 'SDK')
+      await this.append({ ...request, type: 'save' })
+    })
+    const saved = await this.loadLocal(group)
     if (saved === undefined) throw unknownGroup(group)
     return saved
   }
 
   load(group: string): Promise<StoredGroup | undefined> {
     return this.read(group, (state) => state?.header)
+  }
+
+  /** See SystemTopics.readLocal. */
+  loadLocal(group: string): Promise<StoredGroup | undefined> {
+    return this.readLocal(group, (state) => state?.header)
   }
 
   /**
@@ -245,9 +257,9 @@ export class OffsetCoordinator {
     checker?: { readonly user?: string | undefined },
   ): Promise<KafkaGroupOffsets | undefined> {
     const isCheck = checker !== undefined && isProducerGroup(group)
-    const owner = isCheck && checker.user !== undefined ? await this.lastWriter(group) : undefined
-    const renews = isCheck && (owner === undefined || owner === checker.user)
     const [header, positions, unstable] = await this.read(group, (state, store) => {
+      const owner = checker?.user === undefined ? undefined : store.userOf(group)
+      const renews = isCheck && (owner === undefined || owner === checker.user)
       if (state !== undefined && renews) this.checkedNames.add(state)
       return [state?.header, [...(state?.positions.values() ?? [])], store.unstable(group)] as const
     })
@@ -275,7 +287,9 @@ export class OffsetCoordinator {
 
   async delete(group: string): Promise<void> {
     await this.deps.kafkaGroupSaved(group)
-    await this.append({ type: 'delete', group, version: await this.inactiveVersion(group) })
+    await this.decide(group, async () =>
+      this.append({ type: 'delete', group, version: await this.inactiveVersion(group) }),
+    )
   }
 
   async deleteOffsets(group: string, partitions: readonly TopicPartition[]): Promise<void> {
@@ -332,8 +346,9 @@ export class OffsetCoordinator {
     return this.append({ type: 'expire', group: header.group, activeAtMs })
   }
 
+  /** See SystemTopics.readLocal. */
   storeOf<T>(partition: number, view: (store: OffsetStore) => T): Promise<T> {
-    return this.deps.systemTopics.read(OFFSETS_TOPIC, partition, OFFSETS_SECTION, view)
+    return this.deps.systemTopics.readLocal(OFFSETS_TOPIC, partition, OFFSETS_SECTION, view)
   }
 
   /** Whether the group has an offset in a topic whose deletion can still be undone. */
@@ -461,17 +476,29 @@ export class OffsetCoordinator {
     )
   }
 
+  /** Call it inside `decide`. */
   private async inactiveVersion(group: string): Promise<number> {
-    const header = await this.load(group)
+    const header = await this.loadLocal(group)
     if (header === undefined) return 0
     if ((await this.membersOf(header)).length > 0) throw groupActive(group)
     return header.version
   }
 
-  async read<T>(
-    group: string,
-    view: (state: GroupState | undefined, store: OffsetStore) => T,
-  ): Promise<T> {
+  /** See SystemTopics.decide. */
+  async decide<T>(group: string, request: () => Promise<T>): Promise<T> {
+    checkGroupName(group)
+    return await this.deps.systemTopics.decide(OFFSETS_TOPIC, groupPartition(group), request)
+  }
+
+  /** See SystemTopics.readLocal. */
+  async readLocal<T>(group: string, view: GroupView<T>): Promise<T> {
+    checkGroupName(group)
+    return await this.storeOf(groupPartition(group), (store) =>
+      view(store.groups.get(group), store),
+    )
+  }
+
+  async read<T>(group: string, view: GroupView<T>): Promise<T> {
     checkGroupName(group)
     return await this.deps.systemTopics.read(
       OFFSETS_TOPIC,

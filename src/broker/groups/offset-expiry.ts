@@ -53,7 +53,7 @@ export async function expireOffsets(
   retentionMs: number,
 ): Promise<Outcome> {
   // An eviction may have removed the group since it was listed.
-  const state = await coordinator.read(group, (current) => current)
+  const state = await coordinator.readLocal(group, (current) => current)
   if (state === undefined) return 'recent'
   const { version } = state.header
   const outcome = await checkIdle(coordinator, state, now, retentionMs)

@@ -1,6 +1,7 @@
 // Serves the progress of `run` for the groups whose offsets partition this broker leads.
 
 import { EMPTY } from '../../base/bytes.ts'
+import type { OffsetStore } from '../../core/offsets/offset-store.ts'
 import { positionOf, unknownGroup } from '../../core/offsets/rules.ts'
 import type { ClaimRequest, ClaimResult } from '../../model/group/offsets.ts'
 import { decodeProgress, isDetailed } from '../../model/group/progress-codec.ts'
@@ -39,7 +40,10 @@ export class ProgressCoordinator {
   async claimProgress(request: ByUser<ClaimRequest>): Promise<ClaimedProgress> {
     await this.discardBypassed(request)
     const claim = await this.offsets.claim(request, 'claimProgress')
-    return { claim, partitions: (await this.fetch(request)).partitions }
+    const partitions = await this.offsets.readLocal(request.group, (_state, store) =>
+      progressOf(store, request),
+    )
+    return { claim, partitions }
   }
 
   /**
@@ -47,7 +51,7 @@ export class ProgressCoordinator {
    * later ones, their keys would end on old records.
    */
   private async discardBypassed({ group, partitions: claimed }: ClaimRequest): Promise<void> {
-    const partitions = await this.offsets.read(group, (state, { progress }) =>
+    const partitions = await this.offsets.readLocal(group, (state, { progress }) =>
       claimed.filter((next) => {
         const previous = positionOf(state, next).epoch
         return (
@@ -70,7 +74,7 @@ export class ProgressCoordinator {
     })
     await this.offsets.checkOffsets(offsets)
     await this.offsets.append({ type: 'commitProgress', progress, ...commit })
-    return this.offsets.read(group, (state, store) => ({
+    return this.offsets.readLocal(group, (state, store) => ({
       isSupported: true,
       refused: offsets.flatMap((each, i) => {
         const own = decodeProgress(progress[i] ?? EMPTY)?.progress
@@ -83,14 +87,11 @@ export class ProgressCoordinator {
     }))
   }
 
-  fetch({ group, partitions }: ProgressQuery): Promise<FetchedProgress> {
-    return this.offsets.read(group, (_state, store) => {
-      const none = { progress: EMPTY, requests: [] }
-      return {
-        isSupported: true,
-        partitions: partitions.map((each) => store.progress.get(group, each) ?? none),
-      }
-    })
+  fetch(query: ProgressQuery): Promise<FetchedProgress> {
+    return this.offsets.read(query.group, (_state, store) => ({
+      isSupported: true,
+      partitions: progressOf(store, query),
+    }))
   }
 
   async describe(group: string): Promise<DescribedProgress> {
@@ -126,4 +127,12 @@ export class ProgressCoordinator {
     await this.offsets.checkPartitions([request])
     await this.offsets.append({ type: 'request', ...request })
   }
+}
+
+function progressOf(
+  store: OffsetStore,
+  { group, partitions }: ProgressQuery,
+): FetchedProgress['partitions'] {
+  const none = { progress: EMPTY, requests: [] }
+  return partitions.map((each) => store.progress.get(group, each) ?? none)
 }

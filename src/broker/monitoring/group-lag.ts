@@ -53,7 +53,7 @@ interface Dependencies {
   readonly clock: Clock
   readonly offsets: Pick<
     OffsetCoordinator,
-    'localGroups' | 'topicsOf' | 'read' | 'membersOf' | 'missed' | 'droppedTopics' | 'idle'
+    'localGroups' | 'topicsOf' | 'readLocal' | 'membersOf' | 'missed' | 'droppedTopics' | 'idle'
   >
   readonly options: { readonly offsetsRetentionMs?: number | undefined }
   readonly records: Pick<RecordsApi, 'findOffsets' | 'openReader'>
@@ -187,7 +187,7 @@ export class GroupLagMeter {
   }
 
   private countUnfinished(group: string, behind: readonly Behind[]): Promise<number> {
-    return this.deps.offsets.read(group, (_state, store) =>
+    return this.deps.offsets.readLocal(group, (_state, store) =>
       behind.reduce((sum, commit) => {
         const { offset, lag } = commit
         const entry = store.progress.get(group, commit)
@@ -226,7 +226,7 @@ export class GroupLagMeter {
     behind: readonly OffsetCommit[],
     topics: ReadonlyMap<TopicId, Topic>,
   ): Promise<number | undefined> {
-    const positions = await this.deps.offsets.read(group, (_state, { progress }) => {
+    const positions = await this.deps.offsets.readLocal(group, (_state, { progress }) => {
       if (progress.entriesOf(group).length === 0) return undefined
       return behind.flatMap((commit): UnfinishedPosition[] => {
         const entry = progress.get(group, commit)

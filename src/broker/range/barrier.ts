@@ -18,6 +18,12 @@ export interface Leading {
   readonly segment: Pick<SegmentLeader, 'mayBeSealed'> | undefined
 }
 
+interface DecidingLeader extends Leading {
+  /** The segment that is open when the decision begins. */
+  readonly segment: Pick<SegmentLeader, 'mayBeSealed' | 'end' | 'highWatermark'>
+  stillLeads(): boolean
+}
+
 /** Whether a roll may have committed because of this leader's own offer, fence or restart. */
 export function mayBeSealed({ segment }: Leading): boolean {
   return segment?.mayBeSealed ?? true
@@ -44,5 +50,25 @@ export async function passBarrier(
     if (replica.open.replicas.length === 1) return error
     const message = `${replica.name}: another broker may be the leader, because ${error.message}`
     return new EastGuardError('NOT_LEADER', message, { cause: error })
+  }
+}
+
+/**
+ * For a request that decides first, because it usually appends. The returned function rejects with
+ * a retriable error unless the leader's state was current from this call on. It needs no barrier if
+ * an entry has been appended and committed since, because one fenced replica would have prevented that.
+ */
+export function beginDecision(metadata: BarrierLog, leader: DecidingLeader): () => Promise<void> {
+  const { replica, segment } = leader
+  const { end } = segment
+  const first = replica.key.segment
+  const isCertain = !needsBarrier(leader)
+  return async () => {
+    if (isCertain || segment.highWatermark > end) return
+    const error = await passBarrier(metadata, leader)
+    if (error !== undefined) throw error
+    // Another broker may have led a segment in between.
+    if (!leader.stillLeads() || replica.key.segment > first + 1)
+      throw new EastGuardError('NOT_LEADER', `${replica.name}: the leader has changed`)
   }
 }

@@ -4,9 +4,10 @@
 import { fromHex, utf8 } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { sleep } from '../../base/timing.ts'
 import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
+import type { RangeState } from '../../core/producers/range-state.ts'
+import type { SegmentLeader } from '../../core/segment/leader.ts'
 import { BatchBuilder, type BatchFinish, recordBytesMax } from '../../model/batch/encode.ts'
 import { BATCH_HEADER_BYTES, TRANSACTIONAL } from '../../model/batch/header.ts'
 import { USER_HEADER } from '../../model/group/shares.ts'
@@ -23,8 +24,10 @@ import { ACKS_ALL, type ProduceSink } from '../common/sinks.ts'
 import type { LeaderWatch } from '../forwarding/leader-watch.ts'
 import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
+import { beginDecision, needsBarrier, passBarrier } from '../range/barrier.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { RangeLeader } from '../range/leader.ts'
+import type { RangeReplica } from '../range/range-replica.ts'
 import { sectionTypesOf } from '../range/section-types.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { SYSTEM_RANGE_POLL_MS, SYSTEM_RANGE_WAIT_MS } from './timings.ts'
@@ -186,13 +189,59 @@ export class SystemTopics {
 
   /**
    * Calls `view` with the committed section and the offset of the first record not yet applied to
-   * it. Waits until the range is writable: before that, the state may lack acknowledged records.
+   * it. The section includes every record that any leader acknowledged before this call.
    */
   async read<S extends StateSection, T>(
     name: string,
     partition: number,
     type: SectionType<S>,
     view: (section: S, nextOffset: number) => T,
+  ): Promise<T> {
+    const error = await this.whenWritable(name, partition, (leader) =>
+      needsBarrier(leader) ? passBarrier(this.context.metadata, leader) : undefined,
+    )
+    if (error !== undefined) throw error
+    return await this.readLocal(name, partition, type, view)
+  }
+
+  /**
+   * Like `read`, but a leader that has been replaced lacks its successor's records. Use it inside
+   * `decide`, after the request's own append, or for work that takes effect only by an append.
+   */
+  readLocal<S extends StateSection, T>(
+    name: string,
+    partition: number,
+    type: SectionType<S>,
+    view: (section: S, nextOffset: number) => T,
+  ): Promise<T> {
+    return this.whenWritable(name, partition, (_leader, state) =>
+      view(state.sections.get(type, partition), state.committedOffset(partition)),
+    )
+  }
+
+  /**
+   * Runs a request that uses `readLocal`. Its result or final error is passed on only if those reads
+   * were current, which costs no barrier if the request has appended.
+   */
+  async decide<T>(name: string, partition: number, request: () => Promise<T>): Promise<T> {
+    const confirm = await this.whenWritable(name, partition, (leader, _state, segment) => {
+      const { replica } = leader
+      const stillLeads = (): boolean => replica.role === leader && replica.status === 'live'
+      return beginDecision(this.context.metadata, { replica, segment, stillLeads })
+    })
+    const result = await request().catch(async (error: unknown) => {
+      if (error instanceof EastGuardError && !error.retriable) await confirm()
+      throw error
+    })
+    await confirm()
+    return result
+  }
+
+  /** Until the range is writable, its state may lack acknowledged records. */
+  private async whenWritable<T>(
+    name: string,
+    partition: number,
+    use: (leader: RangeLeader, state: RangeState, segment: SegmentLeader) => T,
   ): Promise<T> {
     const { clock, hooks } = this.context
     const deadline = clock.monotonic() + SYSTEM_RANGE_WAIT_MS
@@ -204,15 +253,29 @@ export class SystemTopics {
       })
       const { state, writeFault: fault, key } = replica
       if (fault !== undefined) throw new EastGuardError(fault.code, fault.message)
-      if (leader.segment === undefined || !this.context.leased(key)) hooks.onProducerBlocked(key)
-      else if (state !== undefined && leader.segment.mayAppend) {
-        return view(state.sections.get(type, partition), state.committedOffset(partition))
-      }
+      const { segment } = leader
+      if (segment === undefined || !this.context.leased(key)) hooks.onProducerBlocked(key)
+      else if (state !== undefined && segment.mayAppend) return use(leader, state, segment)
       if (clock.monotonic() >= deadline) {
         throw new EastGuardError('NOT_LEADER', `${replica.name} is rolling or has no leader lease`)
       }
-      await sleep(clock, SYSTEM_RANGE_POLL_MS)
+      await this.nextChange(replica, partition)
     }
+  }
+
+  /** A roll ends the wait at once. A lease or a cancelled roll is found by the next poll. */
+  private nextChange({ watchers }: RangeReplica, partition: number): Promise<void> {
+    return new Promise((resolve) => {
+      const watcher = {
+        wake(): void {
+          timer.cancel()
+          watchers.remove(partition, watcher)
+          resolve()
+        },
+      }
+      const timer = this.context.clock.after(SYSTEM_RANGE_POLL_MS, () => watcher.wake())
+      watchers.add(partition, watcher)
+    })
   }
 
   /** For monitoring: the section if it is loaded here, without a wait or a check of the lease. */

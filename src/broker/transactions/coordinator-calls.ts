@@ -27,11 +27,15 @@ export function coordinatorCalls(
   deps: LeaderCallDeps,
   local: TransactionCoordinator,
 ): CoordinatorCalls {
+  const decide = <R>(logPartition: number, request: () => Promise<R>): Promise<R> =>
+    deps.systemTopics.decide(TRANSACTIONS_TOPIC, logPartition, request)
   const byId = <Q extends { readonly transactionalId: string }, R>(
     method: PeerMethod<Q, R>,
     handler: (request: Q) => Promise<R>,
   ): ((request: Q) => Promise<R>) => {
-    const call = leaderCall(deps, TRANSACTIONS_TOPIC, method, handler)
+    const call = leaderCall(deps, TRANSACTIONS_TOPIC, method, (request) =>
+      decide(groupPartition(request.transactionalId), () => handler(request)),
+    )
     return async (request) => {
       checkTransactionalId(request.transactionalId)
       const isFirstUse = method.name === INIT.name
@@ -45,7 +49,9 @@ export function coordinatorCalls(
     handler: (request: Q) => Promise<R>,
     withoutLog: R,
   ): ((request: Q) => Promise<R>) => {
-    const call = leaderCall(deps, TRANSACTIONS_TOPIC, method, handler)
+    const call = leaderCall(deps, TRANSACTIONS_TOPIC, method, (request) =>
+      decide(request.logPartition, () => handler(request)),
+    )
     return async (request) =>
       (await deps.systemTopics.find(TRANSACTIONS_TOPIC)) === undefined
         ? withoutLog

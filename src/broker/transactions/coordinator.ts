@@ -77,7 +77,7 @@ export class TransactionCoordinator {
     this.deps = deps
     this.holds = new CommitHolds(deps.scope, {
       openSegment: async (partition) => {
-        await this.read(partition, () => undefined)
+        await deps.systemTopics.read(TRANSACTIONS_TOPIC, partition, TRANSACTIONS_SECTION, () => {})
         return (await deps.systemTopics.leaderOf(TRANSACTIONS_TOPIC, partition)).segment
       },
       unfinishedCommits: (partition) =>
@@ -195,8 +195,14 @@ export class TransactionCoordinator {
     return this.read(groupPartition(transactionalId), ({ all }) => all.get(transactionalId))
   }
 
+  /** See SystemTopics.readLocal. Every request runs inside `decide`, in coordinator-calls.ts. */
   read<T>(logPartition: number, view: (table: TransactionTable) => T): Promise<T> {
-    return this.deps.systemTopics.read(TRANSACTIONS_TOPIC, logPartition, TRANSACTIONS_SECTION, view)
+    return this.deps.systemTopics.readLocal(
+      TRANSACTIONS_TOPIC,
+      logPartition,
+      TRANSACTIONS_SECTION,
+      view,
+    )
   }
 
   async append(command: TransactionCommand, user?: string): Promise<void> {

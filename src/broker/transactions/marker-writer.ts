@@ -11,6 +11,7 @@ import type { ProducerEpoch } from '../../model/transaction/types.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { collectResults } from '../api/append.ts'
 import { ACKS_ALL, KEY_HASH_MAX } from '../common/sinks.ts'
+import { type BarrierLog, needsBarrier, passBarrier } from '../range/barrier.ts'
 import type { RangeLeader } from '../range/leader.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { CoordinatorCalls } from './coordinator-calls.ts'
@@ -22,6 +23,7 @@ const NO_SERIAL = 0
 
 interface Dependencies {
   readonly clock: Clock
+  readonly metadata: BarrierLog
   readonly runtimes: TopicRuntimes
   readonly coordinators: Pick<CoordinatorCalls, 'isEnding' | 'findOwner'>
   /** Starts a group commit. */
@@ -67,6 +69,9 @@ export class MarkerWriter {
   /** See TransactionsApi.abortHanging. */
   async abortHanging(target: TopicPartition): Promise<number> {
     const { partition } = target
+    const leader = this.leaderOf(target)
+    const error = needsBarrier(leader) ? await passBarrier(this.deps.metadata, leader) : undefined
+    if (error !== undefined) throw error
     await this.loading(target)
     const { replica, transactions } = this.leaderOf(target)
     const where = `partition ${partition} of topic ${replica.topic.name}`

@@ -11,7 +11,7 @@ import type { LoadedGroup } from './loaded-group.ts'
 const ANY_GENERATION = Number.MAX_SAFE_INTEGER
 
 export interface CommitDeps {
-  readonly store: Pick<OffsetCoordinator, 'commit' | 'put' | 'reset'>
+  readonly store: Pick<OffsetCoordinator, 'decide' | 'commit' | 'put' | 'reset'>
   read(group: string): Promise<StoredGroup | undefined>
   open(group: string, stored: StoredGroup): LoadedGroup
 }
@@ -21,7 +21,15 @@ interface Committer {
   readonly transaction?: TransactionalAppend
 }
 
-export async function commitOffsets(
+export function commitOffsets(
+  deps: CommitDeps,
+  request: MemberCommit,
+  by: Committer,
+): Promise<GroupStatus> {
+  return deps.store.decide(request.group, () => checkAndCommit(deps, request, by))
+}
+
+async function checkAndCommit(
   deps: CommitDeps,
   request: MemberCommit,
   by: Committer,

@@ -1,5 +1,6 @@
 // Coordinates the Kafka groups whose offsets partition this broker leads. Only groups with members
-// stay in memory. Each request first reads the stored group, which requires the leader lease.
+// stay in memory. Each request first reads the stored group, behind a barrier that stops a replaced
+// coordinator. A commit needs the barrier only if it appends nothing.
 
 import { assert } from '../../../base/assert.ts'
 import { toHex } from '../../../base/bytes.ts'
@@ -45,7 +46,16 @@ const ID_PREFIX_CHARS_MAX = 64
 
 export type GroupStore = Pick<
   OffsetCoordinator,
-  'load' | 'save' | 'commit' | 'put' | 'reset' | 'groupsIn' | 'localGroups' | 'membersOf'
+  | 'load'
+  | 'loadLocal'
+  | 'decide'
+  | 'save'
+  | 'commit'
+  | 'put'
+  | 'reset'
+  | 'groupsIn'
+  | 'localGroups'
+  | 'membersOf'
 >
 type Topics = Pick<SystemTopics, 'leads'>
 type Ports = Pick<BrokerPorts, 'clock' | 'log' | 'metrics' | 'random'>
@@ -110,7 +120,7 @@ export class KafkaGroupCoordinator {
     this.resolver = new SubscriptionResolver(metadata, listing, scope)
     this.commitDeps = {
       store,
-      read: (group) => this.read(group),
+      read: (group) => this.read(group, store.loadLocal(group)),
       open: (group, stored) => this.open(group, stored),
     }
     scope.onStop(onLeaderChanges(metadata, (changes) => this.onLeaderChanges(changes)))
@@ -150,9 +160,12 @@ export class KafkaGroupCoordinator {
     return loaded.run(operation, true)
   }
 
-  private async read(group: string): Promise<StoredGroup | undefined> {
+  private async read(
+    group: string,
+    loading: Promise<StoredGroup | undefined> = this.store.load(group),
+  ): Promise<StoredGroup | undefined> {
     try {
-      const stored = await this.store.load(group)
+      const stored = await loading
       const loaded = this.loaded.get(group)
       if (loaded?.isOutdated(stored) === true) loaded.unload()
       return stored
@@ -372,8 +385,10 @@ export class KafkaGroupCoordinator {
   /** Starts the sessions of saved members, so that they expire even if no request ever arrives. */
   private async loadActiveGroups(partition: number): Promise<void> {
     for (const { header } of await this.store.groupsIn(partition)) {
-      if (header.members.length > 0)
-        await this.run<void>(header.group, (_core, _now, reply) => reply(), false)
+      const { group, members } = header
+      if (members.length === 0) continue
+      const stored = await this.read(group, this.store.loadLocal(group))
+      await this.open(group, stored).run<void>((_core, _now, reply) => reply(), false)
     }
   }
 }

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
+import { requestContext } from '../../../../src/broker/api.ts'
 import { ACKS_LEADER } from '../../../../src/broker/common/sinks.ts'
 import { RangeFollower } from '../../../../src/broker/range/follower.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
@@ -456,7 +457,7 @@ test('a roll does not redirect a reader that is tailing a follower', () =>
     assert.deepEqual(told, [[]])
   }))
 
-test('leader and follower return the end offset for a timestamp later than all records', () =>
+test('only the leader returns the end offset for a timestamp later than all records', () =>
   withReplicas({}, async (cluster) => {
     await produceMany(cluster, 2)
     await untilReadable(cluster, B, 2)
@@ -464,7 +465,11 @@ test('leader and follower return the end offset for a timestamp later than all r
     const later = cluster.world.clock.wall() + 1_000_000
     const known = { offset: 2, timestamp: -1 }
     assert.deepEqual(await brokerAt(cluster, A).partitions.findOffset(topicId, 0, later), known)
-    assert.deepEqual(await brokerAt(cluster, B).partitions.findOffset(topicId, 0, later), known)
+    const { partitions, api } = brokerAt(cluster, B)
+    await assert.rejects(partitions.findOffset(topicId, 0, later), { code: 'NOT_REPLICA' })
+    const context = { ...requestContext(), routing: 'remote-reads' } as const
+    const query = { topicId, partition: 0, at: later }
+    assert.deepEqual(await api.records.findOffsets(context, [query]), [known])
   }))
 
 test('a timestamp lookup skips a sealed segment that has no entries', () =>

@@ -123,8 +123,11 @@ export class Brokers {
       if (!this.leads(node)) throw notLeader()
       return this.state === undefined ? [] : [this.state]
     }
+    const load = async (): Promise<StoredGroup | undefined> => (await groups())[0]?.header
     return {
-      load: async () => (await groups())[0]?.header,
+      load,
+      loadLocal: load,
+      decide: (_group, request) => request(),
       save: (request) => this.append(node, { ...request, type: 'save' }),
       commit: async (request) => {
         // The real store may first wait for metadata, or for a transaction's coordinator.
