@@ -71,6 +71,7 @@ export class Fetcher<P extends ReadPartition> {
   private moving = new Set<FetchState<P>>()
   private moveQueued = false
   private reopenQueued = false
+  private isWatching = false
   private retryTimer: Timer | undefined
   private returnTimer: Timer | undefined
   private stallTimer: Timer | undefined
@@ -340,6 +341,30 @@ export class Fetcher<P extends ReadPartition> {
     fetchState.avoided.clear()
     if (this.route !== undefined) this.cluster.markRouteStale(this.route)
     this.armRetry()
+    this.watchRoute()
+  }
+
+  /** Ends the back-offs of the partitions that get another segment. */
+  private watchRoute(): void {
+    const { route } = this
+    if (route === undefined || this.isWatching) return
+    this.isWatching = true
+    void this.cluster.newerRoute(route).then((newer) => {
+      this.isWatching = false
+      if (newer === undefined || this.closed) return
+      if (newer.view.version > (this.route ?? route).view.version) this.setRoute(newer)
+      const moved: FetchState<P>[] = []
+      let isWaiting = false
+      for (const [partition, fetchState] of this.fetchStates) {
+        const { retryState } = fetchState
+        if (retryState?.backingOff !== true) continue
+        if (routeTo(newer, partition).segment === routeTo(route, partition).segment)
+          isWaiting = true
+        else moved.push(fetchState)
+      }
+      this.read(moved)
+      if (isWaiting) this.watchRoute()
+    })
   }
 
   /** Reports stalls on a timer, because requests to unresponsive brokers are slow to fail. */

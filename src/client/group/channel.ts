@@ -3,7 +3,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { Backoff, type Deadline, sleep } from '../../base/timing.ts'
-import { redirectIn } from '../../model/topic/redirect.ts'
+import { redirectIn, SEGMENT_UNKNOWN } from '../../model/topic/redirect.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { Message } from '../../wire/native/message.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -47,6 +47,7 @@ export class GroupChannel {
     const { clock, random } = this.cluster.ports
     const backoff = new Backoff(random, GROUP_BACKOFF_MS_MIN, GROUP_BACKOFF_MS_MAX)
     const failed = new FailedAttempts(message.operation)
+    let segment = SEGMENT_UNKNOWN
     for (;;) {
       const { target } = this
       const connection = this.cluster.connectionFor(message.operation, target)
@@ -67,7 +68,12 @@ export class GroupChannel {
         failed.add(error, connection.ready)
         if (clock.monotonic() >= deadline.atMs)
           throw failed.timedOut(`reaching group '${this.group}'`)
-        if (!isFirst) await sleep(clock, backoff.next(), deadline.signal)
+        const redirected = redirectIn(error).segment
+        const next = this.cluster.connectionFor(message.operation, this.target)
+        // Neither leaving a suspect broker nor following the log to a later segment can loop.
+        const mayHurry = !next.isSuspect && (connection.isSuspect || redirected > segment)
+        segment = Math.max(segment, redirected)
+        if (!isFirst && !mayHurry) await sleep(clock, backoff.next(), deadline.signal)
       }
     }
   }

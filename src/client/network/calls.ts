@@ -81,6 +81,10 @@ export class PendingCalls {
     return call
   }
 
+  values(): Iterable<Call> {
+    return this.calls.values()
+  }
+
   /** Starts the time-outs of the matching requests again. */
   restartTimeouts(matches: (call: Call) => boolean): void {
     const nowMs = this.clock.monotonic()

@@ -7,7 +7,7 @@ import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { aborted, Backoff, type Deadline, remainingMs, sleep, within } from '../../base/timing.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
-import type { TopicId } from '../../model/ids.ts'
+import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
 import { redirectIn } from '../../model/topic/redirect.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
@@ -15,14 +15,15 @@ import type { Address } from '../../ports/streams.ts'
 import { describeCluster } from '../../wire/native/cluster.ts'
 import { describeTopics, type TopicDescription } from '../../wire/native/describe-topics.ts'
 import type { Message } from '../../wire/native/message.ts'
-import { OPERATION, ORDERED_CHANGES } from '../../wire/native/operations.ts'
+import { MOVABLE, OPERATION, ORDERED_CHANGES } from '../../wire/native/operations.ts'
 import type { ClientPorts } from '../ports.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
 import { CallOptionsReader } from '../validation/call-options.ts'
 import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
+import { FailoverWatch } from './failover-watch.ts'
 import { FailedAttempts, isInterrupted, mostInformative, retriesTimedOut } from './failures.ts'
 import { LookupBatcher } from './lookup-batcher.ts'
-import { addressName, brokerTable, routeOf, type TopicRoute } from './route.ts'
+import { addressName, type BrokerTable, brokerTable, routeOf, type TopicRoute } from './route.ts'
 import { SeedCheck } from './seed-check.ts'
 import { StallWarningLimit } from './stall-reporter.ts'
 import {
@@ -31,6 +32,7 @@ import {
   BROKER_LIST_AGE_MS_MAX,
   BROKER_LIST_TIMEOUT_MS,
   ROUTE_AGE_MS_MAX,
+  SECOND_BROKER_MS,
   SECOND_CONNECTION_RETRY_MS,
   SEED_HELLO_MS,
 } from './timings.ts'
@@ -119,6 +121,7 @@ export class Cluster {
   private readonly seedCheck: SeedCheck
   /** From the latest topic lookup. */
   private membership: DescribeClusterResponse | undefined
+  private brokers: BrokerTable | undefined
   private readonly identity: ClusterIdentity = { clusterId: undefined }
   private readonly connections = new Map<string, BrokerConnections>()
   private readonly routes = new Map<string, KnownRoute>()
@@ -126,6 +129,7 @@ export class Cluster {
   private readonly topicIds = new LruMap<string, TopicId | 'deleted'>(KNOWN_TOPIC_IDS_MAX)
   private readonly lookups = new Map<string, Lookup>()
   private readonly batcher: LookupBatcher<Lookup>
+  private readonly failovers: FailoverWatch
   /** The topics whose next lookup must be linearizable. */
   private readonly needsFreshLookup = new Set<string>()
   /** Discovered brokers, tried when the seeds do not respond. */
@@ -144,6 +148,11 @@ export class Cluster {
     this.unanswered = new UnansweredChanges(ports.clock)
     this.seedCheck = new SeedCheck(settings.seeds, ports, settings)
     this.batcher = new LookupBatcher(ports.clock, (batch) => this.load(batch, true))
+    this.failovers = new FailoverWatch(ports.clock, {
+      responsive: () => this.responsive(),
+      nodeIdOf: ({ hello, name }) =>
+        (hello?.nodeId as NodeId | undefined) ?? this.brokers?.byAddress.get(name)?.nodeId,
+    })
   }
 
   get near(): Locality {
@@ -229,8 +238,37 @@ export class Cluster {
     connection.onDroppedSilently = () => {
       for (const other of this.allConnections) other.replaceIfUnused()
     }
+    connection.onSlowRequest = () => {
+      for (const other of this.allConnections) other.checkSilence()
+    }
+    connection.onSuspect = () => this.failovers.onSuspect(connection)
     if (this.closed) connection.close()
     return connection
+  }
+
+  /** The brokers that are not suspect, those with an open connection first. */
+  private responsive(): readonly BrokerConnection[] {
+    const all = this.addresses.map((address) => this.connectionsTo(address))
+    return all
+      .flatMap((connections) => (connections.isSuspect ? [] : connections.shared))
+      .sort((a, b) => Number(b.ready) - Number(a.ready))
+  }
+
+  private useAsSeed({ name }: BrokerConnection): void {
+    const seed = this.addresses.findIndex((address) => addressName(address) === name)
+    if (seed >= 0) this.seed = seed
+  }
+
+  /**
+   * Returns whether the broker that is then used for metadata is not suspect. Before a request has
+   * failed, it must be connected: the seed may only have closed an idle connection.
+   */
+  private leaveSuspectSeed(hasFailed: boolean = false): boolean {
+    if (!this.connectionsTo().isSuspect) return true
+    const [other] = this.responsive()
+    if (other === undefined || !(hasFailed || other.ready)) return false
+    this.useAsSeed(other)
+    return true
   }
 
   private get allConnections(): readonly BrokerConnection[] {
@@ -261,6 +299,8 @@ export class Cluster {
       ? changeOf(message.operation, request)
       : undefined
     const isOrdered = change !== undefined
+    const isMovable =
+      MOVABLE.has(message.operation) || message.operation === OPERATION.INIT_TRANSACTIONS
     if (isOrdered) await this.unanswered.awaitTurn(what, change, deadline)
     const settle = (): Promise<void> =>
       this.unanswered.silentSettled(deadline.signal, deadline.atMs - AFTER_CHANGE_MS)
@@ -268,6 +308,7 @@ export class Cluster {
       if (deadline.signal?.aborted === true) throw aborted(deadline.signal, what)
       const sentMs = clock.monotonic()
       const leftMs = deadline.atMs - sentMs
+      if (isMovable && to === undefined) this.leaveSuspectSeed()
       const seedIndex = this.seed
       const connection = this.connectionFor(message.operation, to)
       try {
@@ -297,15 +338,17 @@ export class Cluster {
         if (!error.retriable && !skip) throw error
         if (error.code === 'NOT_LEADER') to = redirectIn(error).brokers[0]?.address ?? to
         const isSeedFull = to === undefined && error.code === 'STORAGE_FULL'
-        if (isSeedFull || TRY_NEXT_BROKER.has(error.code)) {
+        const isGone = isMovable && connection.isSuspect
+        if (isSeedFull || isGone || TRY_NEXT_BROKER.has(error.code)) {
           if (to === undefined) this.nextSeed(seedIndex)
           to = undefined
         }
         onRetry?.(error)
         failed.add(error, connection.ready)
-        const restMs = backoff.next()
+        // Each attempt without a pause leaves one more broker suspect.
+        const restMs = isGone && this.leaveSuspectSeed(true) ? 0 : backoff.next()
         if (clock.monotonic() + restMs >= deadline.atMs) throw failed.timedOut(what)
-        await sleep(clock, restMs, deadline.signal)
+        if (restMs > 0) await sleep(clock, restMs, deadline.signal)
       }
     }
   }
@@ -326,6 +369,29 @@ export class Cluster {
       const last = this.errorOf(lookup)
       throw late && last !== undefined ? retriesTimedOut(what, last) : error
     }
+  }
+
+  /**
+   * Waits for the topic's next route, as after a fail-over. Undefined if none has come in about a
+   * second. Only a lookup shows a deletion, or a broker's new address.
+   */
+  async newerRoute(route: TopicRoute): Promise<TopicRoute | undefined> {
+    const { name, topicId } = route.view
+    const cached = (): TopicRoute | undefined => {
+      const known = this.routes.get(name)?.route
+      return known?.view.topicId === topicId ? known : undefined
+    }
+    const before = cached()
+    if (before !== undefined && before.view.version > route.view.version) return before
+    const view = await this.failovers.newerThan(route.view)
+    const { brokers, membership } = this
+    if (view === undefined || brokers === undefined) return undefined
+    const known = cached()
+    if (known !== undefined && known.view.version >= view.version) return known
+    const newer = routeOf(view, brokers, membership?.issues ?? [], this.ports.clock.monotonic())
+    // A route that was dropped must come from a lookup.
+    if (known !== undefined) this.cacheRoute(name, newer)
+    return newer
   }
 
   /** As `route`, and rejects with CLUSTER_MISMATCH when the seeds show that writing is unsafe. */
@@ -434,6 +500,7 @@ export class Cluster {
     this.seedCheck.close()
     for (const connection of this.allConnections) connection.close()
     this.batcher.close()
+    this.failovers.close()
   }
 
   private seedAddress(): Address {
@@ -511,21 +578,24 @@ export class Cluster {
 
   /**
    * Settles the lookups, and returns how many found no change. `shared` is the description of the
-   * cluster, if it was requested already.
+   * cluster, if it was requested already. They move to a faster broker at most once.
    */
   private async load(
     lookups: readonly Lookup[],
     brief: boolean,
     shared?: Promise<DescribeClusterResponse>,
+    mayMove: boolean = shared === undefined,
   ): Promise<number> {
+    const moved = new AbortController()
     const deadline: CallDeadline = {
       atMs: this.ports.clock.monotonic() + this.settings.requestTimeoutMs,
-      signal: undefined,
+      signal: moved.signal,
       // The broker that is asked may be the hung leader whose successor is wanted.
       firstAttemptMs: BROKER_ATTEMPT_MS,
     }
     const names = lookups.map(({ topic }) => topic)
     const what = `looking up ${names.length === 1 ? `topic '${names[0]}'` : `${names.length} topics`}`
+    this.leaveSuspectSeed()
     const seedIndex = this.seed
     const onRetry = (error: EastGuardError): void => {
       for (const lookup of lookups) lookup.lastError = mostInformative(lookup.lastError, error)
@@ -540,6 +610,7 @@ export class Cluster {
     const request = { names, brief }
     const topics = this.call(what, describeTopics, request, deadline, undefined, onTopicsRetry)
     const cluster = shared ?? this.call(what, describeCluster, {}, deadline, undefined, onRetry)
+    if (mayMove) this.moveIfSlow(Promise.race([cluster, topics]), moved)
     try {
       const answers = await Promise.all([topics, cluster])
       const { unchanged, unconfirmed } = this.onLoaded(
@@ -553,12 +624,40 @@ export class Cluster {
       if (unconfirmed.length > 0) void this.load(unconfirmed, false)
       return unchanged
     } catch (error) {
+      if (moved.signal.aborted) return await this.load(lookups, brief, undefined, false)
       for (const lookup of lookups) {
         if (isSplit) void this.load([lookup], brief, cluster)
         else this.fail(lookup, error)
       }
       return 0
     }
+  }
+
+  /**
+   * A description of the cluster waits for no shard, so a late one means a slow broker. If a second
+   * broker then answers first, it takes over. In a cluster that is slow everywhere, none does.
+   */
+  private moveIfSlow(described: Promise<unknown>, moved: AbortController): void {
+    const first = this.at(undefined)
+    // A first handshake and login may well take that long.
+    if (first.hello === undefined) return
+    const answered = new AbortController()
+    const timer = this.ports.clock.after(SECOND_BROKER_MS, () => {
+      const second = this.responsive().find((other) => other !== first)
+      second?.request(describeCluster, {}, BROKER_ATTEMPT_MS, answered.signal).then(
+        (cluster) => {
+          if (answered.signal.aborted || mayBeCutOff(cluster)) return
+          this.useAsSeed(second)
+          moved.abort()
+        },
+        () => {},
+      )
+    })
+    const stop = (): void => {
+      timer.cancel()
+      answered.abort()
+    }
+    described.then(stop, stop)
   }
 
   private onLoaded(
@@ -574,6 +673,7 @@ export class Cluster {
     this.learnLostBrokers(cluster)
     this.membership = cluster
     const brokers = brokerTable(cluster.brokers)
+    this.brokers = brokers
     const nowMs = this.ports.clock.monotonic()
     if (descriptions.some((description) => 'topic' in description)) this.remember(cluster)
     for (const [i, lookup] of lookups.entries()) {
@@ -641,6 +741,12 @@ class BrokerConnections {
 
   get all(): readonly BrokerConnection[] {
     return this.forGroups === undefined ? [this.shared] : [this.shared, this.forGroups]
+  }
+
+  /** A second connection that is not open may only have been refused, at a limit for example. */
+  get isSuspect(): boolean {
+    const { shared, forGroups } = this
+    return shared.isSuspect || (forGroups?.ready === true && forGroups.isSuspect)
   }
 
   for(operation: number): BrokerConnection {

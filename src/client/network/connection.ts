@@ -29,7 +29,7 @@ import {
 } from '../../wire/native/header.ts'
 import { type HelloResponse, hello } from '../../wire/native/hello.ts'
 import type { Message } from '../../wire/native/message.ts'
-import { OPERATION, VERSION_MAX, VERSION_MIN } from '../../wire/native/operations.ts'
+import { MOVABLE, OPERATION, VERSION_MAX, VERSION_MIN } from '../../wire/native/operations.ts'
 import type { ClientPorts } from '../ports.ts'
 import { type Call, HELLO_REQUEST_ID, PendingCalls, type Reply } from './calls.ts'
 import { handshakeError, NotStartedError } from './failures.ts'
@@ -37,7 +37,8 @@ import { IdleProbe } from './idle-probe.ts'
 import { KeepAlive } from './keep-alive.ts'
 import type { LogIn } from './login.ts'
 import { OLD_RELEASE, oldBrokerError } from './old-brokers.ts'
-import { PING_TIMEOUT_MS } from './timings.ts'
+import { SilenceCheck } from './silence-check.ts'
+import { ACTIVE_STREAM_MS, PING_TIMEOUT_MS, SUSPECT_MS } from './timings.ts'
 
 /** Receives the pushed frames of an open stream, then at most one connection error. */
 export interface StreamHandler {
@@ -65,6 +66,7 @@ const WAITING_MAX = 2 * REQUESTS_IN_FLIGHT_MAX
 /** Byte positions in a request frame, which begins with length, operation, version and id. */
 const OPERATION_AT = 4
 const REQUEST_ID_AT = 6
+const PING_REPLY: Reply = { onResponse: () => {}, onFailure: () => {} }
 
 export class BrokerConnection {
   readonly address: Address
@@ -74,6 +76,10 @@ export class BrokerConnection {
   hasAbandonedChange = false
   /** Called when the connection was found to have been dropped while it was unused. */
   onDroppedSilently: (() => void) | undefined
+  /** Called while `holdsRequests`, when the broker is silent or refuses connections. */
+  onSuspect: (() => void) | undefined
+  /** Called when a request is slow, which any frozen broker can cause. */
+  onSlowRequest: (() => void) | undefined
   private readonly ports: ClientPorts
   private readonly settings: ConnectionSettings
   private readonly cluster: ClusterIdentity
@@ -90,6 +96,7 @@ export class BrokerConnection {
   private backPressured = false
   private keepsProcessAlive = false
   private notBeforeMs = 0
+  private failedMs = Number.NEGATIVE_INFINITY
   /** The last connection failure; undefined while connected. */
   private lastError: EastGuardError | undefined
   private pauseTimer: Timer | undefined
@@ -98,6 +105,9 @@ export class BrokerConnection {
   private session: AbortController | undefined
   private readonly keepAlive: KeepAlive
   private readonly idleProbe: IdleProbe
+  private readonly silence: SilenceCheck
+  /** When a stream was last opened or got records. */
+  private streamedMs = Number.NEGATIVE_INFINITY
 
   constructor(
     address: Address,
@@ -117,6 +127,16 @@ export class BrokerConnection {
       ping: () => this.ping(),
       onDead: () => this.onKeepAliveTimeout(),
     })
+    this.silence = new SilenceCheck(ports.backgroundClock ?? ports.clock, {
+      expectsData: () => this.expectsData,
+      ping: () => this.sendOneWay(pingFrame(this.calls.nextRequestId())),
+      onQuiet: () => {
+        if (this.awaitsAnswer) this.onSlowRequest?.()
+      },
+      onSilent: () => {
+        if (this.holdsRequests) this.onSuspect?.()
+      },
+    })
   }
 
   get name(): string {
@@ -130,6 +150,52 @@ export class BrokerConnection {
   /** Whether the last attempt to open it failed. */
   get isRefused(): boolean {
     return this.lastError !== undefined && this.lastError.code !== 'CONNECTION_LOST'
+  }
+
+  /** Whether the broker is silent, or has not been reached since a recent failure. */
+  get isSuspect(): boolean {
+    if (this.state === 'idle' && this.ports.clock.monotonic() - this.failedMs >= SUSPECT_MS)
+      return false
+    return this.silence.isSilent || this.lastError !== undefined
+  }
+
+  /** Whether `releaseRequests` would end anything. */
+  get holdsRequests(): boolean {
+    for (const call of this.calls.values()) if (mayMove(call)) return true
+    return this.streams.size > 0
+  }
+
+  private get awaitsAnswer(): boolean {
+    // A member's watch is always open, and its heartbeats find a silent broker.
+    for (const { frame } of this.calls.values())
+      if (frame[0]?.[OPERATION_AT] !== OPERATION.GROUP_WATCH) return true
+    return false
+  }
+
+  private get expectsData(): boolean {
+    if (this.awaitsAnswer) return true
+    return (
+      this.streams.size > 0 && this.ports.clock.monotonic() - this.streamedMs < ACTIVE_STREAM_MS
+    )
+  }
+
+  /**
+   * Fails the streams, and the requests that can safely go to another broker. The connection stays
+   * open for the others, because a broker that is down may resume and answer them.
+   */
+  releaseRequests(): void {
+    const message = `${this.name} does not answer, and the other brokers have found it down`
+    const lost = new EastGuardError('CONNECTION_LOST', message)
+    const unsent =
+      this.isRefused && this.lastError?.retriable === true
+        ? this.lastError
+        : new EastGuardError('CONNECTION_FAILED', message)
+    const calls = Array.from(this.calls.values()).filter(mayMove)
+    const streams = [...this.streams.values()]
+    this.streams.clear()
+    for (const call of calls) this.forget(call.requestId)
+    for (const call of calls) call.reply.onFailure(call.written ? lost : unsent, call.written)
+    for (const handler of streams) handler.onLost(lost)
   }
 
   /** Whether an idle connection keeps the process alive. Pending requests do, by their timer. */
@@ -175,6 +241,8 @@ export class BrokerConnection {
       const message = `${this.waiting.limit} requests wait for ${this.name}`
       reply.onFailure(new EastGuardError('TOO_MANY_REQUESTS', message), false)
     } else this.connect()
+    this.silence.begin()
+    if ((this.silence.isSilent || this.isRefused) && mayMove(call)) this.onSuspect?.()
     return requestId
   }
 
@@ -238,6 +306,7 @@ export class BrokerConnection {
    */
   attach(requestId: number, handler: StreamHandler): void {
     this.streams.set(requestId, handler)
+    this.streamedMs = this.ports.clock.monotonic()
     if (this.state === 'ready') this.keepAlive.begin()
   }
 
@@ -274,6 +343,7 @@ export class BrokerConnection {
     this.state = 'closed'
     this.opening.abort()
     this.pauseTimer?.cancel()
+    this.silence.stop()
     this.keepAlive.stop()
     const { stream } = this
     this.stream = undefined
@@ -282,6 +352,11 @@ export class BrokerConnection {
     if (this.hasAbandonedChange) stream?.reset?.()
     if (wasReady && !this.hasAbandonedChange) stream?.end()
     else stream?.destroy()
+  }
+
+  /** Finds out whether the broker is silent, before a request has to. */
+  checkSilence(): void {
+    if (this.ready) this.silence.probe()
   }
 
   /** Makes the next request use a new connection, if this one would need a probe. */
@@ -322,7 +397,7 @@ export class BrokerConnection {
 
   private ping(): boolean {
     if (!this.hasCapacity()) return false
-    this.call([pingFrame(0)], PING_TIMEOUT_MS, { onResponse: () => {}, onFailure: () => {} })
+    this.call([pingFrame(0)], PING_TIMEOUT_MS, PING_REPLY)
     return true
   }
 
@@ -397,6 +472,7 @@ export class BrokerConnection {
       onData: (chunk) => {
         if (this.stream !== stream) return
         this.keepAlive.onData()
+        this.silence.onData()
         this.idleProbe.onUsed()
         this.idleProbe.stop()
         this.hasAbandonedChange = false
@@ -532,6 +608,8 @@ export class BrokerConnection {
   private dispatch(frame: Uint8Array): void {
     const requestId = requestIdOf(frame)
     if (operationOf(frame) === OPERATION.CONSUME_DATA) {
+      this.streamedMs = this.ports.clock.monotonic()
+      this.silence.begin()
       this.streams.get(requestId)?.onPush(frame)
       return
     }
@@ -579,7 +657,8 @@ export class BrokerConnection {
     this.keepAlive.stop()
     this.state = 'idle'
     this.lastError = error
-    this.notBeforeMs = this.ports.clock.monotonic() + this.backoff.next()
+    this.failedMs = this.ports.clock.monotonic()
+    this.notBeforeMs = this.failedMs + this.backoff.next()
     this.ports.log.debug(error.message, { code: error.code })
     this.failAll(error)
   }
@@ -595,6 +674,13 @@ export class BrokerConnection {
     for (const call of calls) call.reply.onFailure(error, call.written)
     for (const handler of streams) handler.onLost(error)
   }
+}
+
+function mayMove({ frame, written, reply }: Call): boolean {
+  const operation = frame[0]?.[OPERATION_AT] ?? 0
+  // A late initialisation would fence the producer that has repeated it elsewhere.
+  if (operation === OPERATION.INIT_TRANSACTIONS) return !written
+  return MOVABLE.has(operation) && reply !== PING_REPLY
 }
 
 /** An empty describeTopics request serves as a cheap ping. */

@@ -1,5 +1,5 @@
-// Combines the topic lookups of a client into batches, and paces them. During a fail-over every
-// stalled topic is looked up again and again, by a broker that is busy with the rolls.
+// Combines the topic lookups of a client into batches, and paces them. A topic that stays stalled is
+// looked up again and again, by a broker that may be overloaded.
 
 import type { Clock, Timer } from '../../ports/clock.ts'
 

@@ -51,7 +51,7 @@ export function addressName({ host, port }: Address): string {
 }
 
 /** The brokers with a known address. The routes of one batch of lookups share it. */
-interface BrokerTable {
+export interface BrokerTable {
   readonly byId: ReadonlyMap<NodeId, Replica>
   readonly byAddress: ReadonlyMap<string, Replica>
 }

@@ -45,6 +45,19 @@ export const SEED_PROBE_MS = 2000
 /** The seeds are checked again after this long if a majority of them could not be confirmed. */
 export const SEED_RECHECK_MS = 10_000
 
+// Following a fail-over
+
+/** A broker from which a request or an active stream has had no data for this long is pinged. */
+export const QUIET_MS = 400
+/** A second broker is asked once a ping or a lookup has had no answer for this long. */
+export const SECOND_BROKER_MS = 200
+/** A stream counts as active for this long after its last records. An idle one costs fewer pings. */
+export const ACTIVE_STREAM_MS = 30_000
+/** A broker whose connection has failed is avoided for this long, and while it is dialled again. */
+export const SUSPECT_MS = 2000
+/** The pause after a poll for a fail-over that no broker has taken. */
+export const FAILOVER_POLL_RETRY_MS = 250
+
 // Detecting a dead connection
 
 /**

@@ -233,7 +233,10 @@ async function lookUpWithRetries(
     lookup.lastError = mostInformative(lookup.lastError, failure)
     const restMs = backoff.next()
     if (ports.clock.monotonic() + restMs >= deadline.atMs) throw failure
-    await sleep(ports.clock, restMs, deadline.signal)
+    // A fail-over ends the back-off early.
+    const pause = sleep(ports.clock, restMs, deadline.signal)
+    const moved = cluster.newerRoute(route).then(async (newer) => newer ?? (await pause))
+    await Promise.race([pause, moved])
     cluster.markRouteStale(route)
     lookup.route = await cluster.route(name, deadline, route)
     if (lookup.route.view.topicId !== topicId) {

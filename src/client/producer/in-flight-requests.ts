@@ -1,5 +1,5 @@
-// Tracks in-flight PRODUCE requests and reroutes them after a leader change. A dead broker takes
-// seconds to detect, so a slow request triggers a route refresh. If a batch's leader has changed:
+// Tracks in-flight PRODUCE requests and reroutes them after a leader change. The routes of a
+// request are watched while it is slow or its broker is suspect. If a batch's leader has changed:
 //
 //   not yet written            cancel the request and send to the new leader
 //   written, idempotent        resend to the new leader, which deduplicates
@@ -9,18 +9,13 @@ import type { Clock, Timer } from '../../ports/clock.ts'
 import { hasMoved, type ProducerTopic, targetOf } from './lane.ts'
 import { ProgressPoller } from './progress-poller.ts'
 import type { InFlightRequest, SentBatch } from './sent-batch.ts'
-import {
-  LONG_STALL_MS,
-  REQUEST_CHECK_MS_MAX,
-  STALLED_REQUEST_MS,
-  UNCONNECTED_REQUEST_MS,
-} from './timings.ts'
+import { LONG_STALL_MS, REQUEST_CHECK_MS_MAX, STALLED_REQUEST_MS } from './timings.ts'
 
 interface InFlightHooks {
   /** Reports the number of requests in flight. */
   onInFlight(requests: number): void
-  /** Reloads the topic's route, which leads to a call of `reroute`. */
-  refresh(topic: ProducerTopic): void
+  /** Waits for the topic's next route, which leads to a call of `reroute`. */
+  watch(topic: ProducerTopic): void
   /** A request has waited for longer than a fail-over takes. */
   onLongStall(): void
   onStored(part: SentBatch, baseOffset: number): void
@@ -40,7 +35,6 @@ export class InFlightRequests {
   private readonly poller: ProgressPoller
   private timer: Timer | undefined
   private lastSentMs = 0
-  private nextCheckMs = 0
 
   constructor(clock: Clock, hooks: InFlightHooks) {
     this.clock = clock
@@ -56,8 +50,8 @@ export class InFlightRequests {
     this.requests.add(flight)
     this.hooks.onInFlight(this.requests.size)
     this.lastSentMs = this.clock.monotonic()
+    if (flight.connection.isSuspect) this.watch(flight)
     if (this.timer !== undefined) return
-    this.nextCheckMs = this.lastSentMs + UNCONNECTED_REQUEST_MS
     this.timer = this.clock.after(this.poller.slowMs, () => this.tick())
   }
 
@@ -73,28 +67,27 @@ export class InFlightRequests {
 
   private tick(): void {
     const nowMs = this.clock.monotonic()
-    const isCheckDue = nowMs >= this.nextCheckMs
-    if (isCheckDue) this.nextCheckMs = nowMs + UNCONNECTED_REQUEST_MS
     const pollMs = Math.max(
       this.poller.slowMs / 2,
       this.requests.size * TICK_MS_PER_REQUEST,
       (nowMs - this.lastSentMs) / 4,
     )
-    const tickMs = Math.min(REQUEST_CHECK_MS_MAX, pollMs, this.nextCheckMs - nowMs)
+    const tickMs = Math.min(REQUEST_CHECK_MS_MAX, pollMs)
     this.timer = this.clock.after(Math.ceil(tickMs), () => this.tick())
     this.poller.tick(this.requests, nowMs)
-    if (isCheckDue) this.checkStalled(nowMs)
+    this.checkStalled(nowMs)
   }
 
   private checkStalled(nowMs: number): void {
-    const topics = new Set<ProducerTopic>()
-    for (const { connection, sentAtMs, parts } of this.requests) {
-      if (nowMs - sentAtMs < (connection.ready ? STALLED_REQUEST_MS : UNCONNECTED_REQUEST_MS))
-        continue
-      if (nowMs - sentAtMs >= LONG_STALL_MS) this.hooks.onLongStall()
-      for (const { lane, isDetached } of parts) if (!isDetached) topics.add(lane.topic)
+    for (const flight of this.requests) {
+      const ageMs = nowMs - flight.sentAtMs
+      if (ageMs >= LONG_STALL_MS) this.hooks.onLongStall()
+      if (ageMs >= STALLED_REQUEST_MS || flight.connection.isSuspect) this.watch(flight)
     }
-    for (const topic of topics) this.hooks.refresh(topic)
+  }
+
+  private watch({ parts }: InFlightRequest): void {
+    for (const { lane, isDetached } of parts) if (!isDetached) this.hooks.watch(lane.topic)
   }
 
   /** After a route refresh, reroutes the batches whose leader has changed. */
@@ -112,6 +105,7 @@ export class InFlightRequests {
         refreshed.has(part.lane.topic) && hasLeaderChanged(flight, part)
       if (flight.parts.some(mustLeave)) this.leave(flight)
     }
+    this.checkStalled(this.clock.monotonic())
   }
 
   private leave(flight: InFlightRequest): void {

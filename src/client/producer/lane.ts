@@ -40,11 +40,20 @@ export interface ProducerTopic {
   readonly acks: Acks
   /** The pending route refresh, if any. */
   refreshing: Promise<EastGuardError | undefined> | undefined
+  /** `expired`: the last watch of the route brought no change, so the next begins with a lookup. */
+  watch: 'none' | 'running' | 'expired'
   /** The topic was deleted, and possibly recreated under a new id. */
   deleted: boolean
   readonly stallReporter: StallReporter
   /** Lanes in back-off, each with its target when the back-off began. */
-  readonly backingOff: Map<Lane, { readonly target: Target; readonly timer: Timer }>
+  readonly backingOff: Map<Lane, BackingOff>
+}
+
+interface BackingOff {
+  readonly target: Target
+  readonly timer: Timer
+  /** Whether another leader could end it early. */
+  readonly awaitsRoute: boolean
 }
 
 /** The sending state of one partition. */

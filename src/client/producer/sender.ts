@@ -24,10 +24,10 @@ import { BROKER_ATTEMPT_MS } from '../network/timings.ts'
 import { unreachableError } from '../network/unreachable-error.ts'
 import type { ProducerBatch, ProducerIdentity } from './batch.ts'
 import { InFlightRequests } from './in-flight-requests.ts'
-import { follow, hasMoved, type Lane, type ProducerTopic, type Target, targetOf } from './lane.ts'
+import { follow, hasMoved, type Lane, type ProducerTopic, targetOf } from './lane.ts'
 import { RequestBuffers } from './request-buffers.ts'
 import { type InFlightRequest, SentBatch } from './sent-batch.ts'
-import { ROUTE_POLL_MS } from './timings.ts'
+import { BACKOFF_STEP_MS } from './timings.ts'
 
 export interface SenderHooks {
   /** Reports the number of requests in flight. */
@@ -77,12 +77,13 @@ export class Sender {
     this.hooks = hooks
     this.flights = new InFlightRequests(cluster.ports.clock, {
       onInFlight: (requests) => hooks.onInFlight?.(requests),
-      refresh: (topic) => void this.refresh(topic),
+      watch: (topic) => this.watch(topic),
       onLongStall: () => this.cluster.onLongStall(),
       onStored: (part, baseOffset) => this.onStored(part, baseOffset),
       requeue: ({ lane, batch }, maybeArrived) => {
         const error = new EastGuardError('CONNECTION_LOST', 'the partition leader has changed')
         lane.queue.onNoResponse(batch, error, maybeArrived)
+        lane.backoff.reset()
         this.ready(lane)
       },
     })
@@ -264,7 +265,6 @@ export class Sender {
     for (const { lane, batch, isDetached } of draft.parts.splice(0)) {
       if (isDetached || lane.topic.deleted) continue
       lane.redirect = undefined
-      void this.refresh(lane.topic)
       if (lane.queue.onNoResponse(batch, error, maybeArrived)) this.backOff(lane, error)
       else this.ready(lane)
     }
@@ -280,28 +280,31 @@ export class Sender {
     const { address, segment } = targetOf(lane)
     // A redirect may not say which segment it is about.
     const known = Math.max(segment, routeTo(lane.topic.route, queue.partition).segment)
-    // STORAGE_FULL needs no polling: the broker redirects if it loses leadership.
-    const pollRoute = error.code !== 'STORAGE_FULL'
-    const nowMs = this.cluster.ports.clock.monotonic()
-    const ms = lane.backoff.next()
-    // Lanes in a long back-off poll and resume together, so that they share requests and syncs.
-    const endMs =
-      ms < ROUTE_POLL_MS ? nowMs + ms : Math.round((nowMs + ms) / ROUTE_POLL_MS) * ROUTE_POLL_MS
-    this.backOffUntil(lane, { address, segment: known }, endMs, pollRoute)
-  }
-
-  /** Waits out the back-off while polling the route. A leader change ends it early. */
-  private backOffUntil(lane: Lane, target: Target, endMs: number, pollRoute: boolean): void {
-    const { topic } = lane
+    // With STORAGE_FULL, the broker redirects if it loses leadership.
+    const awaitsRoute = error.code !== 'STORAGE_FULL'
     const { clock } = this.cluster.ports
     const nowMs = clock.monotonic()
-    const dueMs = Math.min(endMs, (Math.floor((nowMs + 1) / ROUTE_POLL_MS) + 1) * ROUTE_POLL_MS)
-    const timer = clock.after(dueMs - nowMs, () => {
-      if (pollRoute) void this.refresh(topic)
-      if (dueMs === endMs) this.endBackoff(lane)
-      else this.backOffUntil(lane, target, endMs, pollRoute)
+    const ms = lane.backoff.next()
+    const endMs =
+      ms < BACKOFF_STEP_MS
+        ? nowMs + ms
+        : Math.round((nowMs + ms) / BACKOFF_STEP_MS) * BACKOFF_STEP_MS
+    const timer = clock.after(endMs - nowMs, () => this.endBackoff(lane))
+    lane.topic.backingOff.set(lane, { target: { address, segment: known }, timer, awaitsRoute })
+    if (awaitsRoute) this.watch(lane.topic)
+  }
+
+  /** Waits for the next route of a topic whose batches are held up. A new leader ends their wait. */
+  private watch(topic: ProducerTopic): void {
+    if (topic.deleted || topic.watch === 'running') return
+    if (topic.watch === 'expired') void this.refresh(topic)
+    topic.watch = 'running'
+    void this.cluster.newerRoute(topic.route).then((route) => {
+      topic.watch = route === undefined ? 'expired' : 'none'
+      const isNewer = route !== undefined && route.view.version > topic.route.view.version
+      this.onRouteLoaded(topic, isNewer ? route : topic.route)
+      for (const { awaitsRoute } of topic.backingOff.values()) if (awaitsRoute) this.watch(topic)
     })
-    topic.backingOff.set(lane, { target, timer })
   }
 
   private endBackoff(lane: Lane): void {
@@ -353,7 +356,9 @@ export class Sender {
     topic.route = route
     this.flights.reroute(topic)
     for (const [lane, { target }] of topic.backingOff) {
-      if (hasMoved(targetOf(lane), target)) this.endBackoff(lane)
+      if (!hasMoved(targetOf(lane), target)) continue
+      lane.backoff.reset()
+      this.endBackoff(lane)
     }
   }
 

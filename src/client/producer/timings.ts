@@ -17,21 +17,14 @@ export const SLOW_REQUEST_MS_MIN = 10
 export const SLOW_REQUEST_MS_MAX = 100
 /** The time-out of that question. */
 export const PROGRESS_POLL_TIMEOUT_MS = 5000
-/** How long a request waits for its answer before its topics are looked up again. */
+/** How long a request waits for a broker that still answers, before its topics' routes are watched. */
 export const STALLED_REQUEST_MS = 1000
-/**
- * The same wait while the broker is not connected. It is shorter, because a fail-over is likely.
- */
-export const UNCONNECTED_REQUEST_MS = 250
-/**
- * A request that waits this long has outlasted a fail-over that includes the election of a
- * coordinator.
- */
+/** A request that waits this long has outlasted the slowest fail-over, with a lease and an election. */
 export const LONG_STALL_MS: number = 4 * STALLED_REQUEST_MS
-/** The requests in flight are checked twice within the shorter wait for a lookup. */
-export const REQUEST_CHECK_MS_MAX: number = UNCONNECTED_REQUEST_MS / 2
-/** Interval between route refreshes during a back-off. */
-export const ROUTE_POLL_MS = 250
+/** The longest interval at which the requests in flight are checked. */
+export const REQUEST_CHECK_MS_MAX = 125
+/** Long back-offs end at multiples of this, so that their batches share requests and syncs. */
+export const BACKOFF_STEP_MS = 250
 
 // Deadlines
 

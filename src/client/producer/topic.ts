@@ -34,6 +34,7 @@ export function topicOf(route: TopicRoute, settings: ProducerSettings, cluster: 
     idempotent: acks === 'all' && settings.idempotent !== false,
     named: (settings.name ?? settings.transactionalId) !== undefined,
     refreshing: undefined,
+    watch: 'none',
     deleted: false,
     stallReporter: new StallReporter(cluster, name, 'written'),
     backingOff: new Map(),

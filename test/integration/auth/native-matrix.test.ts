@@ -33,6 +33,7 @@ import {
 import * as config from '../../../src/wire/native/config.ts'
 import { consume, consumeUncommitted } from '../../../src/wire/native/consume.ts'
 import { describeTopics } from '../../../src/wire/native/describe-topics.ts'
+import { awaitBrokerDown, awaitRoutes } from '../../../src/wire/native/failover.ts'
 import { fetch } from '../../../src/wire/native/fetch.ts'
 import {
   addRecordRequest,
@@ -218,6 +219,10 @@ const CASES: Partial<Record<OperationName, Case>> = {
     () => ({ names: [name], brief: false }),
     ({ topics }) => topics.find((each) => 'error' in each)?.error,
   ),
+  AWAIT_ROUTES: needing(['describe topic'], awaitRoutes, ({ topicId }) => ({
+    topics: [{ name, topicId, version: -1 }],
+  })),
+  AWAIT_BROKER_DOWN: needing([], awaitBrokerDown, ({ nodeId }) => ({ nodeId })),
   LIST_TOPICS: needing(
     ['describe topic'],
     listTopics,

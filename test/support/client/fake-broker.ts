@@ -296,6 +296,11 @@ export class FakeBroker {
       case OPERATION.CONSUME:
         this.streams.open(connection, frame)
         return
+      // As in release 0.5.0.
+      case OPERATION.AWAIT_ROUTES:
+      case OPERATION.AWAIT_BROKER_DOWN:
+        answer(errorFrame(operation, id, new EastGuardError('UNKNOWN_OPERATION', 'no such poll')))
+        return
       case OPERATION.PRODUCE_PROGRESS:
         answer(responseFrame(produceProgress, id, { stored: [] }))
         return

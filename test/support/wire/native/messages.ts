@@ -33,6 +33,7 @@ import {
 } from '../../../../src/wire/native/cluster.ts'
 import { consume, consumeClose, consumeCredit } from '../../../../src/wire/native/consume.ts'
 import { describeTopics } from '../../../../src/wire/native/describe-topics.ts'
+import { awaitBrokerDown, awaitRoutes } from '../../../../src/wire/native/failover.ts'
 import { fetch } from '../../../../src/wire/native/fetch.ts'
 import { hello } from '../../../../src/wire/native/hello.ts'
 import type { Message, RequestType, ResponseType } from '../../../../src/wire/native/message.ts'
@@ -251,6 +252,24 @@ export const MESSAGES = [
         { maxLength: 3 },
       ),
     }),
+  ),
+  messageCase(
+    'AWAIT_ROUTES',
+    awaitRoutes,
+    fc.record({
+      topics: fc.array(fc.record({ name: text, topicId, version: u32 }), { maxLength: 4 }),
+    }),
+    fc.record({
+      topics: fc.array(fc.record({ topic: topicArbitrary, brief: fc.constant(false) }), {
+        maxLength: 3,
+      }),
+    }),
+  ),
+  messageCase(
+    'AWAIT_BROKER_DOWN',
+    awaitBrokerDown,
+    fc.record({ nodeId }),
+    fc.record({ isDown: fc.boolean() }),
   ),
   messageCase(
     'LIST_TOPICS',

@@ -1,0 +1,215 @@
+// How long each kind of client waits when a broker crashes or freezes. Each broker fails in turn,
+// so every topic, group and transactional id loses its leader and its shard's leader. The failing
+// broker is also the one that the clients use for their lookups.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { deadlineIn, within } from '../../../src/base/timing.ts'
+import type { EastGuardClient } from '../../../src/client/client.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { brokerHost } from '../../../src/sim/settings.ts'
+import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
+import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
+import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts'
+import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
+import { batchAt, first } from '../../support/kafka/partition.ts'
+import { connectKafka, type RawClient } from '../../support/kafka/raw-client.ts'
+import { seedCount } from '../../support/seed-count.ts'
+import { KAFKA_PORT, kafkaListener, walrusListener } from '../../support/setups.ts'
+import { simulate, type TestSetup } from '../../support/simulate.ts'
+import { connectWalrus } from '../../support/walrus.ts'
+
+const SETUP: TestSetup = {
+  warmUpMs: 8000,
+  settings: (broker) => ({
+    defaultReplicationFactor: 3,
+    kafka: kafkaListener(broker),
+    walrus: walrusListener(broker),
+  }),
+}
+const BROKERS = [0, 1, 2]
+const NAMES = ['a', 'b', 'c']
+/** The pause between operations. Around the fault it is minimal, so that some are in flight. */
+const STEP_MS = 50
+const LEAD_MS = 100
+/** A Kafka client learns of a frozen broker only through its own time-out. */
+const KAFKA_TIMEOUT_MS = 100
+
+const FAULTS = {
+  crash: { limitMs: 100, inject: (cluster: Cluster, broker: number) => cluster.kill(broker) },
+  freeze: {
+    limitMs: 1000,
+    inject: (cluster: Cluster, broker: number) => cluster.machine(broker).pause(60_000, true),
+  },
+}
+
+/** One operation, which the test repeats. */
+type Step = () => Promise<unknown>
+
+interface Rig {
+  readonly cluster: Cluster
+  readonly victim: number
+  readonly survivor: number
+  /** A new client, whose first seed is the victim. */
+  connect(): EastGuardClient
+  createTopic(name: string): Promise<string>
+}
+
+/** Sends each request to the broker that `locate` names, and looks again at once after a failure. */
+function retryingKafkaClient(
+  { cluster, survivor }: Rig,
+  locate: (bootstrap: RawClient) => Promise<string | undefined>,
+): (send: (client: RawClient) => Promise<number>) => Promise<void> {
+  const connect = async (host: string): Promise<RawClient> =>
+    (await connectKafka(cluster, { host, port: KAFKA_PORT })).identifyAs('kgo')
+  const bootstrap = connect(brokerHost(survivor))
+  let leader: Promise<RawClient> | undefined
+  return async (send) => {
+    for (;;) {
+      leader ??= connect((await locate(await bootstrap)) ?? brokerHost(survivor))
+      const { clock } = cluster.world
+      const sent = within(clock, deadlineIn(clock, KAFKA_TIMEOUT_MS), 'a call', leader.then(send))
+      if ((await sent.catch(() => -1)) === 0) return
+      void leader.then(
+        ({ socket }) => socket.destroy(),
+        () => {},
+      )
+      leader = undefined
+    }
+  }
+}
+
+const WORKLOADS: Record<string, (rig: Rig, name: string) => Promise<Step>> = {
+  async 'SDK produce'(rig, name) {
+    const topic = await rig.createTopic(`produce-${name}`)
+    const producer = rig.connect().producer()
+    return () => producer.send({ topic, value: 'x' })
+  },
+  async 'SDK produce and consume'(rig, name) {
+    const topic = await rig.createTopic(`consume-${name}`)
+    const producer = rig.connect().producer()
+    const hostLabel = brokerHost(rig.victim)
+    const records = rig.cluster.connect({ hostLabel }).consumer({ topic, from: 'earliest' })
+    const iterator = records[Symbol.asyncIterator]()
+    return () => Promise.all([producer.send({ topic, value: 'x' }), iterator.next()])
+  },
+  async 'SDK end offset'(rig, name) {
+    const topic = await rig.createTopic(`end-${name}`)
+    const admin = rig.connect().admin()
+    return () => admin.listOffsets(topic, 'latest')
+  },
+  async 'SDK offset commit'(rig, name) {
+    const topic = await rig.createTopic(`commit-${name}`)
+    const records = Array.from({ length: 1000 }, () => ({ topic, value: 'x' }))
+    await rig.cluster.client.producer().sendBatch(records)
+    const consumer = rig.connect().consumer({ group: name, topics: [topic], autoCommit: false })
+    const iterator = consumer[Symbol.asyncIterator]()
+    return () => iterator.next().then(() => consumer.commit())
+  },
+  async 'SDK transaction'(rig, name) {
+    const topic = await rig.createTopic(`transaction-${name}`)
+    const producer = rig.connect().producer({ transactionalId: name })
+    return () => producer.transaction((tx) => tx.send({ topic, value: 'x' }))
+  },
+  async 'Walrus PUT'(rig, name) {
+    const topic = await rig.createTopic(`put-${name}`)
+    const client = await connectWalrus(rig.cluster, rig.survivor)
+    return async () => assert.equal(await client.request(`PUT ${topic} x`), 'OK')
+  },
+  async 'Walrus GET'(rig, name) {
+    const topic = await rig.createTopic(`get-${name}`)
+    const records = Array.from({ length: 1000 }, (_, i) => ({ topic, value: String(i) }))
+    await rig.cluster.client.producer().sendBatch(records)
+    const client = await connectWalrus(rig.cluster, rig.survivor)
+    let next = 0
+    return async () => assert.equal(await client.request(`GET ${topic}`), `OK ${next++}`)
+  },
+  async 'Kafka produce'(rig, name) {
+    const topic = await rig.createTopic(`kafka-${name}`)
+    const call = retryingKafkaClient(rig, async (bootstrap) => {
+      const { brokers, topics } = await bootstrap.call(METADATA, { topics: [{ name: topic }] })
+      const { leaderId } = first(first(topics).partitions)
+      return brokers.find(({ nodeId }) => nodeId === leaderId)?.host
+    })
+    let sequence = 0
+    return () => {
+      const partitionData = [{ records: [batchAt([1], sequence++)] }]
+      const request = { acks: -1, timeoutMs: 10_000, topicData: [{ name: topic, partitionData }] }
+      return call(async (client) => {
+        const { responses } = await client.call(PRODUCE, request, 11)
+        return first(first(responses).partitionResponses).errorCode
+      })
+    }
+  },
+  async 'Kafka offset commit'(rig, name) {
+    const groupId = await rig.createTopic(`kafka-group-${name}`)
+    const call = retryingKafkaClient(rig, async (bootstrap) => {
+      const { host } = await bootstrap.call(FIND_COORDINATOR, { key: groupId }, 3)
+      return host === '' ? undefined : host
+    })
+    const topics = [{ name: groupId, partitions: [{ committedOffset: 1 }] }]
+    return () =>
+      call(async (client) => {
+        const response = await client.call(OFFSET_COMMIT, { groupId, topics }, 8)
+        return first(first(response.topics).partitions).errorCode
+      })
+  },
+}
+
+function rigOf(cluster: Cluster, victim: number): Rig {
+  const seeds = BROKERS.map((i) => brokerHost((victim + i) % BROKERS.length))
+  return {
+    cluster,
+    victim,
+    survivor: (victim + 1) % BROKERS.length,
+    connect: () => cluster.connect({ seeds }),
+    createTopic: (name) =>
+      cluster.admin.createTopic(name, { policy: { partitions: 1 } }).then(() => name),
+  }
+}
+
+/** By workload, how much longer than usual its slowest operation took. */
+async function pausesOf(rig: Rig, inject: () => void): Promise<Map<string, number>> {
+  const { cluster } = rig
+  const steps: [string, Step][] = []
+  for (const [workload, start] of Object.entries(WORKLOADS))
+    for (const name of NAMES) steps.push([workload, await start(rig, name)])
+  await Promise.all(steps.map(([, step]) => step()))
+  await cluster.sleep(3000)
+  const pauses = new Map<string, number>()
+  const faultMs = cluster.now + LEAD_MS
+  cluster.world.clock.after(LEAD_MS, inject)
+  const run = async ([workload, step]: [string, Step]): Promise<void> => {
+    let usualMs = Infinity
+    while (cluster.now < faultMs + 1200) {
+      const startMs = cluster.now
+      await step()
+      if (cluster.now < faultMs) usualMs = Math.min(usualMs, cluster.now - startMs)
+      const pauseMs = Math.round(cluster.now - startMs - usualMs)
+      pauses.set(workload, Math.max(pauses.get(workload) ?? 0, pauseMs))
+      await cluster.sleep(cluster.now < faultMs + LEAD_MS ? 1 : STEP_MS)
+    }
+  }
+  await Promise.all(steps.map(run))
+  return pauses
+}
+
+for (const [fault, { limitMs, inject }] of Object.entries(FAULTS)) {
+  test(`no client waits longer than ${limitMs} ms after a ${fault} of any broker`, async (t) => {
+    const longest = new Map<string, number>()
+    for (let seed = 1; seed <= seedCount(10, 1); seed++) {
+      for (const victim of BROKERS) {
+        await simulate(SETUP, { seed }, async (cluster) => {
+          const pauses = await pausesOf(rigOf(cluster, victim), () => inject(cluster, victim))
+          for (const [workload, ms] of pauses)
+            longest.set(workload, Math.max(longest.get(workload) ?? 0, ms))
+        })
+      }
+    }
+    for (const [workload, ms] of longest) t.diagnostic(`${workload}: ${ms} ms`)
+    assert.deepEqual(
+      [...longest].filter(([, ms]) => ms > limitMs),
+      [],
+    )
+  })
+}
