@@ -621,6 +621,11 @@ const SDK: readonly Row[] = [
     'the call fails',
   ],
   [
+    'any data from a broker, while a request waits or a stream is active',
+    network.QUIET_MS + network.SECOND_BROKER_MS,
+    'the client asks another broker [about a fail-over](sdk.md#fail-over)',
+  ],
+  [
     'any data from a broker, while requests are open',
     `${time(network.DEAD_TICKS * network.KEEP_ALIVE_TICK_MS)}, or ${time(network.DEAD_WITHOUT_PING_TICKS * network.KEEP_ALIVE_TICK_MS)} if back-pressure blocks a ping`,
     CLOSED,

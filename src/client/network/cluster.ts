@@ -610,7 +610,7 @@ export class Cluster {
     const request = { names, brief }
     const topics = this.call(what, describeTopics, request, deadline, undefined, onTopicsRetry)
     const cluster = shared ?? this.call(what, describeCluster, {}, deadline, undefined, onRetry)
-    if (mayMove) this.moveIfSlow(Promise.race([cluster, topics]), moved)
+    if (mayMove) this.moveIfSlow([cluster, topics], moved)
     try {
       const answers = await Promise.all([topics, cluster])
       const { unchanged, unconfirmed } = this.onLoaded(
@@ -637,7 +637,7 @@ export class Cluster {
    * A description of the cluster waits for no shard, so a late one means a slow broker. If a second
    * broker then answers first, it takes over. In a cluster that is slow everywhere, none does.
    */
-  private moveIfSlow(described: Promise<unknown>, moved: AbortController): void {
+  private moveIfSlow(calls: readonly Promise<unknown>[], moved: AbortController): void {
     const first = this.at(undefined)
     // A first handshake and login may well take that long.
     if (first.hello === undefined) return
@@ -657,7 +657,7 @@ export class Cluster {
       timer.cancel()
       answered.abort()
     }
-    described.then(stop, stop)
+    Promise.race(calls).then(stop, stop)
   }
 
   private onLoaded(

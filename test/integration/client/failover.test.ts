@@ -5,18 +5,22 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { deadlineIn, within } from '../../../src/base/timing.ts'
+import { ifPresent } from '../../../src/broker/metadata/topic-lookup.ts'
 import type { EastGuardClient } from '../../../src/client/client.ts'
+import { BrokerConnection } from '../../../src/client/network/connection.ts'
+import { QUIET_MS, SECOND_BROKER_MS } from '../../../src/client/network/timings.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../src/sim/settings.ts'
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts'
 import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
+import { OPERATION } from '../../../src/wire/native/operations.ts'
 import { batchAt, first } from '../../support/kafka/partition.ts'
 import { connectKafka, type RawClient } from '../../support/kafka/raw-client.ts'
 import { seedCount } from '../../support/seed-count.ts'
 import { KAFKA_PORT, kafkaListener, walrusListener } from '../../support/setups.ts'
-import { simulate, type TestSetup } from '../../support/simulate.ts'
+import { simulate, type TestSetup, timed } from '../../support/simulate.ts'
 import { connectWalrus } from '../../support/walrus.ts'
 
 const SETUP: TestSetup = {
@@ -111,6 +115,25 @@ const WORKLOADS: Record<string, (rig: Rig, name: string) => Promise<Step>> = {
     const producer = rig.connect().producer({ transactionalId: name })
     return () => producer.transaction((tx) => tx.send({ topic, value: 'x' }))
   },
+  async 'SDK transaction and consume'(rig, name) {
+    const topic = await rig.createTopic(`committed-${name}`)
+    const producer = rig.connect().producer({ transactionalId: topic })
+    const iterator = rig.connect().consumer({ topic, from: 'earliest' })[Symbol.asyncIterator]()
+    return async () => {
+      await producer.transaction((tx) => tx.send({ topic, value: 'x' }))
+      await iterator.next()
+    }
+  },
+  async 'SDK group member that joins, reads and leaves'(rig, name) {
+    const topic = await rig.createTopic(`join-${name}`)
+    await rig.cluster.client.producer().send({ topic, value: 'x' })
+    const client = rig.connect()
+    return async () => {
+      const consumer = client.consumer({ group: topic, topics: [topic], autoCommit: false })
+      await consumer[Symbol.asyncIterator]().next()
+      await consumer.close()
+    }
+  },
   async 'Walrus PUT'(rig, name) {
     const topic = await rig.createTopic(`put-${name}`)
     const client = await connectWalrus(rig.cluster, rig.survivor)
@@ -185,6 +208,7 @@ async function pausesOf(rig: Rig, inject: () => void): Promise<Map<string, numbe
       const startMs = cluster.now
       await step()
       if (cluster.now < faultMs) usualMs = Math.min(usualMs, cluster.now - startMs)
+      assert.ok(usualMs < LEAD_MS, `${workload} has ended once before the fault`)
       const pauseMs = Math.round(cluster.now - startMs - usualMs)
       pauses.set(workload, Math.max(pauses.get(workload) ?? 0, pauseMs))
       await cluster.sleep(cluster.now < faultMs + LEAD_MS ? 1 : STEP_MS)
@@ -213,3 +237,42 @@ for (const [fault, { limitMs, inject }] of Object.entries(FAULTS)) {
     )
   })
 }
+
+test('a producer that waits for a busy broker sends one long poll, and no lookup', async (t) => {
+  await simulate(SETUP, async (cluster) => {
+    const { createTopic, connect } = rigOf(cluster, 0)
+    const records = (await Promise.all(NAMES.map(createTopic))).map((topic) => ({
+      topic,
+      value: 'x',
+    }))
+    const producer = connect().producer()
+    await producer.sendBatch(records)
+    const requests = t.mock.method(BrokerConnection.prototype, 'request')
+    cluster.machine(1).pause(900, true, 'event-loop')
+    assert.ok((await timed(cluster, () => producer.sendBatch(records))) > QUIET_MS)
+    const operations = requests.mock.calls.map(({ arguments: [{ operation }] }) => operation)
+    assert.deepEqual(
+      operations.filter((operation) => operation !== OPERATION.PRODUCE_PROGRESS),
+      [OPERATION.AWAIT_ROUTES],
+    )
+  })
+})
+
+test('a lookup goes to a second broker when the first has hung without being down', async () => {
+  await simulate(SETUP, async (cluster) => {
+    const { createTopic, connect } = rigOf(cluster, 0)
+    const topics = await Promise.all(Array.from({ length: 12 }, (_, i) => createTopic(`t${i}`)))
+    const { metadata } = cluster.machine(1).internals.parts
+    const hung = cluster.machine(0)
+    const topic = topics.find((name) => {
+      const found = ifPresent(metadata.topicNamed(name)) ?? assert.fail('the topic is known')
+      const shardLeader = hung.shards?.leaderOf(metadata.shardOf(found.topicId))?.node
+      return ![shardLeader, found.active[0]?.segments[0]?.replicas[0]].includes(hung.broker.nodeId)
+    })
+    const admin = connect().admin()
+    await admin.describeCluster()
+    hung.pause(5000, true, 'event-loop')
+    const ms = await timed(cluster, () => admin.listOffsets(topic ?? '', 'latest'))
+    assert.ok(ms >= SECOND_BROKER_MS && ms < SECOND_BROKER_MS + 50, `${ms} ms`)
+  })
+})
