@@ -12,7 +12,7 @@ export const HISTORY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'read every copy before a removed broker is dropped',
     file: 'src/core/segment/sealed-segment-reconciler.js',
-    find: 'candidates.removed?.(node) === true',
+    find: "candidates.conditionOf(node).role === 'removed'",
     replace: 'false',
   },
   {
@@ -24,7 +24,7 @@ export const HISTORY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'copy the history during a reboot',
     file: 'src/core/segment/history.js',
-    find: 'brokers.expectedBack?.(node) === true',
+    find: 'brokers.expectedBack(node)',
     replace: 'false',
   },
   {

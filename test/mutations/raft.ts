@@ -107,7 +107,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     replace: 'return false;',
     also: {
       file: 'src/core/raft/raft.js',
-      find: "this.campaign('pre-candidate', false);",
+      find: "this.campaign('pre-candidate', this.isLeaderDown);",
       replace: "this.campaign('candidate', false);",
     },
   },

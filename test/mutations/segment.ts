@@ -81,8 +81,8 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'open a successor while the old leader may hold a lease',
     file: 'src/core/segment/open-segment.js',
-    find: 'return this.leaderStopped || nowMs - this.confirmedMs >= leaseGraceMs;',
-    replace: 'return true;',
+    find: 'return !this.leaderStopped && nowMs - grantedMs < leaseGraceMs;',
+    replace: 'return false;',
   },
   {
     name: 'keep the reported end of a cancelled seal attempt',
@@ -155,7 +155,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'drop the old replica before the new one is verified',
     file: 'src/core/segment/sealed-segment-reconciler.js',
-    find: 'const proven = remaining.filter((node) => candidates.alive(node) && this.isProven(node, nowMs));',
+    find: 'const proven = remaining.filter((node) => candidates.conditionOf(node).isAlive && this.isProven(node, nowMs));',
     replace: 'const proven = remaining;',
   },
   // Restarts.

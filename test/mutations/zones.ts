@@ -30,8 +30,8 @@ export const ZONES_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'never open a segment on a draining broker',
-    file: 'src/broker/coordinator/placement/eligibility.js',
-    find: "status.roleOf(node) === 'draining'",
-    replace: 'false',
+    file: 'src/model/cluster/condition.js',
+    find: "return this.role === 'draining' || (",
+    replace: 'return (',
   },
 ]

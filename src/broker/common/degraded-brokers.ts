@@ -1,7 +1,7 @@
-// The one record of the brokers that are alive but should hold no open segment, this one included:
-// those that have declared themselves slow, and those excluded for a hung disk or a broken link.
-// Placement, the balancer, shard rebalancing and alerts read it.
+// The verdicts of `broker/degradation` on all brokers, this one included: those that have declared
+// themselves slow, those excluded for a hung disk or a broken link, and those that are down.
 
+import type { Health } from '../../model/cluster/condition.ts'
 import { type ClusterFaults, NO_FAULTS } from '../../model/cluster/faults.ts'
 import type { MemberState } from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -22,6 +22,13 @@ export class DegradedBrokers {
   /** Whether its peers agree that it has just crashed, is frozen or is cut off. It may return at any time. */
   isDown(node: NodeId): boolean {
     return this.down.has(node)
+  }
+
+  /** For a broker that gossip considers alive. */
+  healthOf(node: NodeId): Health {
+    if (this.down.has(node)) return 'down'
+    if (this.faults.excluded.has(node)) return 'excluded'
+    return this.slow.has(node) ? 'slow' : 'healthy'
   }
 
   get isAnyDown(): boolean {

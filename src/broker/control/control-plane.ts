@@ -10,6 +10,7 @@
 import { sleep } from '../../base/timing.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
+import type { BrokerCondition } from '../../model/cluster/condition.ts'
 import type { ClusterFaults } from '../../model/cluster/faults.ts'
 import { countServers, serverId } from '../../model/cluster/servers.ts'
 import { shardOfTopic } from '../../model/cluster/shards.ts'
@@ -85,19 +86,12 @@ export class ControlPlane implements CoordinatorClient {
     return this.alertBroadcaster.all()
   }
 
-  /** Whether the broker reported a full disk. Only coordinators receive these reports. */
-  diskFull(node: NodeId): boolean {
-    return this.coordinator.brokers.isFull(node)
-  }
-
-  /** Whether the broker is shutting down. Known only to itself and to coordinators. */
-  isStopping(node: NodeId): boolean {
-    if (node === this.options.nodeId) return this.leases.isDraining
-    return this.coordinator.brokers.isStopping(node)
+  conditionOf(node: NodeId): BrokerCondition {
+    return this.coordinator.brokers.conditionOf(node)
   }
 
   isDown(node: NodeId): boolean {
-    return !this.coordinator.brokers.isAlive(node)
+    return !this.conditionOf(node).isAlive
   }
 
   onBrokersChanged(listener: () => void): () => void {
@@ -111,7 +105,7 @@ export class ControlPlane implements CoordinatorClient {
   }
 
   isSilent(node: NodeId): boolean {
-    return this.options.isSilent(node)
+    return this.conditionOf(node).isSilent
   }
 
   degradedBrokers(): ReadonlyMap<NodeId, string> {
@@ -124,7 +118,8 @@ export class ControlPlane implements CoordinatorClient {
 
   /** False if the peer is stopping, or has restarted and is still replaying its WAL. */
   isServing(node: NodeId): boolean {
-    return !(this.isStopping(node) || this.coordinator.brokers.recoveringBrokers().includes(node))
+    const { isStopping, isAlive, isRecovering } = this.conditionOf(node)
+    return !(isStopping || (isAlive && isRecovering))
   }
 
   /** Whether the peer is known to have replayed its WAL. */
@@ -221,6 +216,7 @@ export class ControlPlane implements CoordinatorClient {
     const startMs = clock.monotonic()
     let left = this.countOpen()
     let movedMs = startMs
+    this.coordinator.onOwnStop()
     this.leases.drain()
     while (!this.options.scope.stopped && left > 0 && this.liveOnOtherServers().length > 0) {
       const now = clock.monotonic()
@@ -252,7 +248,7 @@ export class ControlPlane implements CoordinatorClient {
     const { nodes } = this.options.metadata.state
     const able = (node: NodeId): boolean =>
       (nodes.get(node)?.role ?? 'removed') !== 'removed' &&
-      !(this.isStopping(node) || this.diskFull(node))
+      !(this.conditionOf(node).isStopping || this.conditionOf(node).isFull)
     return countServers(
       this.liveOnOtherServers().filter(({ node }) => able(node)),
       serverId,

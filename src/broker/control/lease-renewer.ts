@@ -139,10 +139,6 @@ export class LeaseRenewer {
     })
   }
 
-  get isDraining(): boolean {
-    return this.draining
-  }
-
   /** Announces shutdown, so that coordinators move this broker's open segments. */
   drain(): void {
     this.draining = true

@@ -28,7 +28,8 @@ export class Absences {
       if (hasLeft === true && !stops.has(node)) stops.set(node, { boot, atMs: nowMs })
     }
     const lost = brokers.downFor(this.timing.repairDelayMs, nowMs)
-    const counts = (node: NodeId): boolean => !brokers.isRemoved(node) && !brokers.isReplaced(node)
+    const counts = (node: NodeId): boolean =>
+      brokers.conditionOf(node).role !== 'removed' && !brokers.isReplaced(node)
     const hasFailure = [...lost].some((node) => counts(node) && !stops.has(node))
     const stopped = hasFailure ? [] : this.recentStops(nowMs).map(({ node }) => node)
     const expectedBack = new Set(stopped.filter(counts))
@@ -47,7 +48,10 @@ export class Absences {
 
   onReport(stopped: BrokerStorage['stopped'], nowMs: number): void {
     for (const { node, boot, forMs } of stopped) {
-      if (boot > (this.stops.get(node)?.boot ?? -1) && boot >= (this.brokers.boot(node) ?? boot))
+      if (
+        boot > (this.stops.get(node)?.boot ?? -1) &&
+        boot >= (this.brokers.conditionOf(node).boot ?? boot)
+      )
         this.stops.set(node, { boot, atMs: nowMs - forMs })
     }
   }

@@ -1,4 +1,5 @@
-// Tracks broker liveness, boots, drains and full disks for the coordinator, which polls it.
+// Gives each broker's condition, from gossip, the registry, the broker's own reports and the verdicts
+// of `broker/degradation`.
 //
 // Unknown brokers count as alive at first. Otherwise, after a full cluster restart, the first
 // coordinator would fail over every range before discovering the other brokers.
@@ -6,8 +7,10 @@
 import { getOrAdd } from '../../base/collections/maps.ts'
 import { registeredServers, serverOf } from '../../core/metadata/servers.ts'
 import type { NodeRecord } from '../../core/metadata/types.ts'
+import { BrokerCondition, type Brokers } from '../../model/cluster/condition.ts'
 import { countServers, serverId } from '../../model/cluster/servers.ts'
 import type { NodeId } from '../../model/ids.ts'
+import type { DegradedBrokers } from '../common/degraded-brokers.ts'
 import { eligibleBrokers } from './placement/eligibility.ts'
 import { FULL_DISK_REPORT_TTL_MS, UNKNOWN_ALIVE_MS } from './timings.ts'
 import type { SeenBroker } from './types.ts'
@@ -16,11 +19,12 @@ export interface BrokerStatusTrackerOptions {
   seen(): readonly SeenBroker[]
   /** Registered brokers, from shard 0. */
   nodes(): ReadonlyMap<NodeId, NodeRecord>
-  isDegraded(node: NodeId): boolean
+  readonly degraded: DegradedBrokers
+  isSilent(node: NodeId): boolean
   readonly nowMs: number
 }
 
-export class BrokerStatusTracker {
+export class BrokerStatusTracker implements Brokers {
   /** When a broker last appeared, or changed its liveness, role or free space. */
   stableSinceMs = 0
   private readonly options: BrokerStatusTrackerOptions
@@ -93,6 +97,41 @@ export class BrokerStatusTracker {
     }
   }
 
+  /** A new object that follows this one, for callers that add methods of their own. */
+  view(): Brokers {
+    return {
+      conditionOf: (node) => this.conditionOf(node),
+      nodes: () => this.nodes(),
+      serverOf: (node) => this.serverOf(node),
+      coresOf: (node) => this.coresOf(node),
+      members: () => this.members(),
+      stableSince: () => this.stableSince(),
+    }
+  }
+
+  stableSince(): number {
+    return this.stableSinceMs
+  }
+
+  conditionOf(node: NodeId): BrokerCondition {
+    const { degraded } = this.options
+    const known = this.known.get(node)
+    const role = this.options.nodes().get(node)?.role
+    const isAlive = known?.alive ?? (this.inStartupGrace && role !== 'removed')
+    return new BrokerCondition({
+      health: isAlive || degraded.isDown(node) ? degraded.healthOf(node) : 'dead',
+      role,
+      boot: known?.boot,
+      deadSinceMs: this.deadSince(node),
+      isStopping: this.isStopping(node),
+      isFull: this.full.has(node),
+      isRecovering: this.recovering.has(node),
+      isSuspect: known?.suspect === true,
+      isSilent: this.options.isSilent(node),
+      unreachable: degraded.unreachableFrom(node),
+    })
+  }
+
   downFor(ms: number, nowMs: number): ReadonlySet<NodeId> {
     const down = new Set<NodeId>()
     for (const node of this.downSince.keys()) {
@@ -102,7 +141,7 @@ export class BrokerStatusTracker {
   }
 
   /** When this broker first saw the node as down. No delay applies to one that was replaced. */
-  deadSince(node: NodeId): number | undefined {
+  private deadSince(node: NodeId): number | undefined {
     return this.isReplaced(node) && this.downSince.has(node)
       ? Number.NEGATIVE_INFINITY
       : this.downSince.get(node)
@@ -111,20 +150,6 @@ export class BrokerStatusTracker {
   /** Whether a new broker has taken its name. */
   isReplaced(node: NodeId): boolean {
     return this.options.nodes().get(node)?.replacedBy !== undefined
-  }
-
-  isAlive(node: NodeId): boolean {
-    return this.known.get(node)?.alive ?? (this.inStartupGrace && !this.isRemoved(node))
-  }
-
-  isRemoved(node: NodeId): boolean {
-    return this.options.nodes().get(node)?.role === 'removed'
-  }
-
-  /** Whether the broker is draining or removed, so that all its replicas must move. */
-  isLeaving(node: NodeId): boolean {
-    const role = this.options.nodes().get(node)?.role
-    return role === 'draining' || role === 'removed'
   }
 
   /** Records a shutdown announcement for one boot. Returns whether it is new. */
@@ -147,16 +172,18 @@ export class BrokerStatusTracker {
    * Whether the broker is shutting down. Its open segments move; sealed ones stay. A server's cores
    * stop together, and only a removed one stops alone.
    */
-  isStopping(node: NodeId): boolean {
+  private isStopping(node: NodeId): boolean {
     if (this.stopping.size === 0) return false
     const stopsServer = (core: NodeId): boolean =>
-      this.hasAnnouncedStop(core) && this.isAlive(core) && !this.isRemoved(core)
+      this.hasAnnouncedStop(core) &&
+      this.known.get(core)?.alive === true &&
+      this.options.nodes().get(core)?.role !== 'removed'
     return this.hasAnnouncedStop(node) || this.coresOf(node).some(stopsServer)
   }
 
   private hasAnnouncedStop(node: NodeId): boolean {
     const boot = this.stopping.get(node)
-    return boot !== undefined && (this.boot(node) ?? boot) <= boot
+    return boot !== undefined && (this.known.get(node)?.boot ?? boot) <= boot
   }
 
   /** A broker sends lease requests and load reports only once it has recovered its log. */
@@ -171,11 +198,6 @@ export class BrokerStatusTracker {
     return this.heard.has(node) && !this.recovering.has(node)
   }
 
-  /** Live brokers that are still replaying their WAL, and can neither store nor coordinate. */
-  recoveringBrokers(): readonly NodeId[] {
-    return [...this.recovering].filter((node) => this.isAlive(node))
-  }
-
   /** Records a disk status report. Returns whether the status changed. */
   setDiskFull(node: NodeId, full: boolean, nowMs: number): boolean {
     const changed = full !== this.full.has(node)
@@ -183,18 +205,6 @@ export class BrokerStatusTracker {
     else this.full.delete(node)
     if (changed) this.stableSinceMs = nowMs
     return changed
-  }
-
-  isFull(node: NodeId): boolean {
-    return this.full.has(node)
-  }
-
-  isDegraded(node: NodeId): boolean {
-    return this.options.isDegraded(node)
-  }
-
-  boot(node: NodeId): number | undefined {
-    return this.known.get(node)?.boot
   }
 
   /** Number of servers that are neither draining nor removed, alive or not. */
@@ -206,16 +216,13 @@ export class BrokerStatusTracker {
     return [...this.known.values()]
   }
 
-  roleOf(node: NodeId): NodeRecord['role'] | undefined {
-    return this.roles.get(node)
+  nodes(): readonly NodeId[] {
+    return [...this.known.keys()]
   }
 
   /** Number of servers that may keep the sealed segments they have. */
   healthy(): number {
-    return countServers(
-      eligibleBrokers(this.all(), this, [...this.known.keys()], 'sealed'),
-      serverId,
-    )
+    return countServers(eligibleBrokers(this, this.nodes(), 'sealed'), serverId)
   }
 }
 

@@ -7,12 +7,14 @@
 //
 // Periodic work covers only lease holders and running reconcilers, never all topics.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { openOf, rangeByNumber } from '../../core/metadata/lookup.ts'
 import { gapLength } from '../../core/metadata/recovery/gaps.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
-import type { Candidates } from '../../core/segment/reconciler-types.ts'
+import type { OpenCandidates } from '../../core/segment/reconciler-types.ts'
+import type { BrokerCondition } from '../../model/cluster/condition.ts'
 import { shardOfTopic } from '../../model/cluster/shards.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { SMALL_SNAPSHOT_BYTES_MAX } from '../../model/limits.ts'
@@ -112,7 +114,8 @@ export class Coordinator {
     this.brokers = new BrokerStatusTracker({
       seen: () => options.brokers(),
       nodes: () => metadata.state.nodes,
-      isDegraded: (node) => options.degraded.has(node),
+      degraded: options.degraded,
+      isSilent: (node) => node !== options.nodeId && options.isSilent(node),
       nowMs: this.now,
     })
     const effects = this.makeEffectExecutor()
@@ -124,7 +127,7 @@ export class Coordinator {
     })
     this.moves = new SegmentMoves(options, this.brokers, this.placer, effects)
     this.sealed = this.moves.queue
-    const candidatesOf = (range: string): Candidates => this.placer.candidates(range, 'open')
+    const candidatesOf = (range: string): OpenCandidates => this.placer.openCandidates(range)
     this.ranges = new RangeReconcileQueue({
       clock: ports.clock,
       timing,
@@ -426,19 +429,16 @@ export class Coordinator {
 
   private statusOf(led: LedShard): ClusterStatus {
     const { brokers } = this
+    const conditions = new Map<NodeId, BrokerCondition>()
     return {
-      alive: (node) => brokers.isAlive(node),
-      leaving: (node) => brokers.isLeaving(node),
-      stopping: (node) => brokers.isStopping(node),
-      full: (node) => brokers.isFull(node),
-      degraded: (node) => brokers.isDegraded(node),
+      ...brokers.view(),
+      conditionOf: (node) => getOrAdd(conditions, node, () => brokers.conditionOf(node)),
       leaseExpired: (node) => led.isLeaseExpired(node),
       lost: (node) => this.moves.absences.lost.has(node),
       expectedBack: (node) => this.moves.absences.expectedBack.has(node),
       written: (key) => this.isWritten(key),
       isLazy: !this.options.trustsLeases(),
       healthy: brokers.healthy(),
-      serverOf: (node) => brokers.serverOf(node),
     }
   }
 
@@ -553,6 +553,10 @@ export class Coordinator {
       ports.log.warn('withholding a lease from a broker: its metadata lags', { node, shard })
     }
     return lag === 'none'
+  }
+
+  onOwnStop(): void {
+    if (this.brokers.markStopping(this.options.nodeId, this.options.boot)) this.brokersChanged()
   }
 
   private onStatusReport(from: NodeId, { boot, stopping, diskFull, unfit }: LeaseRequest): void {

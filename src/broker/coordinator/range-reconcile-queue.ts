@@ -12,7 +12,7 @@ import { rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import { RangeReconciler } from '../../core/segment/range-reconciler.ts'
 import type {
-  Candidates,
+  OpenCandidates,
   ReconcilerEffect,
   ReconcilerView,
 } from '../../core/segment/reconciler-types.ts'
@@ -74,7 +74,7 @@ export interface RangeTask {
   readonly key: RangeKey
   readonly topicName: string
   readonly reconciler: RangeReconciler
-  readonly candidates: Candidates
+  readonly candidates: OpenCandidates
   open: Segment
   /** When the reconciler became idle; undefined while it has work. */
   idleMs: number | undefined
@@ -88,7 +88,7 @@ export interface RangeReconcileQueueOptions {
   readonly trustsLeases: () => boolean
   topic(topicId: TopicId): Topic | undefined
   /** Placement candidates for the range. */
-  candidatesOf(range: string): Candidates
+  candidatesOf(range: string): OpenCandidates
   /** Whether the range was written recently, as far as load reports tell. */
   isWritten(key: RangeKey): boolean
   /** Whether a staging that moves this many bytes goes to the replicas' staging logs. */

@@ -4,7 +4,7 @@
 
 import { isOffloaded, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
-import type { Candidates } from '../../core/segment/reconciler-types.ts'
+import type { SealedCandidates } from '../../core/segment/reconciler-types.ts'
 import {
   type SealedEffect,
   SealedSegmentReconciler,
@@ -37,7 +37,7 @@ const STALLED_RANK = Infinity
 export interface SealedTask extends WaitingSegment {
   readonly topicName: string
   readonly reconciler: SealedSegmentReconciler
-  readonly candidates: Candidates
+  readonly candidates: SealedCandidates
   readonly sinceMs: number
   hasReassigned: boolean
 }
@@ -46,7 +46,7 @@ export interface SealedReconcileQueueOptions {
   readonly clock: Clock
   readonly timing: SegmentTiming
   topic(topicId: TopicId): Topic | undefined
-  candidatesOf(key: SegmentKey, bytes: number): Candidates
+  candidatesOf(key: SegmentKey, bytes: number): SealedCandidates
   /** Called when a copy is ordered, and on each tick until it is complete. */
   onCopying(key: SegmentKey, node: NodeId, bytes: number): void
   onMoved(segment: UnhealthySegment): void

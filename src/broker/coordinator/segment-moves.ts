@@ -7,7 +7,8 @@ import {
   repairRoom,
   type ServerDisk,
 } from '../../core/placement/disk-room.ts'
-import type { Candidates } from '../../core/segment/reconciler-types.ts'
+import { dispensable } from '../../core/placement/zone-spread.ts'
+import type { Candidates, SealedCandidates } from '../../core/segment/reconciler-types.ts'
 import type { MoveProgress } from '../../model/cluster/moves.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
@@ -84,17 +85,23 @@ export class SegmentMoves implements MoveStatus {
     return this.queue.bytesLeft > this.queue.bytesWithoutRoom || this.balancer.isRelieving
   }
 
-  private candidatesOf(key: SegmentKey, size: number): Candidates {
+  private candidatesOf(key: SegmentKey, size: number): SealedCandidates {
     const { disks, absences } = this
     const placement = this.placer.candidates(`${key.topicId}/${key.range}`, 'sealed')
-    const additions: Partial<Candidates> = {
+    const additions: Omit<SealedCandidates, keyof Candidates> = {
       expectedBack: (node) => absences.expectedBack.has(node),
       withoutRoom: (bytes) => disks.withoutRoom(bytes),
       mayCopyNow: (node, bytes) => disks.mayCopyNow(node, bytes),
-      dispensable: (replicas) =>
-        disks.surplus(keyText(key), placement.dispensable?.(replicas) ?? replicas, size),
+      dispensable: (replicas) => {
+        const known = this.brokers.all()
+        const sites = replicas.flatMap(
+          (replica) => known.find(({ node }) => node === replica) ?? [],
+        )
+        const cheapest = sites.length < replicas.length ? replicas : dispensable(sites)
+        return disks.surplus(keyText(key), cheapest, size)
+      },
     }
-    return Object.assign({}, placement, additions)
+    return Object.assign(placement, additions)
   }
 
   brokersChanged(): void {
@@ -174,7 +181,9 @@ export class SegmentMoves implements MoveStatus {
 
   roomByServer(): ReadonlyMap<NodeId, number> {
     const { brokers } = this
-    const members = brokers.all().filter(({ node, alive }) => alive && !brokers.isLeaving(node))
+    const members = brokers
+      .all()
+      .filter(({ node, alive }) => alive && !brokers.conditionOf(node).isLeaving)
     return new Map(
       members.map(({ node }) => {
         const disk = this.disks.disks.get(brokers.serverOf(node))

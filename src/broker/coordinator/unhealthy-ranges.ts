@@ -4,7 +4,8 @@
 import { isOffloaded } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { awaitsReturn, isHistory, liveCopies } from '../../core/segment/history.ts'
-import { countServers, type ServerOf } from '../../model/cluster/servers.ts'
+import type { Brokers } from '../../model/cluster/condition.ts'
+import { countServers } from '../../model/cluster/servers.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
@@ -12,16 +13,7 @@ import { changedSegments, rangeChanges } from '../metadata/changed-segments.ts'
 import type { Priority } from './waiting-ranges.ts'
 import type { UnhealthySegment } from './waiting-segments.ts'
 
-export interface ClusterStatus {
-  alive(node: NodeId): boolean
-  /** The broker is draining or removed. */
-  leaving(node: NodeId): boolean
-  /** The broker is shutting down. */
-  stopping(node: NodeId): boolean
-  /** The broker's disk is full. */
-  full(node: NodeId): boolean
-  /** The broker is slower than the others. */
-  degraded(node: NodeId): boolean
+export interface ClusterStatus extends Brokers {
   /** The leader's lease has expired. */
   leaseExpired(leader: NodeId): boolean
   /** The broker has been down for longer than the repair delay. */
@@ -34,7 +26,6 @@ export interface ClusterStatus {
   readonly isLazy: boolean
   /** How many servers may be given a segment. */
   readonly healthy: number
-  readonly serverOf: ServerOf
 }
 
 export interface UnhealthyRange {
@@ -59,9 +50,10 @@ export function findUnhealthyRanges(
     const replicas = segments.at(-1)?.replicas ?? []
     const [leader] = replicas
     if (state !== 'active' || leader === undefined) continue
-    const mustGo = (node: NodeId): boolean => status.stopping(node) || status.full(node)
-    const leaderFails = status.leaseExpired(leader) || !status.alive(leader)
-    const isFailover = leaderFails || !replicas.every((node) => status.alive(node))
+    const mustGo = (node: NodeId): boolean =>
+      status.conditionOf(node).isStopping || status.conditionOf(node).isFull
+    const leaderFails = status.leaseExpired(leader) || !status.conditionOf(leader).isAlive
+    const isFailover = leaderFails || !replicas.every((node) => status.conditionOf(node).isAlive)
     if (isFailover || replicas.some(mustGo)) {
       const role = leaderFails || mustGo(leader) ? 'leader' : 'follower'
       const isWritten = status.written({ topicId: topic.topicId, range })
@@ -71,10 +63,13 @@ export function findUnhealthyRanges(
         priority: isWritten ? 'written' : mayWait ? 'idle' : role,
         isFailover,
       })
-    } else if (replicas.some((node) => status.degraded(node))) {
+    } else if (replicas.some((node) => status.conditionOf(node).isDegraded)) {
       const isWritten = status.written({ topicId: topic.topicId, range })
       unhealthy.push({ range, priority: isWritten ? 'written' : 'follower' })
-    } else if (replicas.some((node) => status.leaving(node)) || replicas.length < target) {
+    } else if (
+      replicas.some((node) => status.conditionOf(node).isLeaving) ||
+      replicas.length < target
+    ) {
       unhealthy.push({ range, priority: 'routine' })
     }
   }
@@ -100,18 +95,20 @@ export function findUnhealthySegments(
     const short = replicas.length !== topic.policy.replicationFactor && target > replicas.length
     const overReplicated =
       replicas.length > topic.policy.replicationFactor ||
-      countServers(replicas, status.serverOf) < replicas.length
-    const remaining = replicas.filter((node) => !status.leaving(node) && !status.lost(node))
+      countServers(replicas, (node) => status.serverOf(node)) < replicas.length
+    const remaining = replicas.filter(
+      (node) => !status.conditionOf(node).isLeaving && !status.lost(node),
+    )
     // A lost replica is replaced only if another broker is available.
     const moves =
-      replicas.some((node) => status.leaving(node)) ||
+      replicas.some((node) => status.conditionOf(node).isLeaving) ||
       (remaining.length < Math.min(replicas.length, target) &&
         !awaitsReturn(other, topic.policy, status))
     // Verification needs every remaining replica. A broker's return or loss triggers a rescan.
     const unsettled =
       digest === '' &&
       remaining.length >= Math.max(1, topic.policy.minInsyncReplicas) &&
-      remaining.every((node) => status.alive(node))
+      remaining.every((node) => status.conditionOf(node).isAlive)
     if (!(short || overReplicated || moves || unsettled)) continue
     const key = { topicId: topic.topicId, range: range.range, segment }
     const copies = liveCopies(other, topic.policy, status)

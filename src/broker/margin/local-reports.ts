@@ -71,7 +71,7 @@ export function serveSurveys(deps: Dependencies): void {
   calls.register(COPIES, async (shards) => {
     // A broker that has not applied an assignment does not know that it lacks the copy.
     await Promise.all(shards.map(({ shard, index }) => placement.reach(shard, index)))
-    if (control.isStopping(calls.nodeId))
+    if (control.conditionOf(calls.nodeId).isStopping)
       throw new EastGuardError('BROKER_STOPPED', 'the broker is shutting down')
     const { broken, restarted } = context.replicaIndex
     // After a restart, a replica cannot end its open segment alone.

@@ -38,7 +38,7 @@ interface Dependencies extends Uses<'options' | 'metadata' | 'store'> {
 export function clusterStateOf(deps: Dependencies): () => ClusterState {
   const { options, metadata, store, totals, control } = deps
   const isFull = (node: NodeId): boolean =>
-    node === options.nodeId ? store.isFull : control.diskFull(node)
+    node === options.nodeId ? store.isFull : control.conditionOf(node).isFull
   return () => {
     const faults = control.alerts()
     const unknownSpace = { totalBytes: 0, freeBytes: 0 }

@@ -8,6 +8,7 @@ import type { Topic } from '../../core/metadata/types.ts'
 import type { WorkByPartition } from '../../core/placement/range-work.ts'
 import type { WorkScale } from '../../core/placement/relief-planner.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
+import type { BrokerCondition } from '../../model/cluster/condition.ts'
 import type { ClusterFaults } from '../../model/cluster/faults.ts'
 import type { MoveProgress } from '../../model/cluster/moves.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -121,17 +122,14 @@ export interface CoordinatorClient {
   reportLoad(key: SegmentKey, written: readonly PartitionBytes[]): void
   /** Range faults that coordinators cannot resolve. */
   alerts(): readonly RangeAlert[]
-  /** True if `node` has reported a full disk to this broker. */
-  diskFull(node: NodeId): boolean
-  /** True if `node` has announced its shutdown to this broker. */
-  isStopping(node: NodeId): boolean
+  /** Only coordinators hear of another broker's full disk or shutdown. */
+  conditionOf(node: NodeId): BrokerCondition
   /** True if its peers or gossip have declared `node` down. It may still run, and may return. */
   isDown(node: NodeId): boolean
   /** For every change of a broker's condition. Returns a function that removes the listener. */
   onBrokersChanged(listener: () => void): () => void
   /** Has the range fail over before idle ones. The request may be lost, so repeat it while waiting. */
   requestFailover(key: Omit<SegmentKey, 'segment'>): void
-  /** True if `node` is unreachable or late with an answer, which shows before gossip suspects it. */
   isSilent(node: NodeId): boolean
   /** The brokers that are slow or excluded, each with its evidence. */
   degradedBrokers(): ReadonlyMap<NodeId, string>

@@ -151,7 +151,7 @@ function sharedDescription(deps: ServiceDeps): () => Promise<DescribeClusterResp
     countShards(options, metadata.state),
   )
   const isFull = (node: NodeId): boolean =>
-    node === options.nodeId ? store.isFull : control.diskFull(node)
+    node === options.nodeId ? store.isFull : control.conditionOf(node).isFull
   // Built after all its callers have asked, so it includes every topic and role that they have seen.
   let next: Promise<DescribeClusterResponse> | undefined
   const build = async (): Promise<DescribeClusterResponse> => {

@@ -34,10 +34,7 @@ export interface RangePlacerDeps {
   readonly wallClocks: Pick<WallClocks, 'latest'>
 }
 
-export type BrokerStatus = Pick<
-  CoordinatorClient,
-  'isStopping' | 'isSilent' | 'diskFull' | 'degradedBrokers' | 'loadOf'
->
+export type BrokerStatus = Pick<CoordinatorClient, 'conditionOf' | 'loadOf'>
 
 interface NewRanges {
   readonly topicId: TopicId
@@ -128,7 +125,7 @@ export class RangePlacer {
       return requested.map((nodes) => placeOn(nodes, usable, policy))
     }
     const { replicationFactor } = policy
-    const answering = locations.filter(({ node }) => !this.brokers.isSilent(node))
+    const answering = locations.filter(({ node }) => !this.brokers.conditionOf(node).isSilent)
     const areEnough =
       countServers(answering, serverId) >= replicationFactor &&
       spreadsAsWidely(answering, locations, replicationFactor)

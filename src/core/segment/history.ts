@@ -1,8 +1,9 @@
 // Rules for verified segments that a shard leader's scan, its queue and its reconcilers share.
 
+import type { Brokers } from '../../model/cluster/condition.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
-import type { Candidates, ReplicaPolicy } from './reconciler-types.ts'
+import type { ReplicaPolicy, SealedCandidates } from './reconciler-types.ts'
 import { withoutSiblings } from './siblings.ts'
 
 export interface SealedSegment {
@@ -11,8 +12,6 @@ export interface SealedSegment {
   readonly digest: string
   readonly bytes?: number
 }
-
-type Brokers = Pick<Candidates, 'alive' | 'leaving' | 'expectedBack' | 'servers'>
 
 /** Verified segments that are not tiny move a few at a time, and only to disks with room. */
 export function isHistory({ digest, bytes = Infinity }: SealedSegment): boolean {
@@ -25,7 +24,9 @@ export function liveCopies(
   { replicationFactor }: ReplicaPolicy,
   brokers: Brokers,
 ): number {
-  const live = replicas.slice(0, replicationFactor).filter((node) => brokers.alive(node))
+  const live = replicas
+    .slice(0, replicationFactor)
+    .filter((node) => brokers.conditionOf(node).isAlive)
   return withoutSiblings(brokers, live).length
 }
 
@@ -33,11 +34,13 @@ export function liveCopies(
 export function awaitsReturn(
   segment: SealedSegment,
   policy: ReplicaPolicy,
-  brokers: Brokers,
+  brokers: Brokers & Pick<SealedCandidates, 'expectedBack'>,
 ): boolean {
   const { digest, replicas } = segment
   if (digest === '' || replicas.length > policy.replicationFactor) return false
-  const stays = (node: NodeId): boolean =>
-    !brokers.leaving(node) && (brokers.alive(node) || brokers.expectedBack?.(node) === true)
+  const stays = (node: NodeId): boolean => {
+    const { isLeaving, isAlive } = brokers.conditionOf(node)
+    return !isLeaving && (isAlive || brokers.expectedBack(node))
+  }
   return replicas.every(stays) && liveCopies(segment, policy, brokers) >= 2
 }

@@ -28,9 +28,10 @@ export class LeaderFaultDetector {
 
   isLeaderAtFault({ leader, reportedEnd, replicas }: OpenSegment, candidates: Candidates): boolean {
     // The failure of a degraded follower is already explained.
-    const failed = reportedEnd?.end.failed.filter(({ node }) => !candidates.degraded?.(node)) ?? []
+    const failed =
+      reportedEnd?.end.failed.filter(({ node }) => !candidates.conditionOf(node).isDegraded) ?? []
     if (failed.length === 0) return false
-    const anyAlive = failed.some(({ node }) => candidates.alive(node))
+    const anyAlive = failed.some(({ node }) => candidates.conditionOf(node).isAlive)
     if (anyAlive && failed.length * 2 >= replicas.length) return true
     return this.leader === leader && this.count >= FAILED_SUCCESSORS
   }

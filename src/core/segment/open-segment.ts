@@ -185,7 +185,7 @@ export class OpenSegment {
 
   /** The leader's end, if the leader was heard from recently. */
   private freshReportedEnd(candidates: Candidates, nowMs: number): LeadersEnd | undefined {
-    if (candidates.down?.(this.leader) === true) return undefined
+    if (candidates.conditionOf(this.leader).health === 'down') return undefined
     return nowMs - this.heardMs < REPORTED_END_TTL_MS ? this.reportedEnd?.end : undefined
   }
 
@@ -211,7 +211,7 @@ export class OpenSegment {
   }
 
   private reliableEnd(candidates: Candidates): FencedEnd | undefined {
-    return this.provenEnd(candidates, (node) => candidates.alive(node))
+    return this.provenEnd(candidates, (node) => candidates.conditionOf(node).isAlive)
   }
 
   /** The greatest sure end among the replicas that `counts` accepts, if the responses prove it. */
@@ -220,14 +220,14 @@ export class OpenSegment {
     counts: (node: NodeId) => boolean,
   ): FencedEnd | undefined {
     const found = this.fencing?.end(counts)
-    const isRemoved = (node: NodeId): boolean => candidates.removed?.(node) === true
+    const isRemoved = (node: NodeId): boolean => candidates.conditionOf(node).role === 'removed'
     const isProven = found && this.fencing?.proves(found.end, this.minInsyncReplicas, isRemoved)
     return isProven ? found : undefined
   }
 
   /** Whether an intact replica has responded, but only after its restart. */
   awaitsConfirmation(candidates: Candidates): boolean {
-    const found = this.fencing?.end((node) => candidates.alive(node))
+    const found = this.fencing?.end((node) => candidates.conditionOf(node).isAlive)
     return found !== undefined && this.reliableEnd(candidates) === undefined
   }
 
@@ -239,7 +239,7 @@ export class OpenSegment {
       return undefined
     }
     const answers = fencing
-      .reportedEnds((node) => candidates.alive(node))
+      .reportedEnds((node) => candidates.conditionOf(node).isAlive)
       .map((each) => (fencing.hasRestarted(each.node) ? { ...each, unsure: AFTER_RESTART } : each))
     const silent = this.replicas.filter((node) => answers.every((answer) => answer.node !== node))
     return { answers, silent, highWatermark }
@@ -248,7 +248,7 @@ export class OpenSegment {
   /** The live replicas that must read their copies before an operator can choose an end. */
   uncounted(candidates: Candidates): readonly NodeId[] {
     if (this.fencing === undefined || this.forceable(candidates) === undefined) return []
-    return this.fencing.uncounted().filter((node) => candidates.alive(node))
+    return this.fencing.uncounted().filter((node) => candidates.conditionOf(node).isAlive)
   }
 
   /** Whether the end covers every entry that was readable. */
@@ -268,8 +268,9 @@ export class OpenSegment {
     }
     const { fencing } = this
     if (fencing === undefined) return undefined
-    const alive = (node: NodeId): boolean => candidates.alive(node)
-    const able = (node: NodeId): boolean => alive(node) && candidates.excluded?.(node) !== true
+    const alive = (node: NodeId): boolean => candidates.conditionOf(node).isAlive
+    const able = (node: NodeId): boolean =>
+      alive(node) && candidates.conditionOf(node).health !== 'excluded'
     // Ignore a holder that may fail to stage if another replica has enough entries.
     const useful = this.provenEnd(
       candidates,
@@ -319,7 +320,7 @@ export class OpenSegment {
     const unfit = this.unfitReplicas.get(this.leader)
     if (unfit !== undefined) return { why: unfit, cause: unfit }
     if (this.leaderStopped) return { why: 'restarted', cause: 'restarted' }
-    if (candidates.down?.(this.leader) === true) return leaderFailed('it is down')
+    if (candidates.conditionOf(this.leader).health === 'down') return leaderFailed('it is down')
     if (this.reportedEnd !== undefined) {
       if (nowMs - this.heardMs >= timing.frozenTimeoutMs) {
         return leaderFailed('it stopped responding during a roll')
@@ -329,7 +330,7 @@ export class OpenSegment {
     if (this.freshReportedEnd(candidates, nowMs) !== undefined) return undefined
     const silentMs = nowMs - this.confirmedMs
     if (silentMs >= timing.leaseGraceMs) return leaderFailed('its lease expired')
-    const dead = !candidates.alive(this.leader)
+    const dead = !candidates.conditionOf(this.leader).isAlive
     return dead && silentMs >= timing.replicaAckTimeoutMs
       ? leaderFailed('it was declared dead')
       : undefined

@@ -28,7 +28,7 @@ import { type FenceReason, type ForcedEnd, leaderFailed, OpenSegment } from './o
 import { isDamaged, ReconcilerLog, reportForcedEnd } from './reconciler-log.ts'
 import type {
   CancelEffect,
-  Candidates,
+  OpenCandidates,
   ProposalOutcome,
   ReconcilerEffect,
   ReconcilerView,
@@ -75,7 +75,7 @@ export class RangeReconciler {
   private view: ReconcilerView
   private readonly timing: SegmentTiming
   private readonly options: RangeReconcilerOptions
-  private candidates: Candidates | undefined
+  private candidates: OpenCandidates | undefined
   private readonly boots = new Map<NodeId, number>()
   private readonly avoided = new BrokerBackoff()
   private readonly report: ReconcilerLog
@@ -155,12 +155,13 @@ export class RangeReconciler {
     else if (view.segment.attempt !== before.segment.attempt) this.onEndCancelled(nowMs)
   }
 
-  updateBrokers(candidates: Candidates): void {
+  updateBrokers(candidates: OpenCandidates): void {
     this.quiet = false
     this.candidates = candidates
-    for (const node of this.open.replicas) this.open.observeBoot(node, candidates.boot(node))
+    for (const node of this.open.replicas)
+      this.open.observeBoot(node, candidates.conditionOf(node).boot)
     for (const node of this.staging?.members() ?? [])
-      this.open.observeBoot(node, candidates.boot(node))
+      this.open.observeBoot(node, candidates.conditionOf(node).boot)
   }
 
   /** Records the segment end reported by a frozen leader. Returns whether it is new. */
@@ -297,7 +298,7 @@ export class RangeReconciler {
     out.push({ kind: 'count-intact', to })
   }
 
-  private fenceIfFailed(candidates: Candidates, nowMs: number): void {
+  private fenceIfFailed(candidates: OpenCandidates, nowMs: number): void {
     const { open } = this
     const isImpaired = needsAnotherLeader(this.view, candidates)
     if (isImpaired) open.distrustLeader()
@@ -324,7 +325,7 @@ export class RangeReconciler {
   }
 
   /** Asks the leader for a roll if the segment needs one. */
-  private watch(candidates: Candidates, nowMs: number, out: ReconcilerEffect[]): void {
+  private watch(candidates: OpenCandidates, nowMs: number, out: ReconcilerEffect[]): void {
     const { view, avoided, timing } = this
     const { unfitReplicas } = this.open
     const without = avoidedBrokers({ avoided, open: this.open, candidates }, nowMs)
@@ -348,7 +349,7 @@ export class RangeReconciler {
   }
 
   /** Plans the successor once the leader has reported an end or fencing has begun. */
-  private planRoll(candidates: Candidates, nowMs: number, out: ReconcilerEffect[]): void {
+  private planRoll(candidates: OpenCandidates, nowMs: number, out: ReconcilerEffect[]): void {
     if (nowMs < this.nextTryMs || this.options.mayStage?.() === false) return
     const { view, open, avoided, leaderFaults, report, timing } = this
     const plan = planEnd({ view, open, avoided, leaderFaults, report, timing, candidates }, nowMs)
@@ -360,12 +361,14 @@ export class RangeReconciler {
 
   private onTooFewBrokers(
     healthy: number,
-    candidates: Candidates,
+    candidates: OpenCandidates,
     nowMs: number,
     out: ReconcilerEffect[],
   ): void {
     const { minInsyncReplicas: min } = this.view.policy
-    const stopped = this.open.replicas.filter((node) => candidates.stopping(node)).length
+    const stopped = this.open.replicas.filter(
+      (node) => candidates.conditionOf(node).isStopping,
+    ).length
     const shortage = `too few brokers: ${healthy} can hold a segment that needs ${min}`
     // A shortage caused by graceful shutdowns is intended, so it is only a warning.
     const intended = healthy + stopped >= min
@@ -385,7 +388,7 @@ export class RangeReconciler {
 
   private stage(
     plan: Exclude<SuccessorPlan, { tooFew: number }>,
-    candidates: Candidates,
+    candidates: OpenCandidates,
     nowMs: number,
     out: ReconcilerEffect[],
   ): void {
@@ -393,10 +396,10 @@ export class RangeReconciler {
     const { attempt } = this.view.segment
     this.staging = new Staging({ attempt, ...plan }, this.options.token(), nowMs)
     for (const node of this.staging.members()) {
-      this.open.observeBoot(node, candidates.boot(node))
+      this.open.observeBoot(node, candidates.conditionOf(node).boot)
       const boot = this.boots.get(node)
       if (boot !== undefined) this.staging.recordBoot(node, boot)
-      if (candidates.excluded?.(node) === true) this.staging.lastResorts.add(node)
+      if (candidates.conditionOf(node).health === 'excluded') this.staging.lastResorts.add(node)
     }
     const { holder, end, replicas, why } = plan
     this.report.log('info', 'staging the next segment', { why, end, holder, replicas })
@@ -405,7 +408,7 @@ export class RangeReconciler {
 
   private advanceStaging(
     staging: Staging,
-    candidates: Candidates,
+    candidates: OpenCandidates,
     nowMs: number,
     out: ReconcilerEffect[],
   ): void {
@@ -433,7 +436,7 @@ export class RangeReconciler {
   }
 
   /** Returns why the staging must be abandoned, or undefined. */
-  private abortReason(staging: Staging, candidates: Candidates): string | undefined {
+  private abortReason(staging: Staging, candidates: OpenCandidates): string | undefined {
     const obsolete = staging.plan.why === 'forced' && this.open.forceable(candidates) === undefined
     if (obsolete) return 'a complete replica is back, so the forced end is not needed'
     return staging.abortReason(candidates, (node) => this.boots.get(node))
@@ -452,7 +455,7 @@ export class RangeReconciler {
 
   private repeat(
     proposal: Proposal,
-    candidates: Candidates,
+    candidates: OpenCandidates,
     nowMs: number,
     out: ReconcilerEffect[],
   ): void {

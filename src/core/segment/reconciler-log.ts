@@ -68,7 +68,7 @@ export function reportUnavailable(
   const isUnconfirmed = open.awaitsConfirmation(candidates)
   const mayBeBusy =
     (isUnconfirmed || awaited.length === replicas.length) &&
-    replicas.every((node) => candidates.alive(node))
+    replicas.every((node) => candidates.conditionOf(node).isAlive)
   const text = isUnconfirmed
     ? 'unavailable: a restarted replica may lack the last records of the open segment; start another of its replicas, or remove those that are gone for good'
     : 'unavailable: no reachable replica of the open segment is known to be complete'

@@ -2,6 +2,7 @@
 // placement and transport modules.
 
 import type { ErrorCode } from '../../base/errors.ts'
+import type { Brokers } from '../../model/cluster/condition.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { SegmentContents } from '../../model/segment/ends.ts'
 import type { EndReason } from './types.ts'
@@ -27,8 +28,8 @@ export interface ReplicaPolicy {
   readonly minInsyncReplicas: number
 }
 
-/** This broker's current view of the brokers available for placement. */
-export interface Candidates {
+/** The brokers as this one sees them, and its choice among them for one range. */
+export interface Candidates extends Brokers {
   /**
    * Picks up to `n` healthy brokers on distinct servers, leader first. Prefers `keep`, excludes `without`, and makes
    * `first` the leader if it is eligible. See core/placement.
@@ -39,57 +40,24 @@ export interface Candidates {
     first?: NodeId,
     without?: ReadonlySet<NodeId>,
   ): readonly NodeId[]
-  /** Picks replicas by load for a planned roll. If absent, such a roll keeps its replicas. */
-  stripe?(view: ReconcilerView, without: ReadonlySet<NodeId>, why: EndReason): readonly NodeId[]
+}
+
+export interface OpenCandidates extends Candidates {
+  /** Picks replicas by load for a planned roll. With too few, the roll keeps its replicas. */
+  stripe(view: ReconcilerView, without: ReadonlySet<NodeId>, why: EndReason): readonly NodeId[]
   /** Returns `replicas` with `added` as their leader, if that evens out the load. */
-  balanceLeader?(replicas: readonly NodeId[], added: NodeId): readonly NodeId[]
-  /** The replicas whose removal costs the fewest zones and hosts. If absent, all are alike. */
-  dispensable?(replicas: readonly NodeId[]): readonly NodeId[]
-  /** Whether SWIM considers the broker alive or suspect. */
-  alive(node: NodeId): boolean
-  /** Whether it is not alive by its peers' verdict, which is quicker than SWIM and shows that it sends nothing. */
-  down?(node: NodeId): boolean
-  /** Since when no broker's status has changed. */
-  stableSince?(): number
-  /** When the broker died or left, if known. */
-  deadSince(node: NodeId): number | undefined
-  /** Whether the broker is draining or removed, so that its replicas must move. */
-  leaving(node: NodeId): boolean
-  /** Whether the broker was removed permanently. */
-  removed?(node: NodeId): boolean
+  balanceLeader(replicas: readonly NodeId[], added: NodeId): readonly NodeId[]
+}
+
+export interface SealedCandidates extends Candidates {
+  /** The replicas whose removal costs the fewest zones and hosts. */
+  dispensable(replicas: readonly NodeId[]): readonly NodeId[]
   /** Whether the broker was stopped cleanly, and so recently that it will probably return. */
-  expectedBack?(node: NodeId): boolean
+  expectedBack(node: NodeId): boolean
   /** The brokers on which a copy of this size would leave too little room for writes. */
-  withoutRoom?(bytes: number): readonly NodeId[]
+  withoutRoom(bytes: number): readonly NodeId[]
   /** False while other shard leaders may be giving the broker's last room to their own copies. */
-  mayCopyNow?(node: NodeId, bytes: number): boolean
-  /** If absent, each broker is a server of its own. */
-  readonly servers?: {
-    serverOf(node: NodeId): NodeId
-    coresOf(node: NodeId): readonly NodeId[]
-  }
-  /** Number of servers that are permanent members, including dead, stopped and full ones. */
-  members(): number
-  /** Whether the broker is shutting down gracefully, or did so and has not returned. */
-  stopping(node: NodeId): boolean
-  /** Whether the broker's disk is full. Its open segments then move if possible. */
-  diskFull(node: NodeId): boolean
-  /** The live brokers whose disk is full. */
-  fullBrokers?(): readonly NodeId[]
-  /** Whether the broker is slow or excluded. Its open segments then move if possible. */
-  degraded?(node: NodeId): boolean
-  /** Whether it is excluded for a hung disk or a broken link. No roll may then wait for it. */
-  excluded?(node: NodeId): boolean
-  /** The live brokers to which the broker's link is broken. */
-  unreachableFrom?(node: NodeId): ReadonlySet<NodeId>
-  /** The draining and degraded brokers that could store a segment. They are used only to reach the minimum. */
-  substitutes?(): readonly NodeId[]
-  /** The live brokers that have stopped answering this one. */
-  silent?(): readonly NodeId[]
-  /** The live brokers that have restarted and cannot store a segment yet. */
-  recovering?(): readonly NodeId[]
-  /** The broker's current boot count, if known. */
-  boot(node: NodeId): number | undefined
+  mayCopyNow(node: NodeId, bytes: number): boolean
 }
 
 /** The replicas of a new segment and the snapshot staged on them. */

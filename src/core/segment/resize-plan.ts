@@ -1,5 +1,6 @@
 // Plans the children of a split or merge: their numbers, partitions and replicas.
 
+import { substitutes } from '../../model/cluster/condition.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Candidates, ReplicaPolicy } from './reconciler-types.ts'
 import { withoutSiblings } from './siblings.ts'
@@ -41,7 +42,7 @@ export interface MovedChild {
 interface PlanContext {
   readonly nextRange: number
   readonly policy: ReplicaPolicy
-  readonly candidates: Pick<Candidates, 'pick' | 'substitutes' | 'servers'>
+  readonly candidates: Candidates
 }
 
 /** One child keeps the parent's leader. The other, by default the right, gets another one if possible. */
@@ -88,7 +89,7 @@ function withMinimum(
   { policy, candidates }: PlanContext,
 ): readonly NodeId[] {
   if (replicas.length >= policy.minInsyncReplicas) return replicas
-  const all = [...replicas, ...(candidates.substitutes?.() ?? [])]
+  const all = [...replicas, ...substitutes(candidates)]
   return withoutSiblings(candidates, all).slice(0, policy.minInsyncReplicas)
 }
 

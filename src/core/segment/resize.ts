@@ -40,7 +40,7 @@ export type ResizeEffect =
 
 interface ResizeOptions {
   readonly plan: ResizePlan
-  readonly candidates: Pick<Candidates, 'alive' | 'boot'>
+  readonly candidates: Pick<Candidates, 'conditionOf'>
   readonly retryMs: number
   /** The resize aborts if a step makes no progress for this long. */
   readonly timeoutMs: number
@@ -130,7 +130,7 @@ export class Resize {
     const children: ResizeCommit['children'][number][] = []
     for (const { parent, child, joinToken, staging } of this.transfers) {
       const { token, staged, plan } = staging
-      const lost = staging.abortReason(candidates, (node) => candidates.boot(node))
+      const lost = staging.abortReason(candidates, (node) => candidates.conditionOf(node).boot)
       if (lost !== undefined) this.fail(lost)
       else if (staged !== undefined) children.push({ ...child, ...staged, token })
       else if (staging.isStalled(nowMs, timeoutMs)) this.fail('staging timed out')
@@ -170,7 +170,7 @@ export class Resize {
     const plan = { holder, attempt, end, tailFrom: end, replicas: child.replicas }
     const staging = new Staging({ ...plan, why: 'policy' }, this.options.token(parent), nowMs)
     for (const node of staging.members()) {
-      const boot = this.options.candidates.boot(node)
+      const boot = this.options.candidates.conditionOf(node).boot
       if (boot !== undefined) staging.recordBoot(node, boot)
     }
     return { parent, child, joinToken, staging }

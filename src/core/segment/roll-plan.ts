@@ -1,11 +1,12 @@
 // Roll planning: chooses an open segment's end and successor, or reports what blocks the roll.
 
+import { liveBrokers } from '../../model/cluster/condition.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { BrokerBackoff } from './broker-backoff.ts'
 import type { LeaderFaultDetector } from './leader-fault-detector.ts'
 import type { OpenSegment } from './open-segment.ts'
 import { isDamaged, type ReconcilerLog, reportUnavailable } from './reconciler-log.ts'
-import type { Candidates, ReconcilerView } from './reconciler-types.ts'
+import type { OpenCandidates, ReconcilerView } from './reconciler-types.ts'
 import { siblingsOf } from './siblings.ts'
 import { planSuccessor, type SuccessorPlan } from './successor.ts'
 import type { SegmentTiming } from './types.ts'
@@ -13,7 +14,7 @@ import type { SegmentTiming } from './types.ts'
 interface PlanningInput {
   readonly view: ReconcilerView
   readonly open: OpenSegment
-  readonly candidates: Candidates
+  readonly candidates: OpenCandidates
   readonly avoided: BrokerBackoff
   readonly leaderFaults: LeaderFaultDetector
   readonly report: ReconcilerLog
@@ -55,7 +56,7 @@ export function planEnd(known: PlanningInput, nowMs: number): SuccessorPlan | un
  */
 function avoidSilent({ avoided, open, candidates }: PlanningInput, nowMs: number): void {
   const known = new Set([...open.replicas, ...avoided.excludedAt(nowMs)])
-  for (const node of candidates.silent?.() ?? [])
+  for (const node of liveBrokers(candidates, ({ isSilent }) => isSilent))
     if (!known.has(node)) avoided.recordFailure(node, nowMs)
 }
 
@@ -70,7 +71,7 @@ export function avoidedBrokers(
   const failed = [...avoided.excludedAt(nowMs)]
   const siblings = siblingsOf(candidates, failed).filter((node) => !open.replicas.includes(node))
   const without = new Set([...siblings, ...failed])
-  for (const node of candidates.recovering?.() ?? []) {
+  for (const node of liveBrokers(candidates, ({ isRecovering }) => isRecovering)) {
     if (!open.replicas.includes(node)) without.add(node)
   }
   return without
@@ -84,11 +85,13 @@ function unreliable(known: PlanningInput, fromLeader: boolean, nowMs: number): R
   const { avoided, open } = known
   const without = avoidedBrokers(known, nowMs)
   const { fencing, replicas } = open
-  for (const node of known.candidates.recovering?.() ?? []) {
+  for (const node of liveBrokers(known.candidates, ({ isRecovering }) => isRecovering)) {
     if (fencing?.has(node) !== true) without.add(node)
   }
   const silent = replicas.filter((node) => !fromLeader && fencing?.has(node) === false)
   for (const node of silent) if (!without.has(node)) avoided.recordFailure(node, nowMs)
-  const failed = replicas.filter((node) => silent.includes(node) || !known.candidates.alive(node))
+  const failed = replicas.filter(
+    (node) => silent.includes(node) || !known.candidates.conditionOf(node).isAlive,
+  )
   return new Set([...without, ...siblingsOf(known.candidates, failed), ...silent])
 }

@@ -5,9 +5,9 @@
 //
 // No roll is requested unless a successor can open, because the request freezes the leader.
 
+import { substitutes } from '../../model/cluster/condition.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { backoffDelayMs } from './broker-backoff.ts'
-import { unreachableFrom } from './leader-reach.ts'
 import type { Candidates, ReconcilerView } from './reconciler-types.ts'
 import { withoutSiblings } from './siblings.ts'
 import { NEW_BROKER_DELAY_MS, ROLL_REQUEST_BACKOFF_MS_MIN } from './timings.ts'
@@ -35,8 +35,8 @@ export interface FoundReason {
   /** The segment is healthy, and no live broker's back-off is pending. */
   readonly healthy: boolean
   readonly fault: string | undefined
-  /** Since when the brokers have been as they are now, if that is known. */
-  readonly stableSinceMs?: number | undefined
+  /** Since when the brokers have been as they are now. */
+  readonly stableSinceMs: number
 }
 
 export function findRollReason(input: RollInput): FoundReason {
@@ -46,9 +46,11 @@ export function findRollReason(input: RollInput): FoundReason {
   const [leader] = replicas
   const without = new Set([
     ...input.without,
-    ...(leader ? unreachableFrom(candidates, leader) : []),
+    ...(leader ? candidates.conditionOf(leader).unreachable : []),
   ])
-  const keep = replicas.filter((node) => candidates.alive(node) && !candidates.leaving(node))
+  const keep = replicas.filter(
+    (node) => candidates.conditionOf(node).isAlive && !candidates.conditionOf(node).isHandingOver,
+  )
   const next = candidates.pick(replicationFactor, keep, leader, without)
   const failure = failureReason(input)
   const min = Math.max(1, minInsyncReplicas)
@@ -63,11 +65,11 @@ export function findRollReason(input: RollInput): FoundReason {
   return {
     reason,
     possible,
-    stableSinceMs: candidates.stableSince?.(),
+    stableSinceMs: candidates.stableSince(),
     healthy:
       reason === undefined &&
-      replicas.every((node) => candidates.alive(node)) &&
-      ![...input.without].some((node) => candidates.alive(node)),
+      replicas.every((node) => candidates.conditionOf(node).isAlive) &&
+      ![...input.without].some((node) => candidates.conditionOf(node).isAlive),
     fault: underReplicated
       ? `under-replicated: on ${replicas.length} of ${replicationFactor} brokers`
       : reason !== undefined && !possible
@@ -84,21 +86,22 @@ function usableSubstitutes(
   { view, candidates, without }: RollInput,
   isBlocked: boolean,
 ): readonly NodeId[] {
-  const substitutes = candidates.substitutes?.() ?? []
+  const spare = substitutes(candidates)
   const { replicas } = view.segment
-  const usable = substitutes.filter((node) => !without.has(node))
+  const usable = spare.filter((node) => !without.has(node))
   const mustGo = (node: NodeId): boolean =>
-    !substitutes.includes(node) && (candidates.leaving(node) || candidates.diskFull(node))
+    !spare.includes(node) &&
+    (candidates.conditionOf(node).isHandingOver || candidates.conditionOf(node).isFull)
   if (isBlocked || replicas.some(mustGo)) return usable
-  const isDrain = replicas.some((node) => candidates.leaving(node))
-  return isDrain ? usable.filter((node) => !candidates.leaving(node)) : []
+  const isDrain = replicas.some((node) => candidates.conditionOf(node).isHandingOver)
+  return isDrain ? usable.filter((node) => !candidates.conditionOf(node).isHandingOver) : []
 }
 
 function failureReason({ view, candidates, unfitReplicas }: RollInput): RollReason | undefined {
   for (const node of view.segment.replicas.slice(1)) {
     const unfit = unfitReplicas.get(node)
     if (unfit !== undefined) return { why: unfit, urgent: true }
-    if (!candidates.alive(node)) return { why: 'follower-failed', urgent: true }
+    if (!candidates.conditionOf(node).isAlive) return { why: 'follower-failed', urgent: true }
   }
   return undefined
 }
@@ -109,15 +112,15 @@ function placementReason(
   possible: boolean,
 ): RollReason | undefined {
   const { replicas } = view.segment
-  if (replicas.some((node) => candidates.leaving(node))) {
-    const awaited = replicas.some((node) => candidates.stopping(node))
+  if (replicas.some((node) => candidates.conditionOf(node).isHandingOver)) {
+    const awaited = replicas.some((node) => candidates.conditionOf(node).isStopping)
     return { why: 'drained', urgent: false, awaited }
   }
   // If no other broker has space, the segment stays open and resumes when space is freed.
-  if (possible && replicas.some((node) => candidates.diskFull(node))) {
+  if (possible && replicas.some((node) => candidates.conditionOf(node).isFull)) {
     return { why: 'disk-full', urgent: true }
   }
-  if (possible && replicas.some((node) => candidates.degraded?.(node)))
+  if (possible && replicas.some((node) => candidates.conditionOf(node).isDegraded))
     return { why: 'degraded', urgent: false }
   if (picked > replicas.length) return { why: 'under-replicated', urgent: false }
   return undefined
@@ -170,7 +173,7 @@ export class RollRequester {
       this.betterSinceMs = undefined
       return reason
     }
-    this.betterSinceMs ??= stableSinceMs ?? nowMs
+    this.betterSinceMs ??= Math.min(nowMs, stableSinceMs)
     return nowMs - this.betterSinceMs >= NEW_BROKER_DELAY_MS ? reason : undefined
   }
 }

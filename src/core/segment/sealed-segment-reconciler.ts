@@ -19,7 +19,12 @@ import { backoffDelayMs } from './broker-backoff.ts'
 import { awaitsReturn, isHistory, type SealedSegment } from './history.ts'
 import { Inspections } from './inspections.ts'
 import { ReconcilerLog } from './reconciler-log.ts'
-import type { Candidates, LogEffect, ProposalOutcome, ReplicaPolicy } from './reconciler-types.ts'
+import type {
+  LogEffect,
+  ProposalOutcome,
+  ReplicaPolicy,
+  SealedCandidates,
+} from './reconciler-types.ts'
 import { serversIn, siblingsOf, withoutSiblings } from './siblings.ts'
 import {
   NEW_BROKER_DELAY_MS,
@@ -61,7 +66,7 @@ export type SealedEffect =
 export class SealedSegmentReconciler {
   private view: SealedView
   private readonly timing: SegmentTiming
-  private candidates: Candidates | undefined
+  private candidates: SealedCandidates | undefined
   private readonly inspections: Inspections
   private readonly deadSinceMs = new Map<NodeId, number>()
   private stalled: readonly NodeId[] = []
@@ -137,16 +142,19 @@ export class SealedSegmentReconciler {
     )
   }
 
-  updateBrokers(candidates: Candidates, nowMs: number): void {
+  updateBrokers(candidates: SealedCandidates, nowMs: number): void {
     this.candidates = candidates
     this.quiet = false
     for (const node of this.view.segment.replicas) {
-      this.inspections.setBoot(node, candidates.boot(node))
-      if (candidates.alive(node)) this.deadSinceMs.delete(node)
+      this.inspections.setBoot(node, candidates.conditionOf(node).boot)
+      if (candidates.conditionOf(node).isAlive) this.deadSinceMs.delete(node)
       else {
         const known = this.deadSinceMs.get(node)
         if (known === undefined) this.inspections.forget(node)
-        this.deadSinceMs.set(node, Math.min(known ?? nowMs, candidates.deadSince(node) ?? nowMs))
+        this.deadSinceMs.set(
+          node,
+          Math.min(known ?? nowMs, candidates.conditionOf(node).deadSinceMs ?? nowMs),
+        )
       }
     }
   }
@@ -154,9 +162,8 @@ export class SealedSegmentReconciler {
   /** Records an inspect response, unless it comes from an earlier boot. */
   onInspectAnswer(from: NodeId, answer: InspectAnswer, nowMs: number, boot: number): void {
     if (!this.view.segment.replicas.includes(from)) return
-    if (this.candidates?.alive(from) === false) return
-    const known = this.candidates?.boot(from)
-    if (known !== undefined && boot < known) return
+    const known = this.candidates?.conditionOf(from)
+    if (known?.isAlive === false || boot < (known?.boot ?? boot)) return
     const changed = this.inspections.onAnswer(from, answer, nowMs)
     if (answer.kind !== 'damaged' || !changed) return
     this.report.log('warn', 'a replica of a sealed segment is damaged and is being repaired', {
@@ -219,7 +226,7 @@ export class SealedSegmentReconciler {
 
   private replicasToAsk(
     needed: readonly NodeId[],
-    candidates: Candidates,
+    candidates: SealedCandidates,
     nowMs: number,
   ): readonly NodeId[] {
     const alive = this.aliveReplicas(candidates)
@@ -233,19 +240,19 @@ export class SealedSegmentReconciler {
   }
 
   /** The replicas to prove for a drop that lacks nothing else. Empty if there is no such drop. */
-  private proofsForDrop(candidates: Candidates, nowMs: number): readonly NodeId[] {
+  private proofsForDrop(candidates: SealedCandidates, nowMs: number): readonly NodeId[] {
     const remaining = this.view.segment.replicas.filter(
       (node) => !this.needsReplacement(node, candidates, nowMs),
     )
     const presumed = remaining.filter(
-      (node) => candidates.alive(node) && this.isPresumed(node, nowMs),
+      (node) => candidates.conditionOf(node).isAlive && this.isPresumed(node, nowMs),
     )
     const drop = this.drop(remaining, presumed, candidates)
     return drop === undefined ? [] : presumed.filter((node) => node !== drop.replica)
   }
 
   /** Reports each stall once, even if no spare broker can replace the replica. */
-  private reportStalls(candidates: Candidates, nowMs: number): void {
+  private reportStalls(candidates: SealedCandidates, nowMs: number): void {
     const forMs = Math.max(this.timing.repairDelayMs, REPAIR_STALL_REPORT_MS_MIN)
     const reported = this.stalled
     this.stalled = this.aliveReplicas(candidates).filter((node) =>
@@ -260,7 +267,7 @@ export class SealedSegmentReconciler {
   /** The replicas that must be proven before the change is proposed. */
   private replicasToVerify(
     change: SettleEffect | ReassignEffect | undefined,
-    candidates: Candidates,
+    candidates: SealedCandidates,
     nowMs: number,
   ): readonly NodeId[] {
     if (change === undefined || (change.kind === 'reassign' && change.change === 'add')) return []
@@ -279,7 +286,10 @@ export class SealedSegmentReconciler {
   }
 
   /** The change that is due, if any. */
-  private next(candidates: Candidates, nowMs: number): SettleEffect | ReassignEffect | undefined {
+  private next(
+    candidates: SealedCandidates,
+    nowMs: number,
+  ): SettleEffect | ReassignEffect | undefined {
     const { replicas, digest } = this.view.segment
     const alive = this.aliveReplicas(candidates)
     if (alive.length === 0) this.report.reportFault(NO_REPLICA_FAULT)
@@ -313,7 +323,7 @@ export class SealedSegmentReconciler {
   /** The common digest, if all remaining replicas are complete and meet the in-sync minimum. */
   private agreed(
     found: ReadonlyMap<string, readonly NodeId[]>,
-    candidates: Candidates,
+    candidates: SealedCandidates,
     nowMs: number,
   ): string | undefined {
     const { segment, policy } = this.view
@@ -328,7 +338,7 @@ export class SealedSegmentReconciler {
     return hasMinInsync && remaining.every((node) => complete.includes(node)) ? digest : undefined
   }
 
-  private reassignment(candidates: Candidates, nowMs: number): ReassignEffect | undefined {
+  private reassignment(candidates: SealedCandidates, nowMs: number): ReassignEffect | undefined {
     const { replicas } = this.view.segment
     const { replicationFactor } = this.view.policy
     const remaining = replicas.filter((node) => !this.needsReplacement(node, candidates, nowMs))
@@ -340,21 +350,26 @@ export class SealedSegmentReconciler {
       const lost = remaining.length < replicas.length
       const sinceMs = Math.min(
         this.underReplicatedSinceMs ?? nowMs,
-        candidates.stableSince?.() ?? nowMs,
+        Math.min(nowMs, candidates.stableSince()),
       )
       const waitOver = lost || nowMs - sinceMs >= NEW_BROKER_DELAY_MS
       if (fresh !== undefined && waitOver && this.obstacle === undefined) {
         return { kind: 'reassign', change: 'add', replica: fresh, seen: replicas }
       }
     } else this.underReplicatedSinceMs = undefined
-    const proven = remaining.filter((node) => candidates.alive(node) && this.isProven(node, nowMs))
+    const proven = remaining.filter(
+      (node) => candidates.conditionOf(node).isAlive && this.isProven(node, nowMs),
+    )
     return (
       this.dropRemoved(remaining, candidates, nowMs) ?? this.drop(remaining, proven, candidates)
     )
   }
 
   /** The broker for a further replica. Sets `obstacle`. */
-  private destination(remaining: readonly NodeId[], candidates: Candidates): NodeId | undefined {
+  private destination(
+    remaining: readonly NodeId[],
+    candidates: SealedCandidates,
+  ): NodeId | undefined {
     const { segment, policy } = this.view
     const { replicas, bytes = 0 } = segment
     const replaced = replicas.filter((node) => !remaining.includes(node))
@@ -366,14 +381,12 @@ export class SealedSegmentReconciler {
     if (!isHistory(segment)) return pick([])
     // A move between the cores of a server frees as much as it takes.
     const holders = [...replicas, ...siblingsOf(candidates, this.aliveReplicas(candidates))]
-    const crowded = (candidates.withoutRoom?.(bytes) ?? []).filter(
-      (node) => !holders.includes(node),
-    )
+    const crowded = candidates.withoutRoom(bytes).filter((node) => !holders.includes(node))
     const found = pick(crowded)
     const isLastCopy = policy.replicationFactor > 1 && this.aliveReplicas(candidates).length <= 1
     if (isLastCopy) return found ?? pick([])
     if (found === undefined) this.obstacle = crowded.length > 0 ? 'room' : undefined
-    else if (!holders.includes(found) && candidates.mayCopyNow?.(found, bytes) === false)
+    else if (!holders.includes(found) && !candidates.mayCopyNow(found, bytes))
       this.obstacle = 'turn'
     return found
   }
@@ -381,16 +394,17 @@ export class SealedSegmentReconciler {
   /** A removed broker that is down has no copy to lose, so only its replacement must be proven. */
   private dropRemoved(
     remaining: readonly NodeId[],
-    candidates: Candidates,
+    candidates: SealedCandidates,
     nowMs: number,
   ): ReassignEffect | undefined {
     const { replicas, digest } = this.view.segment
     const gone = replicas.find(
-      (node) => candidates.removed?.(node) === true && !candidates.alive(node),
+      (node) =>
+        candidates.conditionOf(node).role === 'removed' && !candidates.conditionOf(node).isAlive,
     )
     if (gone === undefined || digest === '') return undefined
     const copies = remaining.filter(
-      (node) => candidates.alive(node) && this.isPresumed(node, nowMs),
+      (node) => candidates.conditionOf(node).isAlive && this.isPresumed(node, nowMs),
     )
     const isReplaced =
       copies.some((node) => this.added.includes(node)) &&
@@ -401,7 +415,7 @@ export class SealedSegmentReconciler {
   private drop(
     remaining: readonly NodeId[],
     proven: readonly NodeId[],
-    candidates: Candidates,
+    candidates: SealedCandidates,
   ): ReassignEffect | undefined {
     const { replicas, digest } = this.view.segment
     // Until the segment is settled, any replica may hold entries that the others lack.
@@ -411,7 +425,7 @@ export class SealedSegmentReconciler {
     // A dead replica may return, so it is dropped only once fully replaced. A draining one is also
     // dropped if the cluster is too small to replace it, but not if other brokers are just down or
     // full.
-    const leaving = removed.find((node) => candidates.leaving(node))
+    const leaving = removed.find((node) => candidates.conditionOf(node).isLeaving)
     const copies = withoutSiblings(candidates, proven).length
     const enough = Math.max(1, minInsyncReplicas, Math.min(replicationFactor, candidates.members()))
     if (leaving !== undefined && copies >= enough) return dropOf(leaving, replicas)
@@ -425,7 +439,7 @@ export class SealedSegmentReconciler {
     if (doubled !== undefined) return dropOf(doubled, replicas)
     if (sharing.length + removed.length > 0 || remaining.length <= replicationFactor)
       return undefined
-    const crowded = candidates.dispensable?.(remaining) ?? remaining
+    const crowded = candidates.dispensable(remaining)
     const surplus = crowded.findLast((node) => !proven.includes(node)) ?? crowded.at(-1)
     const without = proven.filter((node) => node !== surplus)
     return surplus !== undefined && without.length >= replicationFactor
@@ -457,8 +471,8 @@ export class SealedSegmentReconciler {
   }
 
   /** Whether to replace the replica: it is draining, or has been dead or stalled too long. */
-  private needsReplacement(node: NodeId, candidates: Candidates, nowMs: number): boolean {
-    if (candidates.leaving(node)) return true
+  private needsReplacement(node: NodeId, candidates: SealedCandidates, nowMs: number): boolean {
+    if (candidates.conditionOf(node).isLeaving) return true
     const { segment, policy } = this.view
     const since = this.deadSinceMs.get(node)
     if (since !== undefined)
@@ -473,13 +487,15 @@ export class SealedSegmentReconciler {
   }
 
   /** Whether there is nothing to do until cluster membership changes. */
-  private isStable(alive: readonly NodeId[], candidates: Candidates, nowMs: number): boolean {
+  private isStable(alive: readonly NodeId[], candidates: SealedCandidates, nowMs: number): boolean {
     const { replicas } = this.view.segment
     if (alive.length === 0 || this.underReplicatedSinceMs !== undefined) return false
     const overReplicated =
       replicas.length >
       Math.min(this.view.policy.replicationFactor, withoutSiblings(candidates, replicas).length)
-    const all = alive.length === replicas.length && !alive.some((node) => candidates.leaving(node))
+    const all =
+      alive.length === replicas.length &&
+      !alive.some((node) => candidates.conditionOf(node).isLeaving)
     if (all && !overReplicated) return !this.awaitsCopies || this.copying.length === 0
     return (
       alive.every(
@@ -489,23 +505,23 @@ export class SealedSegmentReconciler {
   }
 
   /** Each retry for room has a new reconciler, which must not repeat a proof that allows no drop. */
-  private mayProveLater(node: NodeId, candidates: Candidates, nowMs: number): boolean {
+  private mayProveLater(node: NodeId, candidates: SealedCandidates, nowMs: number): boolean {
     if (!this.lacksRoom || !this.addedEarlier.includes(node) || this.inspections.wasAsked(node))
       return false
     const remaining = this.view.segment.replicas.filter(
       (other) => !this.needsReplacement(other, candidates, nowMs),
     )
-    const alive = remaining.filter((other) => candidates.alive(other))
+    const alive = remaining.filter((other) => candidates.conditionOf(other).isAlive)
     return this.drop(remaining, alive, candidates) === undefined
   }
 
-  private aliveReplicas(candidates: Candidates): readonly NodeId[] {
-    return this.view.segment.replicas.filter((node) => candidates.alive(node))
+  private aliveReplicas(candidates: SealedCandidates): readonly NodeId[] {
+    return this.view.segment.replicas.filter((node) => candidates.conditionOf(node).isAlive)
   }
 
   private propose(
     effect: SettleEffect | ReassignEffect,
-    candidates: Candidates,
+    candidates: SealedCandidates,
     nowMs: number,
     out: SealedEffect[],
   ): void {
@@ -521,14 +537,16 @@ export class SealedSegmentReconciler {
 
   private explain(
     { change, replica, seen }: ReassignEffect,
-    candidates: Candidates,
+    candidates: SealedCandidates,
     nowMs: number,
   ): string {
     const causes = (change === 'add' ? seen : [replica])
       .filter((node) => this.needsReplacement(node, candidates, nowMs))
       .map((node) => {
-        if (candidates.leaving(node)) return `${node} is drained or removed`
-        return candidates.alive(node) ? `the copy of ${node} makes no progress` : `${node} is lost`
+        if (candidates.conditionOf(node).isLeaving) return `${node} is drained or removed`
+        return candidates.conditionOf(node).isAlive
+          ? `the copy of ${node} makes no progress`
+          : `${node} is lost`
       })
     const count = `it is on ${seen.length} of ${this.view.policy.replicationFactor} brokers`
     const reason = causes.length > 0 ? causes.join(', ') : count

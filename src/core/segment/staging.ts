@@ -70,12 +70,12 @@ export class Staging {
 
   /** Returns why the staging must be abandoned, or undefined. */
   abortReason(
-    candidates: Pick<Candidates, 'alive' | 'excluded'>,
+    candidates: Pick<Candidates, 'conditionOf'>,
     bootOf: (node: NodeId) => number | undefined,
   ): string | undefined {
     for (const node of this.members()) {
-      if (!candidates.alive(node)) return `${node} is lost`
-      if (candidates.excluded?.(node) === true && !this.lastResorts.has(node))
+      if (!candidates.conditionOf(node).isAlive) return `${node} is lost`
+      if (candidates.conditionOf(node).health === 'excluded' && !this.lastResorts.has(node))
         return `${node} has a hung disk or a broken link`
       const stagedBoot = this.boots.get(node)
       const boot = bootOf(node)

@@ -12,9 +12,9 @@
 //   - Full brokers are the last resort. Retention frees only sealed segments, and system topics
 //     can still be written there.
 
+import { liveBrokers, substitutes } from '../../model/cluster/condition.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { unreachableFrom } from './leader-reach.ts'
-import type { Candidates, ReconcilerView } from './reconciler-types.ts'
+import type { OpenCandidates, ReconcilerView } from './reconciler-types.ts'
 import { withoutSiblings } from './siblings.ts'
 import type { EndReason } from './types.ts'
 
@@ -22,7 +22,7 @@ const STRIPED: ReadonlySet<EndReason> = new Set(['full', 'old', 'rebalance'])
 
 interface SuccessorInput {
   readonly view: ReconcilerView
-  readonly candidates: Candidates
+  readonly candidates: OpenCandidates
   readonly end: number
   /** Replicas that have all entries up to `end`. Never empty. */
   readonly holders: readonly NodeId[]
@@ -57,11 +57,13 @@ export function planSuccessor(input: SuccessorInput): SuccessorPlan {
   const { replicationFactor, minInsyncReplicas } = view.policy
   const [leader] = view.segment.replicas
   const holder = chooseHolder(input)
-  const excluded = candidates.substitutes?.().filter((node) => candidates.excluded?.(node)) ?? []
-  const faulty = new Set([...excluded, ...unreachableFrom(candidates, holder)])
+  const excluded = substitutes(candidates).filter(
+    (node) => candidates.conditionOf(node).health === 'excluded',
+  )
+  const faulty = new Set([...excluded, ...candidates.conditionOf(holder).unreachable])
   const without = new Set([...[...input.without].filter((node) => !faulty.has(node)), ...faulty])
   const { distrusted } = input
-  const alive = view.segment.replicas.filter((node) => candidates.alive(node))
+  const alive = view.segment.replicas.filter((node) => candidates.conditionOf(node).isAlive)
   const first = distrusted ? anotherLeader(input, alive) : holder
   const min = Math.max(1, minInsyncReplicas)
   const out = new Set(without)
@@ -77,7 +79,7 @@ export function planSuccessor(input: SuccessorInput): SuccessorPlan {
       ? members
       : withoutSiblings(candidates, [
           ...members,
-          ...(candidates.substitutes?.() ?? []).filter((node) => !out.has(node)),
+          ...substitutes(candidates).filter((node) => !out.has(node)),
         ]).slice(0, min)
   let replicas = striped({ ...input, without }) ?? pick()
   for (const node of without) {
@@ -109,10 +111,13 @@ function withFullDisks(
 ): readonly NodeId[] {
   const { view, candidates } = input
   const { replicationFactor, minInsyncReplicas } = view.policy
-  const alive = view.segment.replicas.filter((node) => candidates.alive(node))
+  const alive = view.segment.replicas.filter((node) => candidates.conditionOf(node).isAlive)
   const full = fullReplicas(input, alive).filter(isUsable)
   const taken = withoutSiblings(candidates, [...full, ...replicas])
-  const spare = fullReplicas(input, candidates.fullBrokers?.() ?? []).filter(isUsable)
+  const spare = fullReplicas(
+    input,
+    liveBrokers(candidates, ({ isFull }) => isFull),
+  ).filter(isUsable)
   const others = withoutSiblings(candidates, [...taken, ...spare]).slice(
     taken.length,
     Math.max(1, minInsyncReplicas),
@@ -126,13 +131,13 @@ function withBalancedLeader(
 ): readonly NodeId[] {
   const added = replicas.find((node) => !view.segment.replicas.includes(node))
   if (why !== 'under-replicated' || added === undefined) return replicas
-  return candidates.balanceLeader?.(replicas, added) ?? replicas
+  return candidates.balanceLeader(replicas, added)
 }
 
 function striped(input: SuccessorInput): readonly NodeId[] | undefined {
   const { view, candidates, why, without, distrusted } = input
   if (!STRIPED.has(why) || distrusted) return undefined
-  const replicas = candidates.stripe?.(view, without, why) ?? []
+  const replicas = candidates.stripe(view, without, why)
   // A set that is no smaller will do, so that leadership still rotates while a broker is down.
   const { replicationFactor } = view.policy
   const needed = Math.min(replicationFactor, view.segment.replicas.length)
@@ -149,7 +154,9 @@ function fullReplicas(input: SuccessorInput, alive: readonly NodeId[]): readonly
   if (!canUseFullDisks) return []
   const failed = [...input.without]
   return alive
-    .filter((node) => candidates.diskFull(node) && !candidates.leaving(node))
+    .filter(
+      (node) => candidates.conditionOf(node).isFull && !candidates.conditionOf(node).isHandingOver,
+    )
     .toSorted((a, b) => failed.indexOf(b) - failed.indexOf(a))
 }
 
@@ -159,10 +166,10 @@ function chooseHolder(input: SuccessorInput): NodeId {
   const [leader] = view.segment.replicas
   const rank = (node: NodeId): number =>
     (input.failedHolder(node) ? 8 : 0) +
-    (candidates.leaving(node) ? 4 : 0) +
-    (without.has(node) || candidates.degraded?.(node) === true ? 2 : 0) +
+    (candidates.conditionOf(node).isHandingOver ? 4 : 0) +
+    (without.has(node) || candidates.conditionOf(node).isDegraded ? 2 : 0) +
     (node === leader && why === 'leader-failed' ? 1 : 0)
-  const brokenLinks = (node: NodeId): number => unreachableFrom(candidates, node).size
+  const brokenLinks = (node: NodeId): number => candidates.conditionOf(node).unreachable.size
   const [best] = holders.toSorted((a, b) => rank(a) - rank(b) || brokenLinks(a) - brokenLinks(b))
   return best as NodeId
 }

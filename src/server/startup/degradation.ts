@@ -57,7 +57,7 @@ export function monitorFaults(
   opened: OpenedMetadata,
   broker: Broker,
   walSyncs: LogSyncs,
-  control: Pick<ControlPlane, 'hasRecovered' | 'isStopping'>,
+  control: Pick<ControlPlane, 'hasRecovered' | 'conditionOf'>,
 ): FaultMonitor {
   const { log: metadata, degraded } = opened
   const { leaseTtlMs, replicaAckTimeoutMs } = settings.segmentTiming
@@ -75,7 +75,10 @@ export function monitorFaults(
       discovery
         .known()
         .filter(({ state }) => state === 'alive' || state === 'suspect')
-        .filter(({ nodeId }) => metadata.state.nodes.has(nodeId) && !control.isStopping(nodeId)),
+        .filter(
+          ({ nodeId }) =>
+            metadata.state.nodes.has(nodeId) && !control.conditionOf(nodeId).isStopping,
+        ),
     isRecovering: (node) => !control.hasRecovered(node),
     hasShardLeader: () => metadata.shards.contact.hasLeader,
     receivedAtMs: (node) => opened.receivedAtMs(node),

@@ -20,6 +20,7 @@ import {
 } from '../../../src/model/topic/policy.ts'
 import { OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
 import { MemoryMetadata } from '../../support/broker/memory-metadata.ts'
+import { brokersWith } from '../../support/conditions.ts'
 
 const context = requestContext()
 const NODES = [1, 2, 3, 4].map((number) => nodeId(String(number).padStart(32, '0')))
@@ -99,10 +100,11 @@ function cluster({
   const load = new SegmentLoad(metadata)
   const brokers = {
     loadOf: (node: NodeId) => load.of(node),
-    isStopping: (node: NodeId) => unfit.includes(node),
-    isSilent: (node: NodeId) => silent.includes(node),
-    diskFull: () => false,
-    degradedBrokers: () => new Map(degraded.map((node) => [node, {} as never])),
+    ...brokersWith((node) => ({
+      health: degraded.includes(node) ? 'slow' : 'healthy',
+      isStopping: unfit.includes(node),
+      isSilent: silent.includes(node),
+    })),
   }
   const service = () => topicsApi({ ...parts, creator: new TopicCreator(options, parts, brokers) })
   const creator = new TopicCreator(options, parts, brokers)

@@ -90,7 +90,9 @@ export class ClusterDisks {
     return brokers
       .all()
       .some(({ node, alive }) =>
-        alive ? brokers.isStopping(node) : (brokers.deadSince(node) ?? sinceMs) > sinceMs,
+        alive
+          ? brokers.conditionOf(node).isStopping
+          : (brokers.conditionOf(node).deadSinceMs ?? sinceMs) > sinceMs,
       )
   }
 
@@ -116,7 +118,7 @@ export class ClusterDisks {
     const { brokers, ordered, reports } = this
     const disks = new Map<NodeId, ServerDisk>()
     ordered.clear()
-    for (const node of reports.keys()) if (!brokers.isAlive(node)) reports.delete(node)
+    for (const node of reports.keys()) if (!brokers.conditionOf(node).isAlive) reports.delete(node)
     for (const [node, { disk, incoming }] of reports) {
       const own = brokers.serverOf(node)
       disks.set(own, {
@@ -159,7 +161,9 @@ export class ClusterDisks {
   /** The live members that a repair of this size would leave with too little room for writes. */
   withoutRoom(bytes: number): readonly NodeId[] {
     return this.live.filter(
-      (node) => !this.brokers.isLeaving(node) && (this.room(node, repairRoom) ?? Infinity) < bytes,
+      (node) =>
+        !this.brokers.conditionOf(node).isLeaving &&
+        (this.room(node, repairRoom) ?? Infinity) < bytes,
     )
   }
 

@@ -98,19 +98,13 @@ export class DiskBalancer {
 
   /** The brokers with room. */
   private targets(): readonly SeenBroker[] {
-    const { excluded } = this.options.degraded.faults
-    return eligibleBrokers(this.brokers.all(), this.brokers).filter(
-      ({ node }) => !excluded.has(node) && this.roomOf(node) > 0,
-    )
+    return eligibleBrokers(this.brokers).filter(({ node }) => this.roomOf(node) > 0)
   }
 
   /** The brokers whose replicas need no repair. */
   private members(): ReadonlyMap<NodeId, SeenBroker> {
-    const all = this.brokers.all()
-    const nodes = all.map(({ node }) => node)
-    return new Map(
-      eligibleBrokers(all, this.brokers, nodes, 'sealed').map((site) => [site.node, site]),
-    )
+    const nodes = this.brokers.nodes()
+    return new Map(eligibleBrokers(this.brokers, nodes, 'sealed').map((site) => [site.node, site]))
   }
 
   private roomOf(node: NodeId): number {

@@ -4,13 +4,15 @@ import type { Placement } from '../../../core/metadata/types.ts'
 import { NO_LOAD } from '../../../core/placement/load-table.ts'
 import type { RecentPlacements } from '../../../core/placement/recent-placements.ts'
 import { placeSegment } from '../../../core/placement/segment-placement.ts'
+import { BrokerCondition } from '../../../model/cluster/condition.ts'
 import { type OnServer, onePerServer, serverId } from '../../../model/cluster/servers.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { NodeRole } from '../../../model/topic/metadata.ts'
 import type { BrokerOptions } from '../../common/options.ts'
 import type { NodeLoad } from '../../metadata/segment-load.ts'
 import type { CoordinatorClient } from '../../range/types.ts'
-import { type BrokerStatus, eligibleBrokers, seenBroker, substituteBrokers } from './eligibility.ts'
+import type { SeenBroker } from '../types.ts'
+import { seenBroker } from './eligibility.ts'
 
 export interface BrokerLocation extends OnServer {
   readonly hostLabel: string
@@ -26,26 +28,29 @@ export interface BrokerLocation extends OnServer {
 export function eligibleLocations(
   options: Pick<BrokerOptions, 'nodeId' | 'server' | 'hostLabel' | 'rackLabel' | 'boot' | 'others'>,
   nodes: ReadonlyMap<NodeId, { readonly role: NodeRole }>,
-  status?: Pick<CoordinatorClient, 'isStopping' | 'diskFull' | 'degradedBrokers'>,
+  status?: Pick<CoordinatorClient, 'conditionOf'>,
   least: number = 0,
 ): readonly BrokerLocation[] {
   const { nodeId, server, hostLabel, rackLabel, boot } = options
-  const own = { node: nodeId, server, hostLabel, rackLabel, boot, alive: true }
-  const brokers = [own, ...options.others().map(seenBroker)]
-  const known: BrokerStatus = {
-    // The registration of a broker that has just joined may not be applied here yet.
-    roleOf: (node) => nodes.get(node)?.role ?? 'member',
-    isStopping: (node) => status?.isStopping(node) === true,
-    isFull: (node) => status?.diskFull(node) === true,
-    isDegraded: (node) => status?.degradedBrokers().has(node) === true,
-  }
-  const eligible = eligibleBrokers(brokers, known)
+  const own: SeenBroker = { node: nodeId, server, hostLabel, rackLabel, boot, alive: true }
+  const brokers = [own, ...options.others().map(seenBroker)].map((broker) => {
+    const known = status?.conditionOf(broker.node)
+    // A broker that has just joined may be known to neither the coordinator nor the registry here.
+    const condition = new BrokerCondition({
+      health: !broker.alive ? 'dead' : known?.isDegraded === true ? known.health : 'healthy',
+      role: nodes.get(broker.node)?.role ?? 'member',
+      isSuspect: broker.suspect === true,
+      isStopping: known?.isStopping === true,
+      isFull: known?.isFull === true,
+    })
+    return { condition, isSubstitute: condition.isSubstitute, ...broker }
+  })
+  const eligible = brokers.filter(({ condition }) => condition.mayHold('open', false))
   const servers = onePerServer(eligible, serverId)
   if (servers.length >= least) return eligible
-  const substitutes = substituteBrokers(brokers, known).map((one) => ({
-    ...one,
-    isSubstitute: true,
-  }))
+  const substitutes = brokers
+    .filter(({ isSubstitute }) => isSubstitute)
+    .sort((a, b) => Number(a.condition.isLeaving) - Number(b.condition.isLeaving))
   const added = onePerServer([...servers, ...substitutes], serverId).slice(servers.length, least)
   return [...eligible, ...added]
 }

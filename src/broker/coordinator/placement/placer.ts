@@ -6,9 +6,13 @@ import { OwnMoves } from '../../../core/placement/own-moves.ts'
 import { RecentPlacements } from '../../../core/placement/recent-placements.ts'
 import { placeSegment } from '../../../core/placement/segment-placement.ts'
 import { type StripeBroker, Striping } from '../../../core/placement/striping.ts'
-import { dispensable } from '../../../core/placement/zone-spread.ts'
-import type { Candidates, ReconcilerView } from '../../../core/segment/reconciler-types.ts'
+import type {
+  Candidates,
+  OpenCandidates,
+  ReconcilerView,
+} from '../../../core/segment/reconciler-types.ts'
 import type { EndReason } from '../../../core/segment/types.ts'
+import { liveBrokers } from '../../../model/cluster/condition.ts'
 import { countServers, serverId } from '../../../model/cluster/servers.ts'
 import { shardOfTopic } from '../../../model/cluster/shards.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
@@ -20,7 +24,7 @@ import { FAILED_BROKER_AVOID_MS, RANGE_RECOUNT_MS } from '../timings.ts'
 import type { ControlOptions } from '../types.ts'
 import { Balancer } from './balancer.ts'
 import { ClusterLoad } from './cluster-load.ts'
-import { eligibleBrokers, substituteBrokers } from './eligibility.ts'
+import { eligibleBrokers } from './eligibility.ts'
 import { LoadReports, reportIntervalMs } from './load-reports.ts'
 import { RangeMover } from './range-mover.ts'
 import { WorkBalancer } from './work-balancer.ts'
@@ -91,7 +95,9 @@ export class Placer {
     // A recovering broker is about to change the loads.
     const isBalancer = autoBalance() && shards.leads(0) !== undefined
     const brokers =
-      isBalancer && this.brokers.recoveringBrokers().length === 0 ? this.eligible([]) : []
+      isBalancer && liveBrokers(this.brokers, ({ isRecovering }) => isRecovering).length === 0
+        ? this.eligible([])
+        : []
     this.balancer.tick(
       brokers.filter(({ node }) => this.cluster.reportOf(node) !== undefined),
       this.now,
@@ -122,27 +128,13 @@ export class Placer {
 
   /** `salt` breaks ties, so that ranges spread over equally loaded brokers. */
   candidates(salt: string, state: 'open' | 'sealed'): Candidates {
-    const { brokers } = this
-    const { degraded } = this.options
-    return {
-      alive: (node) => brokers.isAlive(node),
-      down: (node) => degraded.isDown(node),
-      leaving: (node) => brokers.isLeaving(node) || (state === 'open' && brokers.isStopping(node)),
-      removed: (node) => brokers.isRemoved(node),
-      stopping: (node) => brokers.isStopping(node),
-      degraded: (node) => state === 'open' && brokers.isDegraded(node),
-      excluded: (node) => degraded.faults.excluded.has(node),
-      unreachableFrom: (node) => degraded.unreachableFrom(node),
-      diskFull: (node) => brokers.isFull(node),
-      fullBrokers: () =>
-        brokers.all().flatMap(({ node, alive }) => (alive && brokers.isFull(node) ? node : [])),
-      substitutes: () => substituteBrokers(brokers.all(), brokers).map(({ node }) => node),
-      members: () => brokers.members(),
-      servers: brokers,
-      boot: (node) => brokers.boot(node),
-      stableSince: () => brokers.stableSinceMs,
-      deadSince: (node) => brokers.deadSince(node),
-      pick: (count, keep, first, without) => {
+    return Object.assign(this.brokers.view(), {
+      pick: (
+        count: number,
+        keep: readonly NodeId[],
+        first?: NodeId,
+        without?: ReadonlySet<NodeId>,
+      ) => {
         const usable = this.eligible(keep, state).filter(({ node }) => without?.has(node) !== true)
         const loads = this.loadsOf(usable, salt)
         // Costs matter only if some brokers are left out.
@@ -155,21 +147,15 @@ export class Placer {
               })
         return placeSegment(weighted, { count, keep, first, salt })
       },
+    })
+  }
+
+  openCandidates(salt: string): OpenCandidates {
+    const choices: Omit<OpenCandidates, keyof Candidates> = {
       stripe: (view, without, why) => this.stripe(view, without, why),
       balanceLeader: (replicas, added) => this.balanceLeader(salt, replicas, added),
-      dispensable(replicas) {
-        const known = brokers.all()
-        const sites = replicas.flatMap(
-          (replica) => known.find(({ node }) => node === replica) ?? [],
-        )
-        return sites.length < replicas.length ? replicas : dispensable(sites)
-      },
-      silent: () =>
-        brokers
-          .all()
-          .flatMap(({ node, alive }) => (alive && this.options.isSilent(node) ? node : [])),
-      recovering: () => brokers.recoveringBrokers(),
     }
+    return Object.assign(this.candidates(salt, 'open'), choices)
   }
 
   /** The loads by which to place a range on some of `brokers`. */
@@ -272,12 +258,7 @@ export class Placer {
   }
 
   private eligible(current: readonly NodeId[], state?: 'open' | 'sealed'): readonly StripeBroker[] {
-    // A slow broker can still copy a sealed segment, but an excluded one cannot.
-    const { excluded } = this.options.degraded.faults
-    const able = this.brokers
-      .all()
-      .filter(({ node }) => !excluded.has(node) || current.includes(node))
-    return eligibleBrokers(able, this.brokers, current, state).map(
+    return eligibleBrokers(this.brokers, current, state).map(
       ({ node, server, hostLabel: host, rackLabel: rack }) => ({
         node,
         server,

@@ -49,7 +49,7 @@ export class ZoneSpreader {
 
   /** The caller then passes all its topics to `observe` again. */
   brokersChanged(): void {
-    const eligible = eligibleBrokers(this.brokers.all(), this.brokers)
+    const eligible = eligibleBrokers(this.brokers)
     const hasZones = new Set(eligible.map(({ rackLabel }) => rackLabel)).size > 1
     this.sites = new Map(hasZones ? eligible.map((site) => [site.node, site]) : [])
     this.waiting.clear()

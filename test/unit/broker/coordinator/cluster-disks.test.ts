@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { DegradedBrokers } from '../../../../src/broker/common/degraded-brokers.ts'
 import { BrokerStatusTracker } from '../../../../src/broker/coordinator/broker-status-tracker.ts'
 import { ClusterDisks } from '../../../../src/broker/coordinator/placement/cluster-disks.ts'
 import { reportIntervalMs } from '../../../../src/broker/coordinator/placement/load-reports.ts'
@@ -13,7 +14,8 @@ test('a stopping broker holds up disk balancing until the others have reported w
   const brokers = new BrokerStatusTracker({
     seen: () => [{ ...peer }],
     nodes: () => new Map(),
-    isDegraded: () => false,
+    degraded: new DegradedBrokers(),
+    isSilent: () => false,
     nowMs,
   })
   const ports = { clock: { monotonic: () => nowMs } }

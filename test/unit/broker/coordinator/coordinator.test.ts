@@ -81,7 +81,7 @@ describe('a broker whose disk is full', () => {
     await world.run(20_000)
     assert.equal(world.rolls.length, rolls, 'nothing moves while it is full')
     const said = (number: number): boolean | undefined =>
-      world.machine(1).control?.diskFull(node(number))
+      world.machine(1).control?.conditionOf(node(number)).isFull
     assert.deepEqual([1, 2, 3].map(said), [false, true, false])
     machine.diskFull = false
     await world.run(10_000)

@@ -104,7 +104,8 @@ class Cluster {
     const status = new BrokerStatusTracker({
       seen: () => this.seen(),
       nodes: () => nodes,
-      isDegraded: () => false,
+      degraded: new DegradedBrokers(),
+      isSilent: () => false,
       nowMs: 0,
     })
     const load = new SegmentLoad(options.metadata)

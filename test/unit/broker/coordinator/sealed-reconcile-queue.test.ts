@@ -63,7 +63,7 @@ function repairing(bytes: number) {
     replicas: Array.from(i === 9998 ? 'ACD' : 'ABC', idOf),
   }))
   const topic = { topicId, policy, ranges: [{ range: 0, segments }] } as unknown as Topic
-  const candidates = { ...world.candidates(), deadSince: () => Number.NEGATIVE_INFINITY }
+  const candidates = world.candidates(Number.NEGATIVE_INFINITY)
   const begun = new Set<number>()
   const clock = manualClock()
   const queue = new SealedReconcileQueue({
@@ -76,10 +76,8 @@ function repairing(bytes: number) {
     perform: ({ key }) => void begun.add(key.segment),
   })
   const status: Partial<ClusterStatus> = {
-    alive: (node) => !world.dead.has(node),
+    ...world.candidates(),
     lost: (node) => world.dead.has(node),
-    leaving: () => false,
-    serverOf: (node) => node,
     healthy: 3,
   }
   for (const segment of findUnhealthySegments(topic, status as ClusterStatus))
@@ -130,7 +128,7 @@ function withFullSpare(replicaSets: readonly string[]) {
     clock,
     timing: SEGMENT_TIMING,
     topic: () => ({ policy, ranges: [{ range: 0, segments }] }) as unknown as Topic,
-    candidatesOf: () => ({ ...world.candidates(), deadSince: () => Number.NEGATIVE_INFINITY }),
+    candidatesOf: () => world.candidates(Number.NEGATIVE_INFINITY),
     onCopying: () => {},
     onMoved: () => {},
     perform: ({ key }, effect) => void effects.push({ segment: key.segment, ...effect }),

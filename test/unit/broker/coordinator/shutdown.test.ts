@@ -26,7 +26,7 @@ describe('brokers that shut down', () => {
     // Meanwhile no coordinator, including its own, assigns it anything new.
     for (const asked of [1, 2]) {
       const stopping = (number: number): boolean | undefined =>
-        world.machine(asked).control?.isStopping(node(number))
+        world.machine(asked).control?.conditionOf(node(number)).isStopping
       assert.deepEqual([1, 2, 3].map(stopping), [false, true, false])
     }
   })

@@ -3,7 +3,7 @@
 
 import { RangeReconciler } from '../../../../src/core/segment/range-reconciler.ts'
 import type {
-  Candidates,
+  OpenCandidates,
   ReconcilerEffect,
   ReconcilerView,
 } from '../../../../src/core/segment/reconciler-types.ts'
@@ -14,6 +14,7 @@ import {
   SEGMENT_TIMING,
 } from '../../../../src/core/segment/types.ts'
 import { type NodeId, nodeId, topicId } from '../../../../src/model/ids.ts'
+import { brokersWith, WITHOUT_BALANCING } from '../../../support/conditions.ts'
 
 const TICK_MS = 50
 const NAMES = 'ABCDEFGH'
@@ -88,16 +89,15 @@ export class ReconcilerScript {
     return reconciler
   }
 
-  private candidates(): Candidates {
+  private candidates(): OpenCandidates {
     return {
-      deadSince: () => undefined,
-      diskFull: () => false,
-      alive: (node) => !this.dead.has(node),
-      down: (node) => this.down.has(node),
-      leaving: (node) => this.leaving.has(node),
-      stopping: (node) => this.stopping.has(node),
-      members: () => this.names.filter((name) => !this.leaving.has(idOf(name))).length,
-      boot: (node) => this.boots.get(node),
+      ...WITHOUT_BALANCING,
+      ...brokersWith((node) => ({
+        health: this.down.has(node) ? 'down' : this.dead.has(node) ? 'dead' : 'healthy',
+        role: this.leaving.has(node) && !this.stopping.has(node) ? 'draining' : 'member',
+        isStopping: this.stopping.has(node),
+        boot: this.boots.get(node),
+      })),
       pick: (n, keep, first, without = new Set()) => {
         const good = this.names
           .map(idOf)

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { Resize } from '../../../../src/core/segment/resize.ts'
 import { type Parent, planMerge } from '../../../../src/core/segment/resize-plan.ts'
 import { type NodeId, nodeId } from '../../../../src/model/ids.ts'
+import { brokersWith } from '../../../support/conditions.ts'
 
 const A = nodeId('a'.repeat(32))
 const B = nodeId('b'.repeat(32))
@@ -24,7 +25,10 @@ function parent(range: number, leader: NodeId): Parent {
 
 /** A merge of ranges 0 and 1 in which range 0 has reported its end. */
 function merging(dead: ReadonlySet<NodeId> = new Set()): Resize {
-  const candidates = { pick: () => [A, B], alive: (node: NodeId) => !dead.has(node), boot: () => 1 }
+  const candidates = {
+    ...brokersWith((node) => ({ health: dead.has(node) ? 'dead' : 'healthy', boot: 1 })),
+    pick: () => [A, B],
+  }
   const policy = { replicationFactor: 2, minInsyncReplicas: 1 }
   const plan = planMerge(parent(0, A), parent(1, B), { nextRange: 2, policy, candidates })
   let tokens = 0

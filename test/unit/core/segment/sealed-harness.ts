@@ -1,6 +1,6 @@
 // Runs one sealed segment reconciler in isolation and records a transcript.
 
-import type { Candidates } from '../../../../src/core/segment/reconciler-types.ts'
+import type { SealedCandidates } from '../../../../src/core/segment/reconciler-types.ts'
 import {
   type SealedEffect,
   SealedSegmentReconciler,
@@ -9,6 +9,7 @@ import {
 import { type InspectAnswer, SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import { onePerServer } from '../../../../src/model/cluster/servers.ts'
 import { type NodeId, topicId } from '../../../../src/model/ids.ts'
+import { brokersWith } from '../../../support/conditions.ts'
 import { idOf, named, nameOf } from './reconciler-script.ts'
 
 export const WHOLE: InspectAnswer = { kind: 'whole', digest: 'd' }
@@ -57,22 +58,25 @@ export class World {
     this.reconciler = new SealedSegmentReconciler(this.view, SEGMENT_TIMING)
   }
 
-  candidates(): Candidates {
+  candidates(deadSinceMs?: number): SealedCandidates {
     const good = (id: NodeId): boolean => !this.dead.has(id) && !this.leaving.has(id)
     const siblings = ids(this.siblings)
     const serverOf = (node: NodeId): NodeId => (siblings.includes(node) && siblings[0]) || node
     return {
-      deadSince: () => undefined,
-      diskFull: () => false,
-      stopping: () => false,
-      alive: (node) => !this.dead.has(node),
-      leaving: (node) => this.leaving.has(node),
-      removed: (node) => this.removed.has(node),
+      ...brokersWith((node) => ({
+        health: this.dead.has(node) ? 'dead' : 'healthy',
+        role: this.removed.has(node) ? 'removed' : this.leaving.has(node) ? 'draining' : 'member',
+        boot: this.boots.get(node),
+        deadSinceMs,
+      })),
       expectedBack: (node) => this.expectedBack.has(node),
       withoutRoom: () => ids(this.withoutRoom),
+      mayCopyNow: () => true,
+      dispensable: (replicas) => replicas,
       members: () => this.members,
-      servers: { serverOf, coresOf: (node) => (siblings.includes(node) ? siblings : [node]) },
-      boot: (node) => this.boots.get(node),
+      serverOf,
+      coresOf: (node) => (siblings.includes(node) ? siblings : [node]),
+      stableSince: () => this.nowMs,
       pick: (n, keep, _first, without = new Set()) => {
         const roomy = ids(this.names).filter((id) => !this.full.has(id))
         const all = [...keep, ...roomy].filter((id) => good(id) && !without.has(id))

@@ -6,11 +6,12 @@ import type { Segment } from '../../../../../src/core/metadata/types.ts'
 import { LeaseGrantor } from '../../../../../src/core/segment/lease-grantor.ts'
 import { RangeReconciler } from '../../../../../src/core/segment/range-reconciler.ts'
 import type {
-  Candidates,
+  OpenCandidates,
   ProposalOutcome,
   ReconcilerEffect,
   ReconcilerView,
   ReplicaPolicy,
+  SealedCandidates,
 } from '../../../../../src/core/segment/reconciler-types.ts'
 import {
   type SealedEffect,
@@ -139,7 +140,7 @@ export class Coordinator {
 
   // ---- actions
 
-  tick(candidates: Candidates): void {
+  tick(candidates: OpenCandidates & SealedCandidates): void {
     const { reconciler, host } = this
     if (!this.acts || reconciler === undefined) return
     reconciler.updateBrokers(candidates)
@@ -150,7 +151,7 @@ export class Coordinator {
     for (const segment of this.segments.slice(0, -1)) this.tickSealed(segment, candidates)
   }
 
-  private tickSealed(segment: Segment, candidates: Candidates): void {
+  private tickSealed(segment: Segment, candidates: OpenCandidates & SealedCandidates): void {
     const { host, sealed } = this
     const { segment: number } = segment
     let reconciler = sealed.get(number)

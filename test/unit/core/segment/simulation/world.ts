@@ -7,10 +7,14 @@ import { AssertionFailed } from '../../../../../src/base/assert.ts'
 import { type Prng, prng } from '../../../../../src/base/prng.ts'
 import type { Command } from '../../../../../src/core/metadata/commands.ts'
 import type { Segment } from '../../../../../src/core/metadata/types.ts'
-import type { Candidates } from '../../../../../src/core/segment/reconciler-types.ts'
+import type {
+  OpenCandidates,
+  SealedCandidates,
+} from '../../../../../src/core/segment/reconciler-types.ts'
 import type { NodeId } from '../../../../../src/model/ids.ts'
 import { POLICY_DEFAULTS } from '../../../../../src/model/topic/policy.ts'
 import { SimClock } from '../../../../../src/sim/ports/clock.ts'
+import { brokersWith, WITHOUT_BALANCING } from '../../../../support/conditions.ts'
 import { createTopic } from '../../../../support/metadata.ts'
 import { memberId } from '../../raft/format-message.ts'
 import { Broker } from './broker.ts'
@@ -318,11 +322,21 @@ export class World {
     return broker.process !== undefined || now - broker.downSince < DEAD_AFTER_MS
   }
 
-  candidates(): Candidates {
+  candidates(): OpenCandidates & SealedCandidates {
     return {
-      deadSince: () => undefined,
-      diskFull: () => false,
-      stopping: () => false,
+      ...WITHOUT_BALANCING,
+      ...brokersWith((node) => {
+        const broker = this.brokerOf(node)
+        return {
+          health: this.alive(broker) ? 'healthy' : this.profile.trustsLease ? 'dead' : 'down',
+          role: broker.draining ? 'draining' : 'member',
+          boot: broker.knownBoot,
+        }
+      }),
+      dispensable: (replicas) => replicas,
+      expectedBack: () => false,
+      withoutRoom: () => [],
+      mayCopyNow: () => true,
       // The operator removes a broker that has lost its disk.
       members: () => this.brokers.filter(({ disk, draining }) => !disk.lost && !draining).length,
       pick: (n, keep, first, without) => {
@@ -334,10 +348,6 @@ export class World {
         const ordered = new Set([...able.filter((id) => id === first), ...kept, ...able])
         return [...ordered].slice(0, n)
       },
-      alive: (node) => this.alive(this.brokerOf(node)),
-      down: (node) => !this.profile.trustsLease && !this.alive(this.brokerOf(node)),
-      leaving: (node) => this.brokerOf(node).draining,
-      boot: (node) => this.brokerOf(node).knownBoot,
     }
   }
 
