@@ -13,7 +13,10 @@ import { loseFiles } from './lost-files.ts'
 import type { ScriptedPlacement } from './placement.ts'
 import type { DataFault, Fault } from './steps.ts'
 
-type LinkStep = Extract<Fault, { kind: 'partition' | 'cut' | 'slow-link' | 'lossy-link' }>
+type LinkStep = Extract<
+  Fault,
+  { kind: 'partition' | 'cut' | 'slow-link' | 'lossy-link' | 'closed-port' }
+>
 type ConnectionStep = Extract<Fault, { kind: 'reset' | 'reset-after' | 'half-open' }>
 type MemberStep = Extract<Fault, { kind: 'move' | 'hand-over' }>
 type MachineStep = Exclude<Fault, LinkStep | ConnectionStep | MemberStep>
@@ -88,6 +91,7 @@ export class FaultInjector {
       case 'cut':
       case 'slow-link':
       case 'lossy-link':
+      case 'closed-port':
         this.begin(step)
         return true
       case 'reset':
@@ -102,6 +106,7 @@ export class FaultInjector {
       case 'power-cut':
         return this.cutPower(step)
       case 'pause':
+      case 'block':
       case 'kill':
       case 'crash-at-operation':
       case 'stop':
@@ -194,6 +199,14 @@ export class FaultInjector {
           network.change(from, to, { latencyMs: [latencyMs / 2, latencyMs], bytesPerMs })
           break
         }
+        case 'closed-port': {
+          const closed = step.isSilent ? { droppedPorts: step.ports } : { refusedPorts: step.ports }
+          for (const peer of step.peers) {
+            network.change(peer, step.host, closed)
+            if (step.way === 'both') network.change(step.host, peer, closed)
+          }
+          break
+        }
         case 'lossy-link': {
           const { from, to, lost, doubled, late, lateMs } = step
           const delays = { stragglers: late, stragglerMs: lateMs }
@@ -212,6 +225,8 @@ export class FaultInjector {
     switch (step.kind) {
       case 'pause':
         return machine.pause(step.forMs, step.timersFirst)
+      case 'block':
+        return machine.pause(step.forMs, step.timersFirst, 'event-loop')
       case 'kill':
         machine.kill({ keepUnsynced: true }, step.downMs, 'is killed')
         return ready
@@ -333,6 +348,10 @@ function describeFault(step: LinkStep): string {
     case 'cut':
       if (step.way === 'one') return `${step.from} does not reach ${step.to}`
       return `${step.from} and ${step.to} do not reach each other`
+    case 'closed-port': {
+      const where = step.way === 'both' ? `between ${step.host} and its peers` : `of ${step.host}`
+      return `ports ${step.ports.join(' and ')} ${where} ${step.isSilent ? 'drop' : 'refuse'} connections`
+    }
     case 'slow-link':
       return `${step.from} to ${step.to} takes ${step.latencyMs} ms, ${step.bytesPerMs} bytes per ms`
     case 'lossy-link': {

@@ -5,7 +5,8 @@ import type { Prng } from '../../base/prng.ts'
 import { brokerHost } from '../settings.ts'
 import { type Fault, type Hosts, SHARDS } from './steps.ts'
 
-export type FaultKind = Exclude<Fault['kind'], 'copy'>
+/** wrong-verdicts.ts draws the others, and a `copy` is part of a `restore`. */
+export type FaultKind = Exclude<Fault['kind'], 'copy' | 'closed-port' | 'block'>
 
 /** `afterMs` is the delay from the fault's first step. */
 export type DrawnStep = Fault & { readonly afterMs?: number }

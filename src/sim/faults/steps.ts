@@ -3,6 +3,12 @@
 
 import type { FileLoss } from './lost-files.ts'
 
+interface Stalled {
+  readonly broker: number
+  readonly forMs: number
+  readonly timersFirst: boolean
+}
+
 export type Fault =
   /** Isolates `side` from all other hosts, in one or both directions. */
   | {
@@ -38,6 +44,17 @@ export type Fault =
       readonly lateMs: number
       readonly forMs: number
     }
+  /** Ends and refuses the peers' connections to these ports of `host`, and with `both` also its own to theirs. */
+  | {
+      readonly kind: 'closed-port'
+      readonly host: string
+      readonly peers: readonly string[]
+      readonly way: 'both' | 'in'
+      readonly ports: readonly number[]
+      /** Whether the firewall drops the packets instead of refusing them. */
+      readonly isSilent: boolean
+      readonly forMs: number
+    }
   /** Resets all connections of a host. */
   | { readonly kind: 'reset'; readonly host: string }
   /** Resets a connection to `to` after `bytes` bytes. `peer` (0 to 1) selects the sender. */
@@ -49,12 +66,9 @@ export type Fault =
     }
   /** Closes connections at `gone` without notifying the host selected by `peer` (0 to 1). */
   | { readonly kind: 'half-open'; readonly gone: string; readonly peer: number }
-  | {
-      readonly kind: 'pause'
-      readonly broker: number
-      readonly forMs: number
-      readonly timersFirst: boolean
-    }
+  | (Stalled & { readonly kind: 'pause' })
+  /** Stops only the event loop, so the broker still answers pings. */
+  | (Stalled & { readonly kind: 'block' })
   | { readonly kind: 'kill'; readonly broker: number; readonly downMs: number }
   /** Powers off several brokers at once, each with its own downtime. */
   | {

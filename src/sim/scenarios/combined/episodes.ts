@@ -8,6 +8,7 @@ import type { GroupPlan } from '../../checkers/group-history.ts'
 import type { Cleanup, TopicPlan } from '../../checkers/topic-history.ts'
 import { drawHalfFailure, HALF_FAILURES } from '../../faults/half-failures.ts'
 import { oneOf, randomFault } from '../../faults/random.ts'
+import { wrongVerdicts } from '../../faults/wrong-verdicts.ts'
 import type { MemberStep, Setup, TimedStep } from '../../workloads/plan.ts'
 import { FAULTS_END_MS } from '../../workloads/plan.ts'
 
@@ -180,6 +181,11 @@ export function drawHalfFailureStep(rng: Prng, setup: Setup): TimedStep {
   const fault = drawHalfFailure(rng, zones, oneOf(rng, HALF_FAILURES))
   const forMs = exempt('short-outages', 6000 + rng.below(4000))
   return { atMs: rng.below(FAULTS_END_MS - forMs), kind: 'half-failure', fault, forMs }
+}
+
+export function drawVerdictSteps(seed: number, brokers: number): TimedStep[] {
+  const faults = wrongVerdicts(seed, brokers, FAULTS_END_MS - 4000)
+  return faults.map(({ atMs, ...fault }) => ({ atMs, kind: 'fault', fault }))
 }
 
 /** A member that restarts may change its protocol. */

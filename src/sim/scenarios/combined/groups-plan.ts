@@ -8,6 +8,7 @@ import type { Fault } from '../../faults/steps.ts'
 import { brokerHost } from '../../settings.ts'
 import type { CombinedPlan, Step, TimedStep } from '../../workloads/plan.ts'
 import { FAULTS_END_MS, memberHost, WORKERS } from '../../workloads/plan.ts'
+import { drawVerdictSteps } from './episodes.ts'
 import { bareSetup } from './plan.ts'
 
 const BROKERS = 3
@@ -34,6 +35,7 @@ export function groupPlan(seed: number): CombinedPlan {
     steps.push({ ...memberStep(rng, healthyMembers), atMs })
   for (let atMs = 3000 + rng.below(5000); atMs < FAULTS_END_MS; atMs += 7000 + rng.below(8000))
     steps.push({ kind: 'fault', fault: brokerFault(rng, healthyMembers), atMs })
+  steps.push(...drawVerdictSteps(seed, BROKERS))
   return {
     ...bareSetup(BROKERS),
     seed,
@@ -57,7 +59,8 @@ function faultsPlan(seed: number): CombinedPlan {
   const steps: TimedStep[] = []
   for (let atMs = 3000 + rng.below(5000); atMs < FAULTS_END_MS; atMs += 7000 + rng.below(8000))
     steps.push({ kind: 'fault', fault: brokerFault(rng, false), atMs })
-  return { ...bareSetup(BROKERS), seed, steps }
+  steps.push(...drawVerdictSteps(seed, BROKERS))
+  return { ...bareSetup(BROKERS), seed, steps: steps.sort((a, b) => a.atMs - b.atMs) }
 }
 
 function memberStep(rng: Prng, healthy: boolean): Step {

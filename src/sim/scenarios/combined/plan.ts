@@ -18,6 +18,7 @@ import {
   drawSteps,
   drawStoreSteps,
   drawTransactionSteps,
+  drawVerdictSteps,
 } from './episodes.ts'
 
 const KIB = 1024
@@ -87,6 +88,7 @@ function drawPlan(seed: number, isWide: boolean): CombinedPlan {
   }
   const kafka = prng(seed * 7919 + 740)
   if (kafka.below(2) === 0) setup.topics = setup.topics.map((topic) => withKafka(kafka, topic))
+  steps.push(...drawVerdictSteps(seed, brokers))
   steps.sort((a, b) => a.atMs - b.atMs)
   const hasChain = prng(seed * 7919 + 560).below(2) === 0
   const hasJobs = prng(seed * 7919 + 770).below(2) === 0

@@ -16,6 +16,7 @@ import { AIMS, aimedSteps } from '../../faults/aimed.ts'
 import { type FaultKind, oneOf, randomFault } from '../../faults/random.ts'
 import type { DataFault, Fault, Timed } from '../../faults/steps.ts'
 import { type Hosts } from '../../faults/steps.ts'
+import { wrongVerdicts } from '../../faults/wrong-verdicts.ts'
 import { type ClockPlan, drawnClock } from '../../ports/machine-clock.ts'
 import { brokerHost } from '../../settings.ts'
 import type { ReaderPlan } from '../../workloads/records/reader.ts'
@@ -124,6 +125,8 @@ export function replicationPlan(seed: number): ReplicationPlan {
   }))
   const clients = [...writers, ...readers].map(({ host }) => host)
   const hosts = { brokers, clients }
+  const untilMs = mode === 'safety' ? RUN_MS : FAULTS_END_MS
+  const verdicts = loss === 'restore' ? [] : wrongVerdicts(seed, brokers, untilMs)
   return {
     seed,
     mode,
@@ -135,7 +138,7 @@ export function replicationPlan(seed: number): ReplicationPlan {
     topics,
     writers,
     readers,
-    steps: steps(rng, hosts, mode === 'safety' ? RUN_MS : FAULTS_END_MS, loss),
+    steps: [...steps(rng, hosts, untilMs, loss), ...verdicts].sort((a, b) => a.atMs - b.atMs),
   }
 }
 
@@ -229,7 +232,7 @@ function steps(
     add({ kind: 'restore', broker: loser, downMs }, atMs + 1000 + rng.below(15_000))
   }
   if (loss !== 'restore') planned.push(...aimed(rng, hosts, untilMs, loss))
-  return planned.sort((a, b) => a.atMs - b.atMs)
+  return planned
 }
 
 /** Only `unsure` and `missing` lose data. */
