@@ -1,11 +1,9 @@
-// npm run bench -- append|tiny|replicated|platform|overload|failover|elastic|range-load|groups|compaction|deduplication|sharing|tail|catchup|metadata|creates|bystander|sdk|import|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
-// npm run bench -- failover --topics N [--client C] [--events E...] [--profile D]
-// npm run bench -- figures|peers|control|tiering|events|history|jobs [--help]
+// npm run bench -- append|tiny|replicated|platform|overload|elastic|range-load|groups|compaction|deduplication|sharing|tail|catchup|metadata|creates|bystander|sdk|import|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
+// npm run bench -- figures|failover|peers|control|tiering|events|history|jobs [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
 
 import { Argument, Command, InvalidArgumentError, Option } from 'commander'
-import { wholeNumber } from '../src/cli/commands/arguments.ts'
 import { bystander } from './cases/bystander.ts'
 import { catchup } from './cases/catchup.ts'
 import { compaction } from './cases/compaction.ts'
@@ -15,7 +13,6 @@ import { deduplication } from './cases/deduplication.ts'
 import { elastic } from './cases/elastic.ts'
 import { events } from './cases/events.ts'
 import { failover } from './cases/failover.ts'
-import { EVENTS, type FailoverOptions, failoverTopics } from './cases/failover-topics.ts'
 import { figures } from './cases/figures.ts'
 import { groups } from './cases/groups.ts'
 import { history } from './cases/history.ts'
@@ -47,7 +44,6 @@ const CASES: Readonly<
   replicated,
   platform,
   overload,
-  failover,
   elastic,
   'range-load': rangeLoad,
   groups,
@@ -66,8 +62,10 @@ const CASES: Readonly<
   auth,
 }
 
-interface Options extends Omit<FailoverOptions, 'topics'> {
-  readonly topics?: number
+interface Options {
+  readonly dir: string
+  readonly seconds: string
+  readonly brokers: number
   readonly json?: true
 }
 
@@ -83,23 +81,14 @@ const program = new Command('bench')
   .addOption(
     new Option(
       '--brokers <n>',
-      'the number of brokers, for tail, catchup, metadata, creates, groups, tls, auth and failover',
+      'the number of brokers, for tail, catchup, metadata, creates, groups, tls and auth',
     )
       .default(1)
       .argParser(brokerCount),
   )
-  .option('--topics <n>', 'failover: measure with this many topics', wholeNumber(1))
-  .option('--written <n>', 'with --topics: leave all but this many topics idle', wholeNumber(1))
-  .option('--rate <n>', 'with --topics: records per second between events', wholeNumber(0), 100)
-  .option('--client <name>', 'with --topics: sdk, kafka, or the path of a built checkout', 'sdk')
-  .addOption(
-    new Option('--events <name...>', 'with --topics: what to measure')
-      .choices(EVENTS)
-      .default(EVENTS),
-  )
-  .option('--profile <dir>', 'with --topics: write a CPU profile per event and broker')
   .option('--json', 'one JSON object per result')
   .addHelpText('after', '\nTo repeat the figures of the manual, see: bench figures --help')
+  .addHelpText('after', 'To measure fail-overs, see: bench failover --help')
   .addHelpText('after', 'To compare with other systems, see: bench peers --help')
   .addHelpText('after', 'To compare run() with BullMQ, see: bench jobs --help')
   .addHelpText('after', 'To count control traffic, see: bench control --help')
@@ -108,6 +97,7 @@ const program = new Command('bench')
   .addHelpText('after', 'To measure with a long history, see: bench history --help')
 
 if (process.argv[2] === 'figures') figures(process.argv.slice(3))
+else if (process.argv[2] === 'failover') await failover(process.argv.slice(3))
 else if (process.argv[2] === 'peers') await peers(process.argv.slice(3))
 else if (process.argv[2] === 'control') await control(process.argv.slice(3))
 else if (process.argv[2] === 'tiering') await tiering(process.argv.slice(3))
@@ -122,11 +112,7 @@ async function runCases(): Promise<void> {
   const results: Result[] = []
   for (const [name, run] of Object.entries(CASES)) {
     if (wanted !== 'all' && wanted !== name) continue
-    const { topics } = options
-    const measured =
-      name === 'failover' && topics !== undefined
-        ? failoverTopics({ ...options, topics })
-        : await run(options.dir, Number(options.seconds), options.brokers)
+    const measured = await run(options.dir, Number(options.seconds), options.brokers)
     for await (const result of measured) {
       results.push(result)
       if (options.json === true) print([result], true)

@@ -1,4 +1,4 @@
-// failover --topics N: one producer writes to many topics through a kill, a return and a rolling
+// Fail-over with many topics: one producer writes to many topics through a kill, a return and a rolling
 // restart. Measures the time until all are writable, failed sends, rolls and the brokers' CPU time.
 
 import { existsSync, mkdirSync, renameSync } from 'node:fs'
@@ -10,6 +10,7 @@ import { pause, within } from '../../test/support/time.ts'
 import { kill, rollingRestart, startAgain } from '../../test/system/many-topics/events.ts'
 import { createTopics, Load } from '../../test/system/many-topics/load.ts'
 import { kafkaWriter, sdkWriter, type Writer } from '../../test/system/many-topics/writers.ts'
+import { percentile } from '../events/latency-log.ts'
 import { processorUse } from '../process.ts'
 import { openSegments } from '../replicas.ts'
 import type { Result } from '../report.ts'
@@ -19,19 +20,22 @@ type Event = (typeof EVENTS)[number]
 
 export interface FailoverOptions {
   readonly dir: string
-  readonly seconds: string
+  readonly seconds: number
   readonly brokers: number
   readonly topics: number
   /** How many of the topics are written after their first record. Default: all. */
-  readonly written?: number
-  readonly rate: number
+  readonly written?: number | undefined
+  readonly rate?: number
   /** `sdk`, `kafka`, or the path of a built checkout. */
   readonly client: string
   readonly events: readonly Event[]
   readonly profile?: string
 }
 
-const BROKERS_LEAST = 3
+/** After this long without a write, brokers count a range as idle. */
+const IDLE_MS = 30_000
+const IDLE_TOPICS_WRITTEN = 30
+const PER_SECOND = 100
 const SAMPLE_MS = 100
 const PATIENCE_MS = 120_000
 const TOPICS_PER_CALL = 500
@@ -45,7 +49,7 @@ export async function* failoverTopics(options: FailoverOptions): AsyncIterable<R
   }
   const cluster = await LocalCluster.form({
     parent: options.dir,
-    brokers: Math.max(BROKERS_LEAST, options.brokers),
+    brokers: options.brokers,
     kafka: true,
     flags: ['--log-level=warn'],
     nodeFlags: profile === undefined ? [] : [`--import=${PROFILE_PRELOAD}`],
@@ -60,9 +64,11 @@ export async function* failoverTopics(options: FailoverOptions): AsyncIterable<R
     if (first.failures.length > 0) throw first.failures[0]
     const load = new Load(writer, topics.slice(0, options.written))
     await writeProfiles(cluster, profile, 'setup')
-    load.start(options.rate)
-    const run = { cluster, client, topics, load, cpu, options }
+    load.start(options.rate ?? PER_SECOND)
+    const idle = topics.slice(options.written ?? topics.length)
+    const run = { cluster, client, topics, idle, load, cpu, options }
     try {
+      if (idle.length > 0) await pause(IDLE_MS)
       // A return needs a kill before it, and a rolling restart needs the killed broker back.
       const hasKill = events.includes('kill') || events.includes('return')
       const hasReturn = events.includes('return') || (hasKill && events.includes('restart'))
@@ -88,6 +94,7 @@ interface Run {
   readonly cluster: LocalCluster
   readonly client: thisSdk.EastGuard
   readonly topics: readonly string[]
+  readonly idle: readonly string[]
   readonly load: Load
   readonly cpu: CpuMeter
   readonly options: FailoverOptions
@@ -103,21 +110,23 @@ async function measure(run: Run, event: Event): Promise<Result[]> {
   load.longestSendMs = 0
   let writableMs = 0
   let cpuUntilWritableMs = 0
+  let firstWritesMs: number[] = []
   await cause(cluster, event, async () => {
     const sentMs = performance.now()
     await load.writeAll()
     writableMs = Math.max(writableMs, performance.now() - sentMs)
     cpuUntilWritableMs = cpu.totalMs() - cpuBeforeMs
+    if (event === 'kill') firstWritesMs = await writeIdleTopics(run)
   })
   const overMs = performance.now() - beganMs
-  await pause(Number(options.seconds) * 1000)
+  await pause(options.seconds * 1000)
   const cpuMs = cpu.totalMs() - cpuBeforeMs
   const { user, system } = process.cpuUsage(clientBefore)
   await writeProfiles(cluster, options.profile, event)
   const rolls = (await rollCount(run)) - rollsBefore
   const row = (what: string, value: number, unit: string): Result => ({
     name: 'failover',
-    case: `${topics.length} topics, ${event}: ${what}`,
+    case: `${topics.length} topics, ${topics.length - run.idle.length} written, ${event}: ${what}`,
     value,
     unit,
   })
@@ -125,17 +134,37 @@ async function measure(run: Run, event: Event): Promise<Result[]> {
     row('failed sends', load.failures.length - failedBefore, 'sends'),
     row('longest send', load.longestSendMs, 'ms'),
     row('rolls', rolls, 'rolls'),
+    row('broker CPU', cpuMs / 1000, 's'),
     row('broker CPU per topic', cpuMs / topics.length, 'ms'),
     row('client CPU per topic', (user + system) / 1000 / topics.length, 'ms'),
   ]
   if (event === 'idle') return total
   return [
     row('all writable after', writableMs, 'ms'),
+    ...(firstWritesMs.length === 0
+      ? []
+      : [
+          row("an idle topic's first write, median", percentile(firstWritesMs, 0.5), 'ms'),
+          row("an idle topic's first write, slowest", percentile(firstWritesMs, 1), 'ms'),
+        ]),
+    row('broker CPU until all are writable', cpuUntilWritableMs / 1000, 's'),
     row('broker CPU per topic until then', cpuUntilWritableMs / topics.length, 'ms'),
     row(event === 'kill' ? 'all available after' : 'settled after', overMs, 'ms'),
     ...total,
     ...(rolls === 0 ? [] : [row('broker CPU per roll', cpuMs / rolls, 'ms')]),
   ]
+}
+
+/** Writes to a sample of the idle topics, one at a time. Returns the durations in ascending order. */
+async function writeIdleTopics({ idle, load }: Run): Promise<number[]> {
+  const every = Math.ceil(idle.length / IDLE_TOPICS_WRITTEN)
+  const tookMs: number[] = []
+  for (const topic of idle.filter((_, i) => i % every === 0)) {
+    const sentMs = performance.now()
+    await load.writer.send(topic, 'first')
+    tookMs.push(performance.now() - sentMs)
+  }
+  return tookMs.sort((a, b) => a - b)
 }
 
 async function cause(

@@ -1,189 +1,102 @@
-// failover: brokers are killed and restarted in turn while records are sent at a fixed rate.
-// Measures each range's write gap after losing its leader or a follower, and the time until the
-// broker is declared dead. No acknowledged record may be lost.
-//
-//   settled ── kill -9 ── gaps, per range ── start again ── settled ── the next
-//
-// If the killed broker was also the range's coordinator, the gap includes an election. That is a
-// third of the ranges, so the median usually has no election, and the maximum has one.
+// failover: how long writes pause when a broker crashes, freezes or restarts, beside Apache Kafka and
+// NATS JetStream. See docs/internals/performance.md.
 
-import { EastGuard } from '../../src/index.ts'
-import { type LocalBroker, LocalCluster } from '../../test/support/local-cluster.ts'
-import { pause } from '../../test/support/time.ts'
-import { latencyHistogram, openLoop } from '../open-loop.ts'
-import { openSegments } from '../replicas.ts'
-import { latencies, type Result } from '../report.ts'
-import { Tally } from '../tally.ts'
-import { TallyReaders } from '../tally-readers.ts'
+import { Command, Option } from 'commander'
+import { wholeNumber } from '../../src/cli/commands/arguments.ts'
+import type { FaultWorkload } from '../peers/types.ts'
+import { print, printProgress, type Result } from '../report.ts'
+import { EVENTS, type FailoverOptions, failoverTopics } from './failover-topics.ts'
+import { isAvailable, labelOf, positive, runInChild } from './peers.ts'
 
-const BROKERS_LEAST = 3
-const RANGES = 12
-const PER_SECOND = 3500
-const VALUE_BYTES = 800
-const WARMUP_MS = 3000
-/** Minimum observation time after a kill. It is extended until the broker is declared dead. */
-const WATCHED_MS = 10_000
-const SETTLED_MS = 120_000
-const PATIENCE_MS = 30_000
-const LOOK_MS = 50
+const NODES = 3
+const SYSTEMS = ['eastguard', 'kafka', 'nats']
 
-export async function failover(dir: string, seconds: number, brokers: number): Promise<Result[]> {
-  const cluster = await LocalCluster.form({
-    parent: dir,
-    brokers: Math.max(BROKERS_LEAST, brokers),
-    flags: ['--log-level=warn'],
-  })
-  try {
-    await using client = new EastGuard({ seeds: cluster.seeds })
-    return await measure(cluster, client, Math.max(WATCHED_MS, seconds * 1000))
-  } finally {
-    await cluster.close()
+interface Options extends Omit<FailoverOptions, 'events'> {
+  readonly rows: readonly string[]
+  readonly systems: readonly string[]
+  readonly warmup: number
+  readonly secure?: true
+  readonly events?: FailoverOptions['events']
+  readonly json?: true
+}
+
+type Row = (options: Options) => AsyncIterable<Result>
+
+const MANY_TOPICS: Readonly<Record<string, Row>> = {
+  'idle-topics': (options) =>
+    failoverTopics({ events: ['kill'], written: Math.ceil(options.topics / 10), ...options }),
+  'active-topics': (options) =>
+    failoverTopics({ events: ['kill', 'return'], ...options, written: undefined }),
+}
+
+const ROWS: Readonly<Record<string, Row>> = {
+  crash: sideBySide('crash', ['eastguard', 'nats']),
+  freeze: sideBySide('freeze', ['eastguard', 'kafka:go', 'nats']),
+  'franz-go': sideBySide('crash', ['eastguard:go', 'kafka:go']),
+  ...MANY_TOPICS,
+  restart: sideBySide('restart', ['eastguard', 'eastguard:go', 'kafka:go', 'nats']),
+}
+
+export async function failover(args: readonly string[]): Promise<void> {
+  const options = parse(args)
+  const results: Result[] = []
+  for (const [name, row] of Object.entries(ROWS)) {
+    if (!options.rows.includes(name)) continue
+    if (name in MANY_TOPICS && !options.systems.includes('eastguard')) continue
+    for await (const result of row(options)) {
+      results.push(result)
+      if (options.json) print([result], true)
+      else printProgress(result)
+    }
+  }
+  if (!options.json) print(results, false)
+}
+
+function sideBySide(workload: FaultWorkload, systems: readonly string[]): Row {
+  return async function* (options) {
+    for (const system of systems) {
+      if (!options.systems.some((name) => system.startsWith(name))) continue
+      if (!isAvailable(system, NODES, options.secure)) continue
+      const results: Result[] = []
+      const run = { ...options, system, workloads: [workload], nodes: NODES, cores: 1 }
+      await runInChild(run, (report) => {
+        if (report.workload !== workload) return
+        for (const [measure, value] of Object.entries(report.figures)) {
+          const [, unit = '', what = ''] = /^(?:(m?s) )?(.*)/.exec(measure) ?? []
+          const label = `${workload}, ${labelOf(system)}: ${what}`
+          results.push({ name: 'failover', case: label, unit, value })
+        }
+      })
+      yield* results
+    }
   }
 }
 
-/** Tracks each range's last acknowledgement and its longest gap. */
-class Gaps {
-  private last = new Float64Array(RANGES)
-  private longest = new Float64Array(RANGES)
-
-  acked(range: number): void {
-    const now = performance.now()
-    this.longest[range] = Math.max(this.longest[range] ?? 0, now - (this.last[range] ?? now))
-    this.last[range] = now
-  }
-
-  begin(): void {
-    this.last.fill(performance.now())
-    this.longest.fill(0)
-  }
-
-  /** A range's longest gap in milliseconds, including a gap that has not ended. */
-  of(range: number): number {
-    return Math.max(this.longest[range] ?? 0, performance.now() - (this.last[range] ?? 0))
-  }
-}
-
-async function measure(
-  cluster: LocalCluster,
-  client: EastGuard,
-  watchedMs: number,
-): Promise<Result[]> {
-  const topics = Array.from({ length: RANGES }, (_, i) => `failover-${i}`)
-  const policy = { partitions: 1, replicationFactor: 3, minInsyncReplicas: 2 }
-  for (const topic of topics) await client.admin().createTopic(topic, { policy })
-  const tally = new Tally()
-  const gaps = new Gaps()
-  const producer = client.producer()
-  let finish: () => void = () => {}
-  const over = new Promise<void>((resolve) => {
-    finish = resolve
-  })
-  const loading = openLoop(PER_SECOND, over, async (n, intendedMs) => {
-    const range = n % RANGES
-    const { number, value } = tally.value(VALUE_BYTES, intendedMs)
-    await producer.send({ topic: topics[range] as string, value })
-    tally.acked(number)
-    gaps.acked(range)
-  })
-  await pause(WARMUP_MS)
-  const found: Kill[] = []
-  for (const victim of cluster.brokers) {
-    found.push(await killOne(cluster, client, victim, topics, gaps, watchedMs))
-  }
-  finish()
-  const { latency, errors, longestGapMs } = await loading
-  await producer.close()
-  const readers = new TallyReaders(client, topics, tally)
-  const lost = await readers.drained(PATIENCE_MS)
-  await readers.close()
-  const times = `${found.length} kills`
-  return [
-    distribution(`longest gap of each range that was led there, ${times}`, found.flatMap(led)),
-    distribution(
-      `longest gap of each range that was followed there, ${times}`,
-      found.flatMap(rest),
-    ),
-    distribution(
-      `declared dead after, ${times}`,
-      found.map(({ deadMs }) => deadMs),
-    ),
-    distribution(
-      `settled after it was started again, ${times}`,
-      found.map(({ settledMs }) => settledMs),
-    ),
-    {
-      name: 'failover',
-      case: `all records, ${PER_SECOND.toLocaleString('en')}/s`,
-      unit: 'acks',
-      value: latency.totalCount,
-      ...latencies(latency),
-      errors,
-      lost,
-      gap_ms: longestGapMs,
-    },
-    { name: 'failover', case: 'out of order', unit: 'records', value: tally.misordered },
-  ]
-}
-
-interface Kill {
-  readonly ledMs: readonly number[]
-  readonly followedMs: readonly number[]
-  readonly deadMs: number
-  readonly settledMs: number
-}
-
-const led = (kill: Kill): readonly number[] => kill.ledMs
-const rest = (kill: Kill): readonly number[] => kill.followedMs
-
-async function killOne(
-  cluster: LocalCluster,
-  client: EastGuard,
-  victim: LocalBroker,
-  topics: readonly string[],
-  gaps: Gaps,
-  watchedMs: number,
-): Promise<Kill> {
-  const info = await client.admin().describeCluster()
-  const nodeId = info.brokers.find(({ clientPort }) => clientPort === victim.port)?.nodeId
-  const views = await client.admin().describeTopics(topics)
-  const leaders = topics.map((topic) => {
-    const view = views.find(({ name }) => name === topic)
-    return view === undefined ? undefined : openSegments(view)[0]?.replicas[0]
-  })
-  gaps.begin()
-  const killedMs = performance.now()
-  await victim.end('SIGKILL')
-  const seeds = cluster.brokers.filter((one) => one !== victim).map(({ address }) => address)
-  await cluster.until(
-    'the others call it dead',
-    SETTLED_MS,
-    ({ brokers }) => brokers.some((one) => one.nodeId === nodeId && one.state === 'dead'),
-    seeds,
-  )
-  const deadMs = performance.now() - killedMs
-  await pause(Math.max(LOOK_MS, watchedMs - deadMs))
-  const lengths = topics.map((_, range) => gaps.of(range))
-  const startedMs = performance.now()
-  await cluster.start(victim)
-  await victim.ready()
-  await cluster.until('all is settled again', SETTLED_MS)
-  return {
-    ledMs: lengths.filter((_, range) => leaders[range] === nodeId),
-    followedMs: lengths.filter((_, range) => leaders[range] !== nodeId),
-    deadMs,
-    settledMs: performance.now() - startedMs,
-  }
-}
-
-function distribution(what: string, ms: readonly number[]): Result {
-  const histogram = latencyHistogram()
-  for (const one of ms) histogram.recordValue(Math.max(1, Math.round(one * 1000)))
-  return {
-    name: 'failover',
-    case: what,
-    unit: 'times',
-    value: ms.length,
-    ...latencies(histogram),
-    gap_ms: Math.max(0, ...ms),
-  }
+function parse(args: readonly string[]): Options {
+  const rows = Object.keys(ROWS)
+  const many = 'with many topics'
+  const command = new Command('bench failover')
+    .addOption(new Option('--rows <name...>', 'what to measure').choices(rows).default(rows))
+    .addOption(new Option('--systems <name...>', 'which ones').choices(SYSTEMS).default(SYSTEMS))
+    .option('--seconds <n>', 'how long a broker stays away, at least', positive, 10)
+    .option('--warmup <factor>', 'scales the warm-up and the baseline', positive, 1)
+    .option('--secure', `with TLS and logins; not for NATS, and not ${many}`)
+    .option('--topics <n>', `${many}: their number`, wholeNumber(1), 10_000)
+    .option('--written <n>', 'idle-topics: the others; default: a tenth', wholeNumber(1))
+    .option('--brokers <n>', `${many}: the number of brokers`, wholeNumber(NODES), NODES)
+    .option('--rate <n>', `records per second; default: 3,500, or 100 ${many}`, wholeNumber(1))
+    .option('--client <name>', `${many}: sdk, kafka, or the path of a built checkout`, 'sdk')
+    .addOption(new Option('--events <name...>', `${many}: instead of the row's`).choices(EVENTS))
+    .option('--profile <dir>', `${many}: write a CPU profile per event and broker`)
+    .option('--dir <path>', 'a directory on the disk to measure', '.')
+    .option('--json', 'one JSON object per result')
+  const options = command.parse(args, { from: 'user' }).opts<Options>()
+  const manyRows = Object.keys(MANY_TOPICS).join(' and ')
+  if (options.secure && options.rows.some((name) => name in MANY_TOPICS))
+    command.error(`--secure needs --rows without ${manyRows}`)
+  const onlyForMany = ['topics', 'written', 'brokers', 'client', 'events', 'profile']
+  const given = onlyForMany.find((name) => command.getOptionValueSource(name) === 'cli')
+  if (given !== undefined && !options.rows.some((name) => name in MANY_TOPICS))
+    command.error(`--${given} applies only to the rows ${manyRows}`)
+  return options
 }

@@ -91,7 +91,7 @@ export async function peers(args: readonly string[]): Promise<void> {
   output.write(`${table.toString()}\n`)
 }
 
-async function runInChild(run: Run, onReport: (report: Report) => void): Promise<void> {
+export async function runInChild(run: Run, onReport: (report: Report) => void): Promise<void> {
   const timeout = Math.ceil(1000 * (2400 + 300 * run.warmup + 20 * run.seconds))
   const child = fork(new URL('../peers/main.js', import.meta.url), [JSON.stringify(run)], {
     timeout,
@@ -111,7 +111,7 @@ function workloadsOf(system: string, wanted: Run['workloads']): Run['workloads']
   )
 }
 
-function isAvailable(system: string, nodes: number, isSecured?: boolean): boolean {
+export function isAvailable(system: string, nodes: number, isSecured?: boolean): boolean {
   const [name = ''] = system.split(':')
   try {
     if (name === 'valkey' && nodes > 1) throw new Error('it needs --brokers 1')
@@ -128,7 +128,7 @@ function isAvailable(system: string, nodes: number, isSecured?: boolean): boolea
   }
 }
 
-function labelOf(system: string): string {
+export function labelOf(system: string): string {
   const [name = ''] = system.split(':')
   return isPeer(name) ? `${system} ${VERSIONS[name]}` : system
 }
@@ -142,7 +142,7 @@ function listOf(choices: readonly string[]): (text: string) => string[] {
   }
 }
 
-function positive(text: string): number {
+export function positive(text: string): number {
   const value = Number(text)
   if (Number.isFinite(value) && value > 0) return value
   throw new InvalidArgumentError('A positive number is needed.')

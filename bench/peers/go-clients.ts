@@ -8,16 +8,50 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { processorUse } from '../process.ts'
-import type { ClientLoad, ClientPlan, RunningClients } from './types.ts'
+import {
+  type ClientLoad,
+  type ClientPlan,
+  KEYS,
+  type Records,
+  type RunningClients,
+  type RunningWriters,
+  type WriterLoad,
+} from './types.ts'
 
 const SOURCE = fileURLToPath(new URL('../../../bench/peers/go/', import.meta.url))
+
+export function goWriters(
+  dir: string,
+  brokers: readonly string[],
+  { topics, valueBytes, keyed }: Records,
+  perSecond: number,
+  login: ClientPlan['login'],
+): RunningWriters {
+  const plan = { name: 'writer', writes: topics, reads: [], callers: 0, lz4: false, replays: 0 }
+  const clients = goClients(dir, brokers, [
+    {
+      ...plan,
+      perSecond,
+      valueBytes,
+      keys: keyed ? KEYS : 0,
+      retriesAtOnce: true,
+      ...(login && { login }),
+    },
+  ])
+  return { take: () => clients.sample(0), stop: () => clients.stop().then(() => ({})) }
+}
+
+interface GoClients extends RunningClients {
+  /** For 0 seconds, what they did since the last sample. */
+  sample(seconds: number): Promise<ClientLoad & WriterLoad>
+}
 
 /** Builds the program in `dir`, unless it is there. */
 export function goClients(
   dir: string,
   brokers: readonly string[],
   plans: readonly ClientPlan[],
-): RunningClients {
+): GoClients {
   const program = join(dir, 'clients')
   if (!existsSync(program))
     execFileSync('go', ['build', '-buildvcs=false', '-o', program], { cwd: SOURCE })
@@ -33,7 +67,7 @@ export function goClients(
       child.stdin.write(`${seconds}\n`)
       const reply = await replies.next()
       if (reply.done === true) throw new Error('the franz-go clients exited')
-      return JSON.parse(reply.value) as ClientLoad
+      return JSON.parse(reply.value) as ClientLoad & WriterLoad
     },
     async stop() {
       child.stdin.end()

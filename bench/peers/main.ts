@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { pause } from '../../test/support/time.ts'
 import { probeSyncLatency } from '../probes/sync-latency.ts'
+import { Faults } from './faults.ts'
 import type { KafkaTools } from './kafka-tools.ts'
 import { metered } from './metered.ts'
 import { nodeGenerator, sender } from './node-generator.ts'
@@ -245,6 +246,8 @@ async function toolsLatency(): Promise<Figures> {
   return tools().latency(topic, 800, 3500, seconds)
 }
 
+const faults = new Faults(servers, system, run)
+
 const workloads: Record<Workload, () => Promise<Figures>> = {
   'tools-tiny': () => toolsProduce(1, 100),
   'tools-bulk': () => toolsProduce(1, 1024),
@@ -268,6 +271,9 @@ const workloads: Record<Workload, () => Promise<Figures>> = {
   wide: () => smallClients(CLIENT_WORKLOADS.wide()),
   lz4: () => smallClients(CLIENT_WORKLOADS.lz4()),
   replay: () => smallClients(CLIENT_WORKLOADS.replay()),
+  crash: () => faults.pauses('crash'),
+  freeze: () => faults.pauses('freeze'),
+  restart: () => faults.rollingRestart(),
   async idle() {
     await pause(5000)
     const before = servers.cpuSeconds

@@ -1,6 +1,7 @@
 // The server processes of one run and their data. Both are removed when this process exits.
 
 import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { PortPool } from '../../src/app/test-cluster/port-pool.ts'
@@ -14,6 +15,7 @@ const RETRY_FOR_MS = 120_000
 export class Servers {
   readonly dir: string
   private readonly children: ChildProcess[] = []
+  private readonly starts: (() => ChildProcess)[] = []
   private readonly extraDirs: string[] = []
   private readonly pool = new PortPool()
 
@@ -51,15 +53,31 @@ export class Servers {
     return consecutivePorts(count, this.pool)
   }
 
+  /** Nodes are numbered from 0 in the order of these calls. */
   launch(program: string, args: readonly string[], variables: NodeJS.ProcessEnv = {}): void {
     const log = openSync(join(this.dir, `${this.children.length}.log`), 'a')
-    this.children.push(
+    const start = (): ChildProcess =>
       spawn(program, args, {
         cwd: this.dir,
         env: { ...process.env, ...variables },
         stdio: ['ignore', log, log],
-      }),
-    )
+      })
+    this.starts.push(start)
+    this.children.push(start())
+  }
+
+  signal(node: number, signal: 'SIGSTOP' | 'SIGCONT'): void {
+    this.children[node]?.kill(signal)
+  }
+
+  async end(node: number, signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
+    const child = this.children[node] as ChildProcess
+    child.kill(signal)
+    await once(child, 'exit')
+  }
+
+  startAgain(node: number): void {
+    this.children[node] = (this.starts[node] as () => ChildProcess)()
   }
 
   kill(): void {

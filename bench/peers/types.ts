@@ -28,7 +28,9 @@ export const WORKLOADS = [
   'replay',
   'idle',
 ] as const
-export type Workload = (typeof WORKLOADS)[number]
+/** `bench failover` runs these, each on a cluster of its own. */
+export type FaultWorkload = 'crash' | 'freeze' | 'restart'
+export type Workload = (typeof WORKLOADS)[number] | FaultWorkload
 
 /** One cluster of one system, and the workloads to run on it. */
 export interface Run {
@@ -41,6 +43,8 @@ export interface Run {
   readonly seconds: number
   /** Multiplies every warm-up time. */
   readonly warmup: number
+  /** Records per second in a `FaultWorkload`. */
+  readonly rate?: number
   readonly dir: string
   /** TLS and SCRAM logins, and encryption between EastGuard's brokers. */
   readonly secure?: boolean
@@ -101,6 +105,8 @@ export interface ClientPlan {
   readonly replays: number
   /** It only writes that many records, one per batch, before the first sample. Only for franz-go. */
   readonly fills?: number
+  /** Retries and refreshes its metadata after 10 ms. Only for franz-go. */
+  readonly retriesAtOnce?: boolean
   /** Connects with TLS and SCRAM. Only for franz-go. */
   readonly login?: { readonly ca: string; readonly user: string; readonly password: string }
 }
@@ -117,6 +123,21 @@ export interface RunningClients {
   sample(seconds: number): Promise<ClientLoad>
   stop(): Promise<void>
   readonly cpuSeconds: number
+}
+
+/** What writers saw since they were last asked. */
+export interface WriterLoad {
+  /** Of the sends that were acknowledged, counting from the time at which each was due. */
+  readonly p99Ms: number
+  /** By topic, the longest time without an acknowledgement, including one that has not ended. */
+  readonly gapsMs: Readonly<Record<string, number>>
+}
+
+/** One producer that sends at a fixed rate, and retries as soon as its library allows. */
+export interface RunningWriters {
+  take(): Promise<WriterLoad>
+  /** Returns the figures of its checks, if it has any. */
+  stop(): Promise<Figures>
 }
 
 export type Send = (topic: string, key: string | undefined, value: Buffer) => Promise<unknown>
@@ -136,6 +157,9 @@ export interface System {
   consume(topic: string, count: number): Promise<void>
   /** Starts a client per plan. */
   startClients?(plans: readonly ClientPlan[]): RunningClients
+  startWriters?(records: Records, perSecond: number): RunningWriters
+  /** The node that leads each topic's first partition. Rejects unless all replicas are in sync. */
+  leaders?(topics: readonly string[]): Promise<readonly number[]>
   /** Resolves when the new cluster has finished its background set-up. */
   settle?(): Promise<unknown>
   /** Cumulative counts, reported after each workload. */

@@ -1,5 +1,6 @@
 // The clients of small-clients.ts with franz-go: one client per plan, without linger and otherwise with
 // its default settings. Reads a number of seconds per line, and prints the JSON result of that time.
+// For 0 seconds, it prints the result since the previous line.
 package main
 
 import (
@@ -25,17 +26,18 @@ import (
 )
 
 type plan struct {
-	Name       string
-	Writes     []string
-	Reads      []string
-	PerSecond  float64
-	Callers    int
-	ValueBytes int
-	Keys       int
-	Lz4        bool
-	Replays    int
-	Fills      int
-	Login      *struct{ Ca, User, Password string }
+	Name          string
+	Writes        []string
+	Reads         []string
+	PerSecond     float64
+	Callers       int
+	ValueBytes    int
+	Keys          int
+	Lz4           bool
+	Replays       int
+	Fills         int
+	RetriesAtOnce bool
+	Login         *struct{ Ca, User, Password string }
 }
 
 type latencies struct {
@@ -43,7 +45,14 @@ type latencies struct {
 	all []time.Duration
 }
 
+// By topic, the time of the last acknowledgement and the longest time without one.
+type gaps struct {
+	sync.Mutex
+	last, longest map[string]time.Duration
+}
+
 var (
+	pauses          = gaps{last: map[string]time.Duration{}, longest: map[string]time.Duration{}}
 	began           = time.Now()
 	acks, delivered latencies
 	replayed        atomic.Int64
@@ -58,15 +67,20 @@ func main() {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		seconds, err := strconv.ParseFloat(lines.Text(), 64)
 		check(err)
-		acks.take()
-		delivered.take()
-		replayed.Store(0)
-		time.Sleep(time.Duration(seconds * float64(time.Second)))
+		if seconds > 0 {
+			acks.take()
+			delivered.take()
+			pauses.take()
+			replayed.Store(0)
+			time.Sleep(time.Duration(seconds * float64(time.Second)))
+		}
+		gapsMs, err := json.Marshal(pauses.take())
+		check(err)
 		sent, read := acks.take(), delivered.take()
 		slices.Sort(sent)
 		slices.Sort(read)
-		fmt.Printf(`{"records":%d,"p50Ms":%f,"p99Ms":%f,"delivered":%d,"deliveryP99Ms":%f}`+"\n",
-			len(sent), percentileMs(sent, 50), percentileMs(sent, 99), len(read)+int(replayed.Load()), percentileMs(read, 99))
+		fmt.Printf(`{"records":%d,"p50Ms":%f,"p99Ms":%f,"delivered":%d,"deliveryP99Ms":%f,"gapsMs":%s}`+"\n",
+			len(sent), percentileMs(sent, 50), percentileMs(sent, 99), len(read)+int(replayed.Load()), percentileMs(read, 99), gapsMs)
 	}
 }
 
@@ -89,6 +103,11 @@ func start(brokers []string, p plan) {
 		roots.AppendCertsFromPEM([]byte(p.Login.Ca))
 		login := scram.Auth{User: p.Login.User, Pass: p.Login.Password}
 		options = append(options, kgo.DialTLSConfig(&tls.Config{RootCAs: roots}), kgo.SASL(login.AsSha256Mechanism()))
+	}
+	if p.RetriesAtOnce {
+		const least = 10 * time.Millisecond
+		options = append(options, kgo.MetadataMinAge(least), kgo.RetryBackoffFn(func(int) time.Duration { return least }))
+		pauses.watch(p.Writes)
 	}
 	if p.Fills > 0 {
 		fill(options, p)
@@ -167,6 +186,7 @@ func produceInTurn(client *kgo.Client, p plan) {
 func onStored(record *kgo.Record, err error) {
 	check(err)
 	acks.add(record)
+	pauses.add(record.Topic)
 }
 
 // Half of each value is taken from here, so that lz4 halves it.
@@ -205,6 +225,35 @@ func (l *latencies) take() []time.Duration {
 	all := l.all
 	l.all = nil
 	return all
+}
+
+func (g *gaps) watch(topics []string) {
+	g.Lock()
+	defer g.Unlock()
+	for _, topic := range topics {
+		g.last[topic] = time.Since(began)
+	}
+}
+
+func (g *gaps) add(topic string) {
+	g.Lock()
+	defer g.Unlock()
+	if last, isWatched := g.last[topic]; isWatched {
+		g.last[topic] = time.Since(began)
+		g.longest[topic] = max(g.longest[topic], g.last[topic]-last)
+	}
+}
+
+// In milliseconds, including the gaps that have not ended.
+func (g *gaps) take() map[string]float64 {
+	g.Lock()
+	defer g.Unlock()
+	taken := map[string]float64{}
+	for topic, last := range g.last {
+		taken[topic] = float64(max(g.longest[topic], time.Since(began)-last)) / float64(time.Millisecond)
+	}
+	clear(g.longest)
+	return taken
 }
 
 func percentileMs(sorted []time.Duration, percent int) float64 {

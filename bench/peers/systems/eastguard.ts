@@ -5,12 +5,15 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { unsettled } from '../../../src/cli/commands/settled.ts'
 import { EastGuard, type Producer } from '../../../src/index.ts'
 import { BROKER_BUILD, metricsOf, statusOf } from '../../../test/support/broker-process.ts'
 import { ADMIN, Deployment, loginAs, SERVICE } from '../../../test/support/deployment.ts'
+import { openSegments } from '../../replicas.ts'
 import { sdkClients } from '../sdk-clients.ts'
 import { HOST } from '../servers.ts'
 import type { StartSystem, System } from '../types.ts'
+import { sdkWriters } from '../writers.ts'
 import { kafkaClient } from './kafka-client.ts'
 
 const BIN = fileURLToPath(new URL('../../../bin/', import.meta.url))
@@ -25,6 +28,10 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant, cores
     ports.push({ client: at, cluster: at + 1, data: at + 2, http: at + 3, kafka: at + 4 })
   }
   const usesKafka = variant !== undefined && variant !== 'ranges'
+  const checkReady = async ({ http }: { readonly http: number }): Promise<void> => {
+    const status = await statusOf(HOST, http, '/readyz', deployment?.ca)
+    if (status !== 200) throw new Error(`/readyz has status ${status}`)
+  }
   const launch = async ({ kafka, ...own }: (typeof ports)[number]): Promise<void> => {
     const founder = ports[0]?.cluster
     const index = ports.findIndex(({ client }) => client === own.client)
@@ -42,10 +49,7 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant, cores
       '--backup-interval-ms=0',
     ]
     servers.launch(`${BROKER_BUILD}/bin/eastguard.js`, args, deployment?.processOptions(index).env)
-    await servers.retry(async () => {
-      const status = await statusOf(HOST, own.http, '/readyz', deployment?.ca)
-      if (status !== 200) throw new Error(`/readyz has status ${status}`)
-    })
+    await servers.retry(() => checkReady(own))
   }
   for (const group of [ports.slice(0, 1), ports.slice(1)]) await Promise.all(group.map(launch))
   const seeds = ports.map(({ client }) => `${HOST}:${client}`)
@@ -67,6 +71,19 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant, cores
       const policy = { partitions, replicationFactor: nodes, rangeMode: 'fixed', ranges } as const
       await client.admin().createTopic(topic, { policy })
     },
+    async leaders(topics) {
+      await Promise.all(ports.map(checkReady))
+      await using client = new EastGuard({ ...(isSecured && ADMIN), seeds })
+      const info = await client.admin().describeCluster()
+      const reasons = unsettled(info)
+      if (reasons.length > 0) throw new Error(reasons.join('; '))
+      const views = await client.admin().describeTopics(topics)
+      return topics.map((topic) => {
+        const [open] = views.filter(({ name }) => name === topic).flatMap(openSegments)
+        const leader = info.brokers.find(({ nodeId }) => nodeId === open?.replicas[0])
+        return ports.findIndex(({ client: port }) => port === leader?.clientPort)
+      })
+    },
     settle: () => promisify(execFile)(process.execPath, wait, { env }),
     async brokerTotals() {
       const pages = await Promise.all(
@@ -82,7 +99,7 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant, cores
         requests: total('request_duration_seconds_count'),
       }
     },
-    // No broker fails here, so each of these rolls replaced a follower that was only late.
+    // Unless a workload ends a broker, each of these rolls replaced a follower that was only late.
     counts: () => ({
       'follower-failed log lines':
         servers
@@ -99,6 +116,7 @@ function sdkClient(seeds: string[], rangePerPartition: boolean, isSecured?: bool
   const transactional: Producer[] = []
   return {
     startClients: (plans) => sdkClients({ ...(isSecured && SERVICE), seeds }, plans),
+    startWriters: (records, perSecond) => sdkWriters(client, records, perSecond),
     transaction(number, work) {
       const own = (transactional[number] ??= client.producer({
         transactionalId: `bench-${number}`,

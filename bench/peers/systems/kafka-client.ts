@@ -2,7 +2,7 @@
 
 import { Admin, Consumer, type MessageToProduce, Producer } from '@platformatic/kafka'
 import { CA, loginAs, SERVICE } from '../../../test/support/deployment.ts'
-import { goClients } from '../go-clients.ts'
+import { goClients, goWriters } from '../go-clients.ts'
 import { javaGenerator } from '../java-generator.ts'
 import { KafkaTools } from '../kafka-tools.ts'
 import { HOST, type Servers } from '../servers.ts'
@@ -46,6 +46,8 @@ export function kafkaClient(
           bootstrapBrokers,
           plans.map((plan) => (isSecured ? { ...plan, login } : plan)),
         ),
+      startWriters: (records, perSecond) =>
+        goWriters(servers.dir, bootstrapBrokers, records, perSecond, isSecured ? login : undefined),
     }),
     ...(variant?.startsWith('tools') && { tools: new KafkaTools(bootstrapBrokers.join()) }),
     async create(topic, partitions) {
@@ -53,6 +55,17 @@ export function kafkaClient(
       await servers.retry(() => send(topic, undefined, Buffer.alloc(1)))
     },
     send,
+    async leaders(topics) {
+      // The connections of an older client may lead to a process that has ended.
+      const asker = new Admin({ ...common, retries: 0, timeout: 5000 })
+      const metadata = await asker.metadata({ topics: [...topics] }).finally(() => asker.close())
+      return topics.map((topic) => {
+        const partitions = metadata.topics.get(topic)?.partitions ?? []
+        if (partitions.length === 0 || partitions.some(({ isr }) => isr.length < ports.length))
+          throw new Error(`${topic} has replicas that are not in sync`)
+        return ports.indexOf(metadata.brokers.get(partitions[0]?.leader ?? -1)?.port ?? 0)
+      })
+    },
     async consume(topic, count) {
       const consumer = new Consumer({ ...common, groupId: `bench-${topic}-${count}` })
       const stream = await consumer.consume({

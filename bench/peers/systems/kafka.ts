@@ -19,8 +19,8 @@ const JVM = [
 export const startKafka: StartSystem = async (servers, nodes, variant, _cores, isSecured) => {
   const ports = await servers.ports(nodes, 'client', 'secure', 'controller')
   const logins = isSecured ? kafkaLogins(servers.dir, ['admin', 'service']) : undefined
-  const launches = ports.map(async (own, id) => {
-    const args = await prepareKafkaNode(
+  const prepared = ports.map((own, id) =>
+    prepareKafkaNode(
       servers.dir,
       id,
       ports,
@@ -32,10 +32,9 @@ export const startKafka: StartSystem = async (servers, nodes, variant, _cores, i
         ...logins?.properties(own),
       },
       logins?.formatFlags,
-    )
-    servers.launch('java', [...JVM, ...args])
-  })
-  await Promise.all(launches)
+    ),
+  )
+  for (const args of await Promise.all(prepared)) servers.launch('java', [...JVM, ...args])
   const clientPorts = ports.map(({ client, secure }) => (isSecured ? secure : client))
   return kafkaClient(servers, clientPorts, variant, isSecured)
 }
