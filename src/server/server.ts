@@ -213,10 +213,10 @@ async function catchUpMetadata(startup: Startup, member: MetadataOptions): Promi
   const { dataDir, discovery } = member
   const metadata = await openMetadata(member)
   startup.shutdown.onStop(() => whileLeaving(discovery, () => metadata.close()))
-  const { log } = metadata
+  const { log, degraded } = metadata
   startup.ports.log.control?.nameBrokers(brokerNames(startup.settings, dataDir, discovery, log))
   startup.notReady = 'the broker is waiting for a metadata quorum'
-  startup.hooks.onMetadata?.({ nodeId: dataDir.nodeId, shards: log.shards })
+  startup.hooks.onMetadata?.({ nodeId: dataDir.nodeId, shards: log.shards, degraded })
   await offerCores(startup, member, log)
   const countTopics = (): void => startup.hooks.onTopicCount?.(log.localTopics().size)
   countTopics()

@@ -3,6 +3,7 @@
 import type { AuthOptions } from '../broker/auth/options.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { Capabilities } from '../broker/capabilities.ts'
+import type { DegradedBrokers } from '../broker/common/degraded-brokers.ts'
 import type {
   BrokerOptions,
   BrokerPorts,
@@ -202,6 +203,12 @@ export interface CoreHost {
   isRemoved(): boolean
 }
 
+export interface MetadataPart {
+  readonly nodeId: NodeId
+  readonly shards: ShardsControl
+  readonly degraded: DegradedBrokers
+}
+
 export interface BrokerHooks {
   /**
    * Called at most once, on a fatal error such as a disk failure or DATA_DIR_MISMATCH. The process
@@ -218,7 +225,7 @@ export interface BrokerHooks {
   /** Awaited before the broker looks for a metadata quorum, which may need the server's other cores. */
   onCores?(host: CoreHost): Promise<void> | undefined
   /** Called when the metadata shards are open, before they have caught up. */
-  onMetadata?(part: { readonly nodeId: NodeId; readonly shards: ShardsControl }): void
+  onMetadata?(part: MetadataPart): void
   /** Called when the log is recovered, before any request is served. Lets a simulation inspect the broker. */
   onBroker?(broker: Broker): void
 }

@@ -18,7 +18,13 @@ import type { Disk } from '../ports/disk.ts'
 import type { Metrics } from '../ports/metrics.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
 import { startServer } from '../server/server.ts'
-import type { RunningBroker, ServerOptions, ServerPorts, ServerSettings } from '../server/types.ts'
+import type {
+  MetadataPart,
+  RunningBroker,
+  ServerOptions,
+  ServerPorts,
+  ServerSettings,
+} from '../server/types.ts'
 import type { Crash, DiskImage, SimDisk } from './ports/disk.ts'
 import type { FaultPlan } from './ports/disk-faults.ts'
 import type { Stall } from './ports/gate.ts'
@@ -93,9 +99,7 @@ export class Machine {
   private process: SimProcess | undefined
   private running: RunningBroker | undefined
   private readonly latest: { process?: SimProcess; broker?: RunningBroker; internals?: Broker } = {}
-  private metadata:
-    | { readonly life: SimProcess; readonly shards: RunningBroker['shards'] }
-    | undefined
+  private opened: { readonly life: SimProcess; readonly part: MetadataPart } | undefined
   /** Boot counter, used to ignore callbacks from earlier boots. */
   private starts = 0
   private pausedUntilMs = Number.NEGATIVE_INFINITY
@@ -117,10 +121,14 @@ export class Machine {
     this.disk = world.disk(this.timing)
   }
 
-  /** The broker's metadata shards. Undefined while it is down or paused. */
+  /** Undefined while the broker is down or paused. */
+  get metadata(): MetadataPart | undefined {
+    const { opened } = this
+    return opened?.life.alive === true && !opened.life.paused ? opened.part : undefined
+  }
+
   get shards(): RunningBroker['shards'] | undefined {
-    const part = this.metadata
-    return part?.life.alive === true && !part.life.paused ? part.shards : undefined
+    return this.metadata?.shards
   }
 
   /** The broker that became ready last. It may have ended since. */
@@ -228,9 +236,9 @@ export class Machine {
         onBroker: (broker) => {
           if (life.alive) this.latest.internals = broker
         },
-        onMetadata: ({ nodeId, shards }) => {
-          this.nodeId = nodeId
-          this.metadata = { life, shards }
+        onMetadata: (part) => {
+          this.nodeId = part.nodeId
+          this.opened = { life, part }
         },
       },
     }).then(

@@ -9,6 +9,7 @@ import type { Context } from '../context.ts'
 import type { Machine } from '../machine.ts'
 import type { DiskImage } from '../ports/disk.ts'
 import type { Operator } from '../workloads/operator.ts'
+import { ForcedVerdicts } from './forced-verdicts.ts'
 import { loseFiles } from './lost-files.ts'
 import type { ScriptedPlacement } from './placement.ts'
 import type { DataFault, Fault } from './steps.ts'
@@ -19,7 +20,7 @@ type LinkStep = Extract<
 >
 type ConnectionStep = Extract<Fault, { kind: 'reset' | 'reset-after' | 'half-open' }>
 type MemberStep = Extract<Fault, { kind: 'move' | 'hand-over' }>
-type MachineStep = Exclude<Fault, LinkStep | ConnectionStep | MemberStep>
+type MachineStep = Exclude<Fault, LinkStep | ConnectionStep | MemberStep | { kind: 'declare-down' }>
 
 /** Free space on a "full" disk: just below the brokers' `reserveBytes`. */
 const LEFT_BYTES = 200 * 1024
@@ -43,12 +44,14 @@ export class FaultInjector {
   private readonly options: FaultInjectorOptions
   private readonly active = new Set<LinkStep>()
   private readonly copies = new Map<number, { readonly image: DiskImage; readonly atMs: number }>()
+  private readonly verdicts: ForcedVerdicts
   private isDraining = false
   private hasEnded = false
 
   constructor(context: Context, options: FaultInjectorOptions = {}) {
     this.context = context
     this.options = options
+    this.verdicts = new ForcedVerdicts(context)
   }
 
   /** The brokers' hosts, then the clients'. */
@@ -74,6 +77,7 @@ export class FaultInjector {
     this.context.trace('the faults end')
     this.hasEnded = true
     this.active.clear()
+    this.verdicts.clear()
     world.network.disarm()
     this.applyLinkFaults()
     for (const machine of machines) machine.clearFaults()
@@ -103,6 +107,8 @@ export class FaultInjector {
         return true
       case 'hand-over':
         return this.options.placement?.transferLeadership(step.shard, step.broker) ?? false
+      case 'declare-down':
+        return this.verdicts.force(step)
       case 'power-cut':
         return this.cutPower(step)
       case 'pause':

@@ -6,7 +6,7 @@ import { brokerHost } from '../settings.ts'
 import { type Fault, type Hosts, SHARDS } from './steps.ts'
 
 /** wrong-verdicts.ts draws the others, and a `copy` is part of a `restore`. */
-export type FaultKind = Exclude<Fault['kind'], 'copy' | 'closed-port' | 'block'>
+export type FaultKind = Exclude<Fault['kind'], 'copy' | 'closed-port' | 'block' | 'declare-down'>
 
 /** `afterMs` is the delay from the fault's first step. */
 export type DrawnStep = Fault & { readonly afterMs?: number }

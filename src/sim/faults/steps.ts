@@ -69,6 +69,13 @@ export type Fault =
   | (Stalled & { readonly kind: 'pause' })
   /** Stops only the event loop, so the broker still answers pings. */
   | (Stalled & { readonly kind: 'block' })
+  /** The brokers `by` hold `broker` to be down, although nothing has happened to it. */
+  | {
+      readonly kind: 'declare-down'
+      readonly broker: number
+      readonly by: readonly number[]
+      readonly forMs: number
+    }
   | { readonly kind: 'kill'; readonly broker: number; readonly downMs: number }
   /** Powers off several brokers at once, each with its own downtime. */
   | {

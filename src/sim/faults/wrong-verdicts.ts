@@ -1,6 +1,7 @@
 // Faults that make a working broker look down to its peers, or must not. Clients reach it throughout,
 // so it goes on answering them while its ranges and shards are taken over.
 //
+//   declared   its peers, or some of them, hold it to be down while every link works
 //   refused    its connections with its peers are reset, and new ones refused
 //   flapping   the same, again and again
 //   dozing     a port is closed, and the broker is also paused for less than a lease
@@ -11,10 +12,12 @@ import { brokerHost, CLUSTER_PORT, DATA_PORT } from '../settings.ts'
 import { oneOf } from './random.ts'
 import type { Fault, Timed } from './steps.ts'
 
-const EPISODES = ['refused', 'flapping', 'dozing', 'blocked'] as const
+const EPISODES = ['declared', 'declared', 'refused', 'flapping', 'dozing', 'blocked'] as const
 type Episode = (typeof EPISODES)[number]
 
-type VerdictFault = Timed<Extract<Fault, { kind: 'closed-port' | 'pause' | 'block' }>>
+type VerdictFault = Timed<
+  Extract<Fault, { kind: 'declare-down' | 'closed-port' | 'pause' | 'block' }>
+>
 
 /** For two thirds of the seeds. They come from a stream of their own, so no other choice depends on them. */
 export function wrongVerdicts(seed: number, brokers: number, untilMs: number): VerdictFault[] {
@@ -42,6 +45,10 @@ function drawEpisode(rng: Prng, episode: Episode, broker: number, brokers: numbe
   const closedMs = (): number => 50 + rng.below(oneOf(rng, [250, 1000, 2950]))
   const stall = { broker, forMs: 800 + rng.below(1200), timersFirst: rng.below(2) === 0 }
   switch (episode) {
+    case 'declared': {
+      const by = rng.below(3) > 0 ? peers : peers.filter(() => rng.below(3) > 0)
+      return [{ kind: 'declare-down', broker, by, forMs: closedMs(), atMs: 0 }]
+    }
     case 'refused':
       return [{ ...closed, forMs: closedMs(), atMs: 0 }]
     case 'flapping': {
