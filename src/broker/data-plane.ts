@@ -57,9 +57,6 @@ export class DataPlane {
       this.dialled(node, up, boot)
       if (up) this.repairClient.onConnected(node)
     })
-    links.onDialRefused((node) =>
-      context.ticker.detector.onDialRefused(node, context.clock.monotonic()),
-    )
   }
 
   /** The leaders and followers of this broker's open segments. */

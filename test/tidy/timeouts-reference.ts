@@ -256,6 +256,11 @@ const REPLICATION: readonly Row[] = [
     'the range fails over if it is replicated',
   ],
   [
+    "a silent broker's answer to a ping",
+    key('replica_ack_timeout_ms'),
+    'the broker is [down](failures.md#a-broker-fails) once two servers agree, and its ranges fail over',
+  ],
+  [
     "a range's leader to renew its lease",
     `${key('lease_ttl_ms')} plus ${Math.round(100 * (SEGMENT.leaseGraceMs / SEGMENT.leaseTtlMs - 1))}%`,
     'the range fails over',

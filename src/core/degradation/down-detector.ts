@@ -1,4 +1,4 @@
-// Decides within a round trip of a crash, or 750 ms of a freeze, that a broker is down. The verdict
+// Decides within a round trip of a crash, or a second of a freeze, that a broker is down. The verdict
 // starts elections and fences. It affects availability only: a wrong one costs a roll.
 //
 // Each broker looks for two signs, neither of which a busy event loop can cause:
@@ -15,13 +15,7 @@ import type { DownSign } from '../../model/cluster/faults.ts'
 import { countServers, type ServerOf } from '../../model/cluster/servers.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { quietPeriodMs } from './quiet-period.ts'
-import {
-  DOWN_REPORT_TTL_MS,
-  DOWN_SIGN_MS_MAX,
-  DOWN_SILENCE_MS,
-  PEER_OVERDUE_MS,
-  QUIET_MS_MIN,
-} from './timings.ts'
+import { DOWN_REPORT_TTL_MS, DOWN_SIGN_MS_MAX, PEER_OVERDUE_MS, QUIET_MS_MIN } from './timings.ts'
 
 /** One ping is sent per tick, so a stall of this broker counts as one tick of the peer's silence. */
 const UNANSWERED_PINGS_MIN = 6
@@ -46,6 +40,8 @@ class Peer {
 export interface DownDetectorOptions {
   readonly nodeId: NodeId
   readonly serverOf: ServerOf
+  /** The silence after which a peer that answers no ping shows a sign. */
+  readonly silenceMs: number
   /** The silence after which a broker is replaced without a verdict. */
   readonly timeoutMs: number
   /** False where a firewall drops UDP, so that a busy peer could not answer either. */
@@ -131,7 +127,8 @@ export class DownDetector {
       if (peer.boot === undefined || nowMs < peer.quietUntilMs) continue
       const hasClosed = !peer.isConnected && peer.hasDialFailed
       const isSilent =
-        peer.unansweredPings > UNANSWERED_PINGS_MIN && nowMs - peer.heardMs >= DOWN_SILENCE_MS
+        peer.unansweredPings > UNANSWERED_PINGS_MIN &&
+        nowMs - peer.heardMs >= this.options.silenceMs
       if (hasClosed || isSilent) peer.signMs ??= nowMs
       if (nowMs - (peer.signMs ?? Number.NEGATIVE_INFINITY) < DOWN_SIGN_MS_MAX)
         signs.push({ node, boot: peer.boot })

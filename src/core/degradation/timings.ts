@@ -44,8 +44,6 @@ assert(
 
 /** A peer that has been silent for this long has missed a heartbeat, and is pinged. */
 export const PEER_OVERDUE_MS = 300
-/** A peer that also answers no ping shows a sign of being down after this much silence. */
-export const DOWN_SILENCE_MS = 750
 /** How often a broker repeats its signs to its peers. */
 export const DOWN_REPORT_MS = 1000
 /** A report outlasts the loss of the next one. */

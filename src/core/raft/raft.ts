@@ -13,6 +13,7 @@
 //
 // Votes and acknowledgements wait in `messagesAfterSync` until they are durable. After a restart a
 // member refuses votes for one election time-out, because a leader's lease may depend on it.
+// Only a transfer, or an early election after `onLeaderDown`, overrides that.
 
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'

@@ -9,7 +9,6 @@ import {
   BUSY_ROLL_INTERVAL_MS,
   FOLLOWER_DELAY_WINDOW_MS,
   RECENT_TIMEOUT_MS,
-  REFUSED_DIAL_MS,
   ROLL_COST_MS,
 } from './timings.ts'
 
@@ -31,7 +30,6 @@ export class FollowerFailureDetector {
   private stalledMs = 0
   private readonly ackedAtMs = new Map<NodeId, number>()
   private readonly closedAtMs = new Map<NodeId, number>()
-  private readonly refusedAtMs = new Map<NodeId, number>()
   private lastTimeout: { readonly node: NodeId; readonly atMs: number } | undefined
   private nextBusyRollMs = Number.NEGATIVE_INFINITY
   private readonly localDelays = new RecentPeak(FOLLOWER_DELAY_WINDOW_MS)
@@ -57,14 +55,8 @@ export class FollowerFailureDetector {
   }
 
   onLinkChanged(node: NodeId, up: boolean, nowMs: number): void {
-    this.refusedAtMs.delete(node)
     if (up) this.closedAtMs.delete(node)
     else this.closedAtMs.set(node, nowMs - this.stalledMs)
-  }
-
-  /** Counts only after a connection was lost: a starting peer may not be listening yet. */
-  onDialRefused(node: NodeId, nowMs: number): void {
-    if (this.closedAtMs.has(node)) this.refusedAtMs.set(node, nowMs - this.stalledMs)
   }
 
   /**
@@ -88,10 +80,6 @@ export class FollowerFailureDetector {
     const closedMs = atMs - (this.closedAtMs.get(node) ?? atMs)
     if (Math.min(waitedMs, closedMs) >= this.stretched(0) * RECONNECT_SHARE) {
       return 'its connection is closed'
-    }
-    const sinceDialMs = atMs - (this.refusedAtMs.get(node) ?? Number.NEGATIVE_INFINITY)
-    if (sinceDialMs < waitedMs + REFUSED_DIAL_MS && this.stretched(0) === this.baseTimeoutMs) {
-      return 'its connection is closed and could not be reopened'
     }
     if (waitedMs < this.baseTimeoutMs) return undefined
 

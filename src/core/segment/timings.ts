@@ -16,8 +16,6 @@ export const FOLLOWER_DELAY_WINDOW_MS = 2000
  * follower's time-out is at least as long as those take.
  */
 export const ROLL_COST_MS = 2
-/** A refused attempt to reconnect also counts for waits that begin up to this much later. */
-export const REFUSED_DIAL_MS = 200
 /** A peer that timed out counts as late for this long. */
 export const RECENT_TIMEOUT_MS = 10_000
 /** Minimum interval between rolls away from busy peers. */

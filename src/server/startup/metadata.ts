@@ -307,6 +307,7 @@ function monitorPeers(
     log: ports.log,
     nodeId: dataDir.nodeId,
     serverOf: (node) => serverOf(log.state.nodes, node),
+    silenceMs: settings.segmentTiming.replicaAckTimeoutMs,
     timeoutMs: settings.segmentTiming.leaseGraceMs,
     degraded,
     isEnabled: () => clusterLevel(log) >= FEATURE_LEVEL_6,

@@ -8,5 +8,4 @@ export const NO_PEERS: DataLinks = {
   flow: () => ({ ready: () => {}, close: () => {} }),
   send: () => false,
   onLink: () => {},
-  onDialRefused: () => {},
 }

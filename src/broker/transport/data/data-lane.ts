@@ -41,7 +41,6 @@ export class DataLane implements Lane {
   private readonly links: LaneLinks
   private readonly peers = new Map<NodeId, Peer>()
   private readonly listeners: DataLinkListener[] = []
-  private readonly dialListeners: ((node: NodeId) => void)[] = []
 
   constructor(links: LaneLinks) {
     this.links = links
@@ -55,9 +54,6 @@ export class DataLane implements Lane {
       },
       onLinkChanged: (node, direction, up, boot) => {
         for (const listener of this.listeners) listener(node, direction, up, boot)
-      },
-      onDialRefused: (node) => {
-        for (const listener of this.dialListeners) listener(node)
       },
     }
   }
@@ -87,10 +83,6 @@ export class DataLane implements Lane {
 
   onLink(listener: DataLinkListener): void {
     this.listeners.push(listener)
-  }
-
-  onDialRefused(listener: (node: NodeId) => void): void {
-    this.dialListeners.push(listener)
   }
 
   private peerOf(node: NodeId): Peer {

@@ -98,10 +98,6 @@ export class DataTransport implements DataLinks {
     this.main.onLink(listener)
   }
 
-  onDialRefused(listener: (node: NodeId) => void): void {
-    this.main.onDialRefused(listener)
-  }
-
   /** Stops receiving and polling flows; allows a short time to flush control messages. */
   stop(): Promise<void> {
     return this.links.stop()

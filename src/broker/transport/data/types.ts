@@ -56,7 +56,6 @@ export interface Lane {
    */
   send(to: NodeId, message: DataControlMessage): boolean
   onLink(listener: DataLinkListener): void
-  onDialRefused(listener: (node: NodeId) => void): void
 }
 
 /** Handles a received message. It may retain the entries. */

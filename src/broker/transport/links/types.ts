@@ -92,13 +92,11 @@ export interface LinksOptions<M> extends TransportOptions {
    * outbound link that is closed as unused stays up, even across a restart of the peer.
    */
   onLinkChanged(node: NodeId, direction: Direction, up: boolean, boot: number): void
+  /** Nothing listens at the peer's address, or it has closed the connection during the handshake. */
   onDialRefused?(node: NodeId): void
 }
 
-export type LaneHandlers<M> = Pick<
-  LinksOptions<M>,
-  'writerFor' | 'receive' | 'onLinkChanged' | 'onDialRefused'
->
+export type LaneHandlers<M> = Pick<LinksOptions<M>, 'writerFor' | 'receive' | 'onLinkChanged'>
 
 /** Services that `Links` provides to inbound and outbound connections. */
 export interface LinkContext<M> {

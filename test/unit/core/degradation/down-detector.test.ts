@@ -15,6 +15,7 @@ class Watcher {
   readonly detector = new DownDetector({
     nodeId: SELF,
     serverOf: (each) => (each === SIBLING ? PEER : each),
+    silenceMs: 750,
     timeoutMs: 2200,
     canPing: () => this.hasUdp,
   })

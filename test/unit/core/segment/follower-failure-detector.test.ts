@@ -10,7 +10,10 @@ const C = nodeId('cc'.repeat(16))
 
 /** The segments that one broker leads. */
 class Leaders {
-  readonly detector = new FollowerFailureDetector(timing.replicaAckTimeoutMs)
+  readonly down = new Set<NodeId>()
+  readonly detector = new FollowerFailureDetector(timing.replicaAckTimeoutMs, (node) =>
+    this.down.has(node),
+  )
   now = 0
   syncAgeMs = 0
   waiting = 1
@@ -67,16 +70,11 @@ test("a follower's late acknowledgement extends the timeouts of other followers,
   }
 })
 
-test('a refused attempt to reconnect fails a follower at once, unless it was long before the wait or many segments wait', () => {
-  const failsAfter = (waiting: number, dialAfterMs: number): number | undefined => {
-    const leaders = new Leaders()
-    leaders.waiting = waiting
-    leaders.detector.onLinkChanged(B, false, leaders.now - 100)
-    leaders.detector.onDialRefused(B, leaders.now + dialAfterMs)
-    return leaders.failsAfter(leaders.waitingFor([B]))
-  }
-  assert.deepEqual([failsAfter(1, 10), failsAfter(1, -90), failsAfter(1500, 10)], [25, 25, 1000])
-  assert.equal(failsAfter(1, -300), 250)
+test('a follower that is down fails at the next tick, however many segments wait', () => {
+  const leaders = new Leaders()
+  leaders.waiting = 1500
+  leaders.down.add(B)
+  assert.equal(leaders.failsAfter(leaders.waitingFor([B])), 25)
 })
 
 test('the follower timeouts grow with the number of waiting segments, up to a limit', () => {

@@ -42,25 +42,6 @@ describe('a damaged entry', () => {
   })
 })
 
-describe('a failed attempt to connect', () => {
-  it('is reported as refused only if nothing listens at the address', async () => {
-    const net = new DataNet(3)
-    const a = await net.start('a')
-    const [ended, foreign, unknown] = [
-      await net.start('b'),
-      await net.start('c', { clusterId: clusterId('d'.repeat(32)) }),
-      await net.start('d'),
-    ]
-    ended.process.kill()
-    a.addresses.delete(unknown.id)
-    const refused = new Set<string>()
-    a.links.onDialRefused((node) => refused.add(node))
-    for (const peer of [ended, foreign, unknown]) a.lead(peer).append(1)
-    await net.run(3000)
-    assert.deepEqual([...refused], [ended.id])
-  })
-})
-
 describe('a broker that connects to the data port', () => {
   it('is refused if it belongs to another cluster', async () => {
     const { net, a, b } = await new DataNet(2).withPair({ clusterId: clusterId('d'.repeat(32)) })
