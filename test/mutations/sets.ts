@@ -1,6 +1,7 @@
 // All mutations, each with its judge, by the names that `npm run mutations -- --judge` takes.
 
 import { readFileSync } from 'node:fs'
+import { BARRIER_MUTATIONS } from './barriers.ts'
 import { CLUSTER_MUTATIONS, SHARDS_MUTATIONS } from './cluster.ts'
 import { COMBINED_MUTATIONS } from './combined.ts'
 import { COMPACTION_MUTATIONS } from './compaction.ts'
@@ -62,6 +63,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   history: judgedBy(HISTORY, HISTORY_MUTATIONS),
   offsets: OFFSETS_MUTATIONS,
   replication: REPLICATION_MUTATIONS,
+  barriers: BARRIER_MUTATIONS,
   'kafka-groups': judgedBy(MIXED_GROUPS, KAFKA_GROUP_MUTATIONS),
   'broker/groups/kafka/mixed': judgedBy(MIXED_GROUPS, CONSUMER_PROTOCOL_MUTATIONS),
   compaction: COMPACTION_MUTATIONS,

@@ -7,6 +7,7 @@ import { GenerationChecker } from '../../checkers/generations.ts'
 import type { GroupPlan } from '../../checkers/group-history.ts'
 import { Ownership } from '../../checkers/ownership.ts'
 import { wrongRemoval } from '../../checkers/removal.ts'
+import { StaleAnswerChecker } from '../../checkers/stale-answers.ts'
 import { TopicHistory } from '../../checkers/topic-history.ts'
 import { ViewChecker } from '../../checkers/views.ts'
 import { newestTopic } from '../../newest-topics.ts'
@@ -131,6 +132,8 @@ export class CombinedRun extends ScenarioRun<CombinedPlan> implements CombinedCo
     const admins = new Map(
       topics.map((topic) => [topic.plan.name, new TopicAdmin(this, client.admin(), topic)]),
     )
+    // The checker would add system topics to plans without groups, and a topic to the browser's count.
+    const canFailOver = plan.brokers.length >= 3 && plan.groups.length > 0 && plan.isWide !== true
     const workloads = [
       brokers,
       new CompactionRace(this, brokers, admins),
@@ -146,6 +149,7 @@ export class CombinedRun extends ScenarioRun<CombinedPlan> implements CombinedCo
       ...(plan.hasJobs === true ? [new Jobs(this, writing)] : []),
       ...(plan.hasWebhooks === true ? [new Webhooks(this, client)] : []),
       ...(plan.hasChain === true ? [new Chain(this, client), new IdleProducers(this)] : []),
+      ...(canFailOver ? [new StaleAnswerChecker(this, client.admin())] : []),
     ]
     const store = brokers.objectStore
     return store ? [...workloads, new Backups(this, store, client, written, workloads)] : workloads
