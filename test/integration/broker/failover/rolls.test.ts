@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { simulate } from '../../../support/simulate.ts'
+import { simulate, timed } from '../../../support/simulate.ts'
 
 const REPLICATED = {
   settings: { defaultReplicationFactor: 3, metadataShards: 16 },
@@ -58,3 +58,44 @@ for (const [name, { withinMs, apply }] of Object.entries(FAULTS)) {
       }))
   }
 }
+
+test('idle ranges roll later, but within the repair delay, and at once for a write [long]', () =>
+  simulate(REPLICATED, async (cluster) => {
+    const topics = await createTopics(cluster, 400)
+    const written = topics.slice(0, 20)
+    await write(cluster, written)
+    const { nodeId } = cluster.broker(2)
+    cluster.kill(2)
+    await cluster.sleep(100)
+    const waiting = openOn(cluster, nodeId)
+    assert.ok(waiting.length > 300, `${waiting.length} ranges wait`)
+    assert.ok(written.every((topic) => !waiting.includes(topic)))
+    const { unavailable, underReplicated } = await cluster.admin.describeCluster()
+    assert.deepEqual([unavailable, underReplicated], [0, 400])
+    await using producer = cluster.client.producer()
+    await producer.send({ topic: 't0', value: 'v' })
+    for (const topic of waiting.slice(-12)) {
+      const ms = await timed(cluster, () => producer.send({ topic, value: 'v' }))
+      assert.ok(ms <= 100, `${topic}: ${ms} ms`)
+    }
+    assert.ok(openOn(cluster, nodeId).length > 200)
+    await cluster.until(
+      'all ranges have rolled',
+      () => openOn(cluster, nodeId).length === 0,
+      45_000,
+    )
+  }))
+
+test('after a quick restart, an idle range needs only one roll [long]', () =>
+  simulate(REPLICATED, async (cluster) => {
+    await createTopics(cluster, 400)
+    cluster.kill(2)
+    await cluster.sleep(1000)
+    await cluster.start(2)
+    await cluster.sleep(60_000)
+    const topics = [...cluster.machine(0).internals.parts.metadata.localTopics().values()]
+    const open = topics.map(({ active }) => active[0]?.segments.at(-1))
+    assert.ok(open.every((segment) => segment?.replicas.length === 3))
+    const once = open.filter((segment) => segment?.segment === 2).length
+    assert.ok(once > 250, `${once} ranges rolled once`)
+  }))

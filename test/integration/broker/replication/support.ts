@@ -157,11 +157,13 @@ export function placeOn(cluster: Cluster, brokers: readonly number[]): void {
 
 function overridePlacement(cluster: Cluster): void {
   const { placer } = coordinatorOf(cluster)
-  const candidates = placer.candidates.bind(placer)
+  const candidates = placer.openCandidates.bind(placer)
   const pick = (): NodeId[] => idsOf(cluster, placements.get(cluster) ?? [A, B, C])
-  placer.candidates = (salt, state) => ({
-    ...candidates(salt, state),
-    ...(state === 'open' && { pick, stripe: pick, balanceLeader: pick }),
+  placer.openCandidates = (salt) => ({
+    ...candidates(salt),
+    pick,
+    stripe: pick,
+    balanceLeader: pick,
   })
 }
 
