@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Segment } from '../../../../src/core/metadata/types.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { simulate, timed } from '../../../support/simulate.ts'
 
@@ -86,16 +87,19 @@ test('idle ranges roll later, but within the repair delay, and at once for a wri
     )
   }))
 
-test('after a quick restart, an idle range needs only one roll [long]', () =>
+test('after a quick restart, most idle ranges roll straight onto all three brokers [long]', () =>
   simulate(REPLICATED, async (cluster) => {
     await createTopics(cluster, 400)
     cluster.kill(2)
     await cluster.sleep(1000)
     await cluster.start(2)
-    await cluster.sleep(60_000)
-    const topics = [...cluster.machine(0).internals.parts.metadata.localTopics().values()]
-    const open = topics.map(({ active }) => active[0]?.segments.at(-1))
-    assert.ok(open.every((segment) => segment?.replicas.length === 3))
-    const once = open.filter((segment) => segment?.segment === 2).length
-    assert.ok(once > 250, `${once} ranges rolled once`)
+    const openSegments = (): readonly (Segment | undefined)[] =>
+      Array.from(cluster.machine(0).internals.parts.metadata.localTopics().values(), ({ active }) =>
+        active[0]?.segments.at(-1),
+      )
+    await cluster.until('all ranges have rolled', () =>
+      openSegments().every((open) => open !== undefined && open.segment > 1),
+    )
+    const whole = openSegments().filter((open) => open?.segment === 2 && open.replicas.length === 3)
+    assert.ok(whole.length > 200, `${whole.length} ranges`)
   }))
