@@ -539,6 +539,11 @@ const CLIENTS: readonly Row[] = [
     'the fetch returns what there is',
   ],
   [
+    'the successor of a leader that is down, in a Kafka lookup or a call to a coordinator',
+    forwarding.FAILOVER_WAIT_MS,
+    'the request goes on with the old leader, and later ones do not wait',
+  ],
+  [
     'a read through another broker',
     forwarding.ROUTED_READ_TIMEOUT_MS,
     'the read fails with `TIMEOUT`',

@@ -219,7 +219,7 @@ async function pausesOf(rig: Rig, inject: () => void): Promise<Map<string, numbe
 }
 
 for (const [fault, { limitMs, inject }] of Object.entries(FAULTS)) {
-  test(`no client waits longer than ${limitMs} ms after a ${fault} of any broker`, async (t) => {
+  test(`no client waits longer than ${limitMs} ms after a ${fault} of any broker [long]`, async (t) => {
     const longest = new Map<string, number>()
     for (let seed = 1; seed <= seedCount(10, 1); seed++) {
       for (const victim of BROKERS) {
