@@ -21,7 +21,7 @@ interface Dependencies {
   readonly metadata: Pick<MetadataLog, 'watch' | 'onChange'>
   readonly control: Pick<
     CoordinatorClient,
-    'isDown' | 'isSilent' | 'onBrokersChanged' | 'requestFailover'
+    'isDown' | 'conditionOf' | 'onBrokersChanged' | 'requestFailover'
   >
 }
 
@@ -79,7 +79,8 @@ export class LeaderWatch {
     let isExpected = false
     for (const range of this.rangesOf(target)) {
       const open = openOf(range)
-      if (open === undefined || !this.mayFailOver(open, 'isDown')) continue
+      const leader = replaceableLeader(open)
+      if (open === undefined || leader === undefined || !this.isDown(leader)) continue
       const times = getOrAdd(this.requested, open, () => ({ firstMs: nowMs, lastMs: -Infinity }))
       isExpected ||= nowMs - times.firstMs < FAILOVER_WAIT_MS
       if (nowMs - times.lastMs >= FAILOVER_REQUEST_MS) {
@@ -106,11 +107,12 @@ export class LeaderWatch {
    */
   async settleForClient(target: Target, limitMs: number = FAILOVER_WAIT_MS): Promise<void> {
     const { clock } = this.scope
+    const { control } = this.deps
     const endMs = clock.monotonic() + limitMs
     const isJudged = (): boolean =>
       this.rangesOf(target).every((range) => {
-        const open = openOf(range)
-        return !open || !this.mayFailOver(open, 'isSilent') || this.mayFailOver(open, 'isDown')
+        const leader = replaceableLeader(openOf(range))
+        return leader === undefined || this.isDown(leader) || !control.conditionOf(leader).isSilent
       })
     if (limitMs > 0 && !isJudged())
       await this.wait(this.when([target.topicId], isJudged), Math.min(limitMs, VERDICT_WAIT_MS))
@@ -194,15 +196,15 @@ export class LeaderWatch {
     return range && openOf(range)?.replicas[0]
   }
 
-  /** A sole replica has no successor. */
-  private mayFailOver({ replicas }: Segment, sign: 'isDown' | 'isSilent'): boolean {
-    return replicas.length > 1 && this.deps.control[sign](replicas[0] as NodeId)
-  }
-
   private rangesOf({ topicId, partition }: Target): readonly Range[] {
     const topic: Topic | undefined = ifPresent(this.deps.metadata.watch({ topicId }))
     if (topic === undefined || partition === undefined) return topic?.active ?? []
     const range = activeRange(topic, partition)
     return range === undefined ? [] : [range]
   }
+}
+
+/** A sole replica has no successor. */
+function replaceableLeader(open: Segment | undefined): NodeId | undefined {
+  return open !== undefined && open.replicas.length > 1 ? open.replicas[0] : undefined
 }

@@ -39,6 +39,9 @@ const LEAD_MS = 100
 /** A Kafka client learns of a frozen broker only through its own time-out. */
 const KAFKA_TIMEOUT_MS = 100
 
+/** Its batches wait until the link to a frozen leader has closed, because that could still reorder them. */
+const UNSEQUENCED = 'Kafka produce without idempotence'
+
 const FAULTS = {
   crash: { limitMs: 100, inject: (cluster: Cluster, broker: number) => cluster.kill(broker) },
   freeze: {
@@ -62,10 +65,11 @@ interface Rig {
 /** Sends each request to the broker that `locate` names, and looks again at once after a failure. */
 function retryingKafkaClient(
   { cluster, survivor }: Rig,
+  software: string,
   locate: (bootstrap: RawClient) => Promise<string | undefined>,
 ): (send: (client: RawClient) => Promise<number>) => Promise<void> {
   const connect = async (host: string): Promise<RawClient> =>
-    (await connectKafka(cluster, { host, port: KAFKA_PORT })).identifyAs('kgo')
+    (await connectKafka(cluster, { host, port: KAFKA_PORT })).identifyAs(software)
   const bootstrap = connect(brokerHost(survivor))
   let leader: Promise<RawClient> | undefined
   return async (send) => {
@@ -80,6 +84,24 @@ function retryingKafkaClient(
       )
       leader = undefined
     }
+  }
+}
+
+async function kafkaProducer(rig: Rig, name: string, isIdempotent: boolean): Promise<Step> {
+  const topic = await rig.createTopic(`kafka-${isIdempotent}-${name}`)
+  const call = retryingKafkaClient(rig, isIdempotent ? 'kgo' : 'kafkajs', async (bootstrap) => {
+    const { brokers, topics } = await bootstrap.call(METADATA, { topics: [{ name: topic }] })
+    const { leaderId } = first(first(topics).partitions)
+    return brokers.find(({ nodeId }) => nodeId === leaderId)?.host
+  })
+  let sequence = 0
+  return () => {
+    const partitionData = [{ records: [batchAt([1], isIdempotent ? sequence++ : undefined)] }]
+    const request = { acks: -1, timeoutMs: 10_000, topicData: [{ name: topic, partitionData }] }
+    return call(async (client) => {
+      const { responses } = await client.call(PRODUCE, request, 11)
+      return first(first(responses).partitionResponses).errorCode
+    })
   }
 }
 
@@ -147,26 +169,11 @@ const WORKLOADS: Record<string, (rig: Rig, name: string) => Promise<Step>> = {
     let next = 0
     return async () => assert.equal(await client.request(`GET ${topic}`), `OK ${next++}`)
   },
-  async 'Kafka produce'(rig, name) {
-    const topic = await rig.createTopic(`kafka-${name}`)
-    const call = retryingKafkaClient(rig, async (bootstrap) => {
-      const { brokers, topics } = await bootstrap.call(METADATA, { topics: [{ name: topic }] })
-      const { leaderId } = first(first(topics).partitions)
-      return brokers.find(({ nodeId }) => nodeId === leaderId)?.host
-    })
-    let sequence = 0
-    return () => {
-      const partitionData = [{ records: [batchAt([1], sequence++)] }]
-      const request = { acks: -1, timeoutMs: 10_000, topicData: [{ name: topic, partitionData }] }
-      return call(async (client) => {
-        const { responses } = await client.call(PRODUCE, request, 11)
-        return first(first(responses).partitionResponses).errorCode
-      })
-    }
-  },
+  'Kafka produce': (rig, name) => kafkaProducer(rig, name, true),
+  [UNSEQUENCED]: (rig, name) => kafkaProducer(rig, name, false),
   async 'Kafka offset commit'(rig, name) {
     const groupId = await rig.createTopic(`kafka-group-${name}`)
-    const call = retryingKafkaClient(rig, async (bootstrap) => {
+    const call = retryingKafkaClient(rig, 'kgo', async (bootstrap) => {
       const { host } = await bootstrap.call(FIND_COORDINATOR, { key: groupId }, 3)
       return host === '' ? undefined : host
     })
@@ -232,7 +239,9 @@ for (const [fault, { limitMs, inject }] of Object.entries(FAULTS)) {
     }
     for (const [workload, ms] of longest) t.diagnostic(`${workload}: ${ms} ms`)
     assert.deepEqual(
-      [...longest].filter(([, ms]) => ms > limitMs),
+      [...longest].filter(
+        ([workload, ms]) => ms > (fault === 'freeze' && workload === UNSEQUENCED ? 5000 : limitMs),
+      ),
       [],
     )
   })
@@ -274,5 +283,41 @@ test('a lookup goes to a second broker when the first has hung without being dow
     hung.pause(5000, true, 'event-loop')
     const ms = await timed(cluster, () => admin.listOffsets(topic ?? '', 'latest'))
     assert.ok(ms >= SECOND_BROKER_MS && ms < SECOND_BROKER_MS + 50, `${ms} ms`)
+  })
+})
+
+test('an idle range fails over at once for a request that needs its leader, and not for a description [long]', async () => {
+  await simulate(SETUP, async (cluster) => {
+    const { admin, client } = cluster
+    const names = Array.from({ length: 400 }, (_, i) => `t${i}`)
+    await Promise.all(names.map((name) => admin.createTopic(name, { policy: { partitions: 1 } })))
+    await cluster.sleep(10_000)
+    const { metadata } = cluster.machine(0).internals.parts
+    const { nodeId } = cluster.broker(2)
+    const waiting = (): string[] =>
+      names.filter(
+        (name) =>
+          ifPresent(metadata.topicNamed(name))?.active[0]?.segments.at(-1)?.replicas[0] === nodeId,
+      )
+    const [kafka, walrus] = [await connectKafka(cluster), await connectWalrus(cluster)]
+    cluster.kill(2)
+    await cluster.sleep(200)
+    await kafka.call(METADATA, { topics: null })
+    await admin.describeTopics(names)
+    await cluster.sleep(100)
+    assert.ok(waiting().length > 50, `${waiting().length} ranges are still waiting`)
+    const producer = client.producer()
+    const requests: Record<string, (topic: string) => Promise<unknown>> = {
+      'SDK write': (topic) => producer.send({ topic, value: 'x' }),
+      'forwarded write': (topic) => walrus.request(`PUT ${topic} x`),
+      'end offset': (topic) => admin.listOffsets(topic, 'latest'),
+      'delete-records': (topic) => admin.deleteRecords(topic, 'latest'),
+      'Kafka Metadata': (name) => kafka.call(METADATA, { topics: [{ name }] }),
+    }
+    for (const [what, request] of Object.entries(requests)) {
+      const topic = waiting().at(-1) ?? ''
+      const ms = await timed(cluster, () => request(topic))
+      assert.ok(ms < 100 && !waiting().includes(topic), `${what} took ${ms} ms`)
+    }
   })
 })

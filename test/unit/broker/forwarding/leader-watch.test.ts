@@ -6,6 +6,7 @@ import { LeaderWatch } from '../../../../src/broker/forwarding/leader-watch.ts'
 import { FAILOVER_WAIT_MS, VERDICT_WAIT_MS } from '../../../../src/broker/forwarding/timings.ts'
 import type { MetadataListener } from '../../../../src/broker/metadata/types.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
+import { BrokerCondition } from '../../../../src/model/cluster/condition.ts'
 import { type NodeId, nodeId, topicId as toTopicId } from '../../../../src/model/ids.ts'
 import { simWorld } from '../../../../src/sim/world.ts'
 import { driven } from '../../../support/virtual-time.ts'
@@ -35,7 +36,8 @@ function rig(replicas: readonly NodeId[] = [A, B]) {
     },
     control: {
       isDown: (node) => down.has(node),
-      isSilent: (node) => silent.has(node),
+      conditionOf: (node) =>
+        new BrokerCondition({ health: 'healthy', role: 'member', isSilent: silent.has(node) }),
       requestFailover: () => void requestedAtMs.push(clock.monotonic()),
       onBrokersChanged: (listener) => {
         onBrokersChanged = listener
