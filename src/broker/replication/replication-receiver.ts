@@ -5,6 +5,7 @@
 import { assert } from '../../base/assert.ts'
 import { openOf, rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { FENCED_HERE } from '../../model/segment/ends.ts'
 import { sameSegmentRef } from '../../model/segment/entry.ts'
 import type {
   Append,
@@ -71,7 +72,7 @@ export class ReplicationReceiver {
       return { kind: 'refused', why: 'the staging token does not match' }
     if (replica.status !== 'live')
       return { kind: 'refused', why: replica.fault?.message ?? 'damaged' }
-    if (role.segment.fenced) return { kind: 'refused', why: 'the segment is fenced here' }
+    if (role.segment.fenced) return { kind: 'refused', why: FENCED_HERE }
     role.leaderBoot ??= boot
     if (role.leaderBoot !== boot) return { kind: 'refused', why: 'its leader has restarted' }
     if (replica.state !== undefined) return role

@@ -21,6 +21,7 @@
 // discarded.
 
 import type { NodeId } from '../../model/ids.ts'
+import { FENCED_HERE } from '../../model/segment/ends.ts'
 import { BrokerBackoff, backoffDelayMs } from './broker-backoff.ts'
 import { LeaderFaultDetector } from './leader-fault-detector.ts'
 import { needsAnotherLeader } from './leader-reach.ts'
@@ -170,10 +171,11 @@ export class RangeReconciler {
     const { open } = this
     if (from !== open.leader || !open.onLeaderEnd(boot, end, nowMs)) return false
     this.rollRequester.done()
-    for (const { node } of end.failed) {
+    for (const { node, why } of end.failed) {
       const unfit = open.unfitReplicas.get(node)
       // A restarted or fenced follower is healthy and may hold the next segment.
-      if (unfit !== 'restarted' && unfit !== 'fenced') this.avoided.recordFailure(node, nowMs)
+      const isFenced = unfit === 'restarted' || unfit === 'fenced' || why.endsWith(FENCED_HERE)
+      if (!isFenced) this.avoided.recordFailure(node, nowMs)
     }
     const text = `segment leader requested a roll: ${end.why}`
     this.report.log('info', text, { end: end.end, failed: end.failed })

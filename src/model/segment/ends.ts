@@ -100,3 +100,6 @@ export type InspectAnswer =
   /** The digest is queued or running. `digested` is the broker's total blocks digested. */
   | { readonly kind: 'reading'; readonly digested: number }
   | { readonly kind: 'damaged'; readonly why: string }
+
+/** Why a healthy follower refuses a stream, as after its restart. It ends the `why` of its failure. */
+export const FENCED_HERE = 'the segment is fenced here'

@@ -31,7 +31,6 @@ import type { RecoveryFile } from '../../broker/recovery/recovery-file.ts'
 import type { ControlTransportOptions } from '../../broker/transport/control/control-transport.ts'
 import { ControlTransport } from '../../broker/transport/control/control-transport.ts'
 import { CONTROL_TRANSPORT_SETTINGS } from '../../broker/transport/control/settings.ts'
-import { serverOf } from '../../core/metadata/servers.ts'
 import type { StartMemory } from '../../model/cluster/boot-history.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import { FEATURE_LEVEL_6 } from '../../model/cluster/versions.ts'
@@ -306,7 +305,7 @@ function monitorPeers(
     scope,
     log: ports.log,
     nodeId: dataDir.nodeId,
-    serverOf: (node) => serverOf(log.state.nodes, node),
+    serverOf: (node) => log.state.nodes.get(node)?.server?.id ?? node,
     silenceMs: settings.segmentTiming.replicaAckTimeoutMs,
     timeoutMs: settings.segmentTiming.leaseGraceMs,
     degraded,
