@@ -405,7 +405,7 @@ const NATIVE: readonly Row[] = [
   ['slots of one PRODUCE', REQUEST_PARTITIONS_MAX, MALFORMED],
   ['keys of one policy', constant('wire/native/policy', 'KEYS_MAX'), MALFORMED],
   ['a batch', '`max_message_bytes` of the topic', '`BATCH_TOO_LARGE`'],
-  ['names in one DESCRIBE_TOPICS', DESCRIBE_TOPICS_MAX, MALFORMED],
+  ['names in one DESCRIBE_TOPICS or AWAIT_ROUTES', DESCRIBE_TOPICS_MAX, MALFORMED],
   ['its response with full topics', size(DESCRIBE_BYTES_MAX), 'topics are given in the brief form'],
   ['topics in one LIST_TOPICS', LIST_TOPICS_MAX, 'fewer are given, `more` is set'],
   ['brokers in one DESCRIBE_MARGIN', STOPPING_MAX, MALFORMED],

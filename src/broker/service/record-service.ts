@@ -9,12 +9,13 @@ import { nextTurn } from '../../base/timing.ts'
 import { segmentAt } from '../../core/metadata/lookup.ts'
 import { isTransactional } from '../../model/batch/header.ts'
 import { ID_BYTES } from '../../model/id-bytes.ts'
-import type { NodeId, TopicId } from '../../model/ids.ts'
+import type { TopicId } from '../../model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import { redirectIn, redirects } from '../../model/topic/redirect.ts'
 import type { OffsetQuery, RecordsApi } from '../api/records.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import { toEastGuardError } from '../common/errors.ts'
+import type { PeerInfo } from '../common/options.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
 import { Forwarder } from '../forwarding/forwarder.ts'
 import { Connections } from '../forwarding/ordered/connections.ts'
@@ -109,9 +110,11 @@ function countBatch(
 function orderedDeps(deps: Dependencies): OrderedDeps {
   const { partitions, store, router, options } = deps
   const { links } = options
-  // A broker that is down but connected may resume, and then passes on what it holds.
-  const isGone = (node: NodeId): boolean =>
-    router.leaders.isDown(node) && !router.calls.isConnected(node)
+  // A broker that is down but still connected may resume, and then passes on what it holds.
+  const mayHoldBatches = ({ nodeId, state }: PeerInfo): boolean =>
+    state === 'alive' ||
+    state === 'suspect' ||
+    (state === 'dead' && router.calls.isConnected(nodeId))
   return {
     clock: router.clock,
     calls: router.calls,
@@ -119,11 +122,7 @@ function orderedDeps(deps: Dependencies): OrderedDeps {
     runtimes: deps.runtimes,
     metadata: deps.metadata,
     kafkaPeers: () =>
-      options
-        .others()
-        .flatMap(({ nodeId, state, kafka }) =>
-          (state === 'alive' || state === 'suspect') && kafka && !isGone(nodeId) ? [nodeId] : [],
-        ),
+      options.others().flatMap((peer) => (peer.kafka && mayHoldBatches(peer) ? [peer.nodeId] : [])),
     hasBrokenLink: () => links.isExcludedForLink(options.nodeId),
     isStale: (topicId) => options.isShardStale(deps.metadata.shardOf(topicId)),
     isUnreachable: (peer) =>

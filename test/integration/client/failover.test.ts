@@ -16,7 +16,7 @@ import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts'
 import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
 import { OPERATION } from '../../../src/wire/native/operations.ts'
-import { batchAt, first } from '../../support/kafka/partition.ts'
+import { batchAt, first, send } from '../../support/kafka/partition.ts'
 import { connectKafka, type RawClient } from '../../support/kafka/raw-client.ts'
 import { seedCount } from '../../support/seed-count.ts'
 import { KAFKA_PORT, kafkaListener, walrusListener } from '../../support/setups.ts'
@@ -319,5 +319,28 @@ test('an idle range fails over at once for a request that needs its leader, and 
       const ms = await timed(cluster, () => request(topic))
       assert.ok(ms < 100 && !waiting().includes(topic), `${what} took ${ms} ms`)
     }
+  })
+})
+
+test('a new leader waits for a frozen one that may still hold batches without a sequence', async () => {
+  await simulate(SETUP, async (cluster) => {
+    const rig = rigOf(cluster, 0)
+    const name = await rig.createTopic('t')
+    const leaderOf = (broker: number): number => {
+      const topic = ifPresent(cluster.machine(broker).internals.parts.metadata.topicNamed(name))
+      return cluster.indexOf(topic?.active[0]?.segments.at(-1)?.replicas[0])
+    }
+    const connect = (broker: number) =>
+      connectKafka(cluster, { host: brokerHost(broker), port: KAFKA_PORT })
+    await cluster.sleep(1000)
+    const frozen = leaderOf(0)
+    const survivor = (frozen + 1) % BROKERS.length
+    const before = await connect(frozen)
+    await send(before, batchAt([1]))
+    cluster.machine(frozen).pause(1500, true)
+    const held = send(before, batchAt([2]))
+    await cluster.until(() => leaderOf(survivor) !== frozen)
+    const later = await send(await connect(leaderOf(survivor)), batchAt([3]))
+    assert.deepEqual([(await held).baseOffset, later.baseOffset], [1, 2])
   })
 })
