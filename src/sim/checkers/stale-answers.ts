@@ -81,12 +81,16 @@ export class StaleAnswerChecker {
     const { context } = this
     while (!this.isStopped) {
       const before = counter.acknowledged
-      const writes = this.leadersOf(counter).map((machine) => this.write(counter, machine))
-      await waitAtMost(context.world.clock, WRITE_MS, Promise.allSettled(writes))
-      const leaders = this.leadersOf(counter)
-      if (leaders.length > 1 && counter.acknowledged > before)
+      // A replaced leader that appended would notice that its followers are gone, and stop by itself.
+      const [newest] = this.leadersOf(counter)
+      if (newest !== undefined)
+        await waitAtMost(context.world.clock, WRITE_MS, this.write(counter, newest))
+      for (const machine of this.leadersOf(counter)) {
+        this.ask(counter, machine)
+        if (machine === newest || counter.acknowledged === before) continue
         context.count('questions to replaced leaders')
-      for (const machine of leaders) this.ask(counter, machine)
+        void this.write(counter, machine)
+      }
       await context.sleep(PAUSE_MS)
     }
   }
@@ -118,14 +122,16 @@ export class StaleAnswerChecker {
     if (wrongCodes.includes(code)) this.context.violation(`${what}: ${code}: ${message}`)
   }
 
-  /** The running brokers that lead the partition according to their own metadata. */
+  /** The running brokers that lead the partition according to their own metadata, the newest first. */
   private leadersOf({ topic: name, partition }: Counter): Machine[] {
-    return this.context.cluster.machines.filter((machine) => {
-      if (!machine.ready || machine.shards === undefined) return false
+    const leaders = this.context.cluster.machines.flatMap((machine) => {
+      if (!machine.ready || machine.shards === undefined) return []
       const topic = ifPresent(machine.internals.parts.metadata.topicNamed(name))
       const range = topic && activeRange(topic, partition)
-      return (range && openOf(range))?.replicas[0] === machine.nodeId
+      const open = range && openOf(range)
+      return open !== undefined && open.replicas[0] === machine.nodeId ? [{ machine, open }] : []
     })
+    return leaders.sort((a, b) => b.open.segment - a.open.segment).map(({ machine }) => machine)
   }
 }
 

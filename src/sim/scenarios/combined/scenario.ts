@@ -133,7 +133,8 @@ export class CombinedRun extends ScenarioRun<CombinedPlan> implements CombinedCo
       topics.map((topic) => [topic.plan.name, new TopicAdmin(this, client.admin(), topic)]),
     )
     // The checker would add system topics to plans without groups, and a topic to the browser's count.
-    const canFailOver = plan.brokers.length >= 3 && plan.groups.length > 0 && plan.isWide !== true
+    const hasGroups = plan.groups.length > 0 || plan.workers !== undefined
+    const canFailOver = plan.brokers.length >= 3 && hasGroups && plan.isWide !== true
     const workloads = [
       brokers,
       new CompactionRace(this, brokers, admins),
