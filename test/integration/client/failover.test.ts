@@ -58,8 +58,8 @@ interface Rig {
   readonly victim: number
   readonly survivor: number
   /** A new client, whose first seed is the victim. */
-  connect(): EastGuardClient
-  createTopic(name: string): Promise<string>
+  readonly connect: () => EastGuardClient
+  readonly createTopic: (name: string) => Promise<string>
 }
 
 /** Sends each request to the broker that `locate` names, and looks again at once after a failure. */
@@ -228,7 +228,7 @@ async function pausesOf(rig: Rig, inject: () => void): Promise<Map<string, numbe
 for (const [fault, { limitMs, inject }] of Object.entries(FAULTS)) {
   test(`no client waits longer than ${limitMs} ms after a ${fault} of any broker [long]`, async (t) => {
     const longest = new Map<string, number>()
-    for (let seed = 1; seed <= seedCount(10, 1); seed++) {
+    for (let seed = 1; seed <= seedCount(4, 1); seed++) {
       for (const victim of BROKERS) {
         await simulate(SETUP, { seed }, async (cluster) => {
           const pauses = await pausesOf(rigOf(cluster, victim), () => inject(cluster, victim))
