@@ -104,10 +104,6 @@ export class ControlPlane implements CoordinatorClient {
     this.failovers.add(key)
   }
 
-  isSilent(node: NodeId): boolean {
-    return this.conditionOf(node).isSilent
-  }
-
   degradedBrokers(): ReadonlyMap<NodeId, string> {
     return this.options.degraded.all()
   }

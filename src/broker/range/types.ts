@@ -130,7 +130,6 @@ export interface CoordinatorClient {
   onBrokersChanged(listener: () => void): () => void
   /** Has the range fail over before idle ones. The request may be lost, so repeat it while waiting. */
   requestFailover(key: Omit<SegmentKey, 'segment'>): void
-  isSilent(node: NodeId): boolean
   /** The brokers that are slow or excluded, each with its evidence. */
   degradedBrokers(): ReadonlyMap<NodeId, string>
   /** The hung disks and broken links that this broker knows of. */

@@ -2,7 +2,7 @@
 // offset and the epoch of a transactional id. After each acknowledgement it asks every broker that
 // believes that it leads, through that broker's own API, so that no client's routing hides one.
 //
-// A broker may fail, but its answer must include all that was acknowledged before the question.
+// A broker may fail, but its answer must include all that was acknowledged before the question [I17].
 
 import { EMPTY } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
