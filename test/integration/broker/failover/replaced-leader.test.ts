@@ -239,3 +239,17 @@ for (const [name, subject] of Object.entries(CASES)) {
       assert.deepEqual(await outcome, [])
     }))
 }
+
+test('a segment that is marked for acks=1 fails over only after the lease of its leader', () =>
+  simulate(REPLICATED, async (cluster) => {
+    const { topicId } = await cluster.admin.createTopic('t', { policy: { partitions: 1 } })
+    const old = leaderOf(cluster, RECORDS)
+    const machine = cluster.machine(old)
+    await moveShardTo(cluster, (old + 1) % 3)
+    await produce(machine.internals.api, topicId, -1, ACKS_LEADER)
+    await cluster.sleep(300)
+    cutOff(cluster, old)
+    await produce(machine.internals.api, topicId, -1, ACKS_LEADER)
+    await cluster.until('the range has failed over', () => leaderOf(cluster, RECORDS) !== old)
+    assert.ok(!controlOf(machine).leased({ topicId, range: 0, segment: 1 }))
+  }))
