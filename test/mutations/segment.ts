@@ -121,8 +121,8 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     replace: 'if (end < 0)\n            return { end: 0, holders: [...this.replicas] };',
     also: {
       file: 'src/core/segment/fencing.js',
-      find: 'return nowMs - first >= timing.fenceWaitMs;',
-      replace: 'return nowMs - Math.min(first, this.sinceMs) >= timing.fenceWaitMs;',
+      find: 'nowMs - Math.max(first, ...askedMs)',
+      replace: 'nowMs - Math.min(first, this.sinceMs, ...askedMs)',
     },
   },
   {

@@ -16,6 +16,7 @@ import {
 } from '../../model/group/source-span.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { LeaderWatch } from '../forwarding/leader-watch.ts'
+import { needsBarrier, passBarrier } from '../range/barrier.ts'
 import type { Uses } from '../rpc/service-parts.ts'
 import { PIPELINE_LOOKUP_MS } from './timings.ts'
 
@@ -65,7 +66,11 @@ export class OutputPositions {
     firstPartition: number,
     { group, output, inputs }: OutputsQuery,
   ): Promise<StoredOutput[]> {
-    const replica = this.deps.runtimes.get(output)?.leaderOf(firstPartition)?.replica
+    const { runtimes, metadata } = this.deps
+    const leader = runtimes.get(output)?.leaderOf(firstPartition)
+    const error = leader && needsBarrier(leader) ? await passBarrier(metadata, leader) : undefined
+    if (error !== undefined) throw error
+    const replica = runtimes.get(output)?.leaderOf(firstPartition)?.replica
     await replica?.ensureLoaded()
     if (replica?.state === undefined)
       throw new EastGuardError('NOT_READY', 'its leader is changing')

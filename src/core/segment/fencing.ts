@@ -35,7 +35,7 @@ export class Fencing {
   private readonly answers = new Map<NodeId, Answered>()
   private readonly intactCounts = new Map<NodeId, number>()
   private readonly replicas: readonly NodeId[]
-  private readonly sent = new Map<NodeId, { atMs: number; times: number }>()
+  private readonly sent = new Map<NodeId, { firstMs: number; atMs: number; times: number }>()
 
   constructor(replicas: readonly NodeId[], nowMs: number) {
     this.replicas = replicas
@@ -78,6 +78,11 @@ export class Fencing {
     this.sent.delete(node)
   }
 
+  /** For a replica that could not respond before. It gets the fence at once, and a whole wait. */
+  askAgain(node: NodeId): void {
+    this.sent.delete(node)
+  }
+
   /** Returns the replicas to send a fence to now. Retries back off but never stop. */
   due(nowMs: number, timing: SegmentTiming): readonly NodeId[] {
     const due: NodeId[] = []
@@ -86,7 +91,11 @@ export class Fencing {
       const sent = this.sent.get(node)
       const pause = sent === undefined ? 0 : Math.min(1000, timing.retryMs * sent.times)
       if (sent !== undefined && nowMs - sent.atMs < pause) continue
-      this.sent.set(node, { atMs: nowMs, times: (sent?.times ?? 0) + 1 })
+      this.sent.set(node, {
+        firstMs: sent?.firstMs ?? nowMs,
+        atMs: nowMs,
+        times: (sent?.times ?? 0) + 1,
+      })
       due.push(node)
     }
     return due
@@ -94,12 +103,14 @@ export class Fencing {
 
   /** Whether all expected replicas responded, or the wait since the first sure one is over. */
   isWaitOver(expected: (node: NodeId) => boolean, nowMs: number, timing: SegmentTiming): boolean {
-    if (this.replicas.every((node) => this.answers.has(node) || !expected(node))) return true
+    const missing = this.replicas.filter((node) => !this.answers.has(node) && expected(node))
+    if (missing.length === 0) return true
     const reliable = [...this.answers.values()].filter(
       (answer) => answer.answer.unsure === undefined,
     )
     const first = Math.min(...reliable.map((answer) => answer.firstMs))
-    return nowMs - first >= timing.fenceWaitMs
+    const askedMs = missing.map((node) => this.sent.get(node)?.firstMs ?? this.sinceMs)
+    return nowMs - Math.max(first, ...askedMs) >= timing.fenceWaitMs
   }
 
   /** The greatest sure end among replicas accepted by `counts`; undefined if there is none. */

@@ -110,6 +110,7 @@ export class OpenSegment {
     if (node === this.leader && restarted) {
       // The leader may have lost entries in the restart, so discard the end that it reported.
       this.reportedEnd = undefined
+      if (!this.leaderStopped) this.fencing?.askAgain(node)
       this.leaderStopped = true
     }
     return true
@@ -131,6 +132,8 @@ export class OpenSegment {
     if (!this.replicas.includes(from) || !this.observeBoot(from, boot)) return false
     const isNew = this.unfitReplicas.get(from) !== why
     this.unfitReplicas.set(from, why)
+    // A leader that was fenced at its crash may be back, with acks=1 records that only it has.
+    if (isNew && from === this.leader) this.fencing?.askAgain(from)
     // Both reasons imply a local fence. A leader with a stuck or damaged disk may still lead.
     if (from === this.leader && (why === 'restarted' || why === 'fenced')) this.leaderStopped = true
     return isNew

@@ -78,6 +78,8 @@ const RECORDS: Case = {
           return NO_CLAIM
         },
         'the producers': ({ records }) => records.producers(context, topicId, 0),
+        "a pipeline's outputs": ({ offsets }) =>
+          offsets.findOutputs(context, { group: ID, output: topicId, inputs: [] }),
         'a hanging transaction': ({ transactions }) => transactions.abortHanging(context, at),
         'the next sequence number': (api) => produce(api, topicId, 2),
         'a write at acks=1': (api) => produce(api, topicId, -1, ACKS_LEADER),
@@ -253,3 +255,36 @@ test('a segment that is marked for acks=1 fails over only after the lease of its
     await cluster.until('the range has failed over', () => leaderOf(cluster, RECORDS) !== old)
     assert.ok(!controlOf(machine).leased({ topicId, range: 0, segment: 1 }))
   }))
+
+const RETURNS = {
+  'a short cut': async (cluster: Cluster, _broker: number, awayMs: number) => {
+    await cluster.sleep(awayMs)
+    cluster.world.network.calm()
+  },
+  'a quick restart': async (cluster: Cluster, broker: number, awayMs: number) => {
+    cluster.kill(broker)
+    cluster.world.network.calm()
+    await cluster.sleep(awayMs)
+    await cluster.start(broker)
+  },
+}
+
+for (const [name, comeBack] of Object.entries(RETURNS)) {
+  for (const awayMs of [700, 1200]) {
+    test(`a record at acks=1 that only its leader has survives ${name} of ${awayMs} ms`, () =>
+      simulate(REPLICATED, async (cluster) => {
+        const { topicId } = await cluster.admin.createTopic('t', { policy: { partitions: 1 } })
+        const old = leaderOf(cluster, RECORDS)
+        const { api } = cluster.machine(old).internals
+        await moveShardTo(cluster, (old + 1) % 3)
+        await produce(api, topicId, -1, ACKS_LEADER)
+        await cluster.sleep(300)
+        cutOff(cluster, old)
+        await produce(api, topicId, -1, ACKS_LEADER)
+        await comeBack(cluster, old, awayMs)
+        const first = () => newestTopic(cluster.machines, 't')?.active[0]?.segments[0]
+        await cluster.until('the range has rolled', () => first()?.state === 'sealed')
+        assert.equal(first()?.endEntry, 2)
+      }))
+  }
+}
