@@ -57,7 +57,9 @@ export function findUnhealthyRanges(
     if (isFailover || replicas.some(mustGo)) {
       const role = leaderFails || mustGo(leader) ? 'leader' : 'follower'
       const isWritten = status.written({ topicId: topic.topicId, range })
-      const mayWait = status.isLazy && isFailover && !isSystemTopic(topic.name)
+      // No broker asks for the fail-over of a leader that has only lost its lease.
+      const isAskedFor = leaderFails ? status.conditionOf(leader).isAbsent : isFailover
+      const mayWait = status.isLazy && isAskedFor && !isSystemTopic(topic.name)
       unhealthy.push({
         range,
         priority: isWritten ? 'written' : mayWait ? 'idle' : role,

@@ -70,8 +70,12 @@ export class LeaderWatch {
     return this.deps.control.isDown(node)
   }
 
+  private isAbsent(node: NodeId): boolean {
+    return this.deps.control.conditionOf(node).isAbsent
+  }
+
   /**
-   * Asks for the fail-over of the target's ranges whose leader is down. Returns whether one is worth
+   * Asks for the fail-over of the target's ranges whose leader is absent. Returns whether one is worth
    * waiting for. One that is overdue, as without a quorum, would delay every request for nothing.
    */
   request(target: Target): boolean {
@@ -80,9 +84,10 @@ export class LeaderWatch {
     for (const range of this.rangesOf(target)) {
       const open = openOf(range)
       const leader = replaceableLeader(open)
-      if (open === undefined || leader === undefined || !this.isDown(leader)) continue
+      if (open === undefined || leader === undefined || !this.isAbsent(leader)) continue
       const times = getOrAdd(this.requested, open, () => ({ firstMs: nowMs, lastMs: -Infinity }))
-      isExpected ||= nowMs - times.firstMs < FAILOVER_WAIT_MS
+      // A leader that replays its WAL is replaced only once its lease has expired.
+      isExpected ||= this.isDown(leader) && nowMs - times.firstMs < FAILOVER_WAIT_MS
       if (nowMs - times.lastMs >= FAILOVER_REQUEST_MS) {
         times.lastMs = nowMs
         this.deps.control.requestFailover({ topicId: target.topicId, range: range.range })
@@ -128,11 +133,12 @@ export class LeaderWatch {
     )
   }
 
-  /** Met once `node` is down and leads none of the partitions. After a planned move it still answers. */
+  /** Met once `node` is absent and leads none of the partitions. After a planned move it still answers. */
   failedOver(node: NodeId, partitions: readonly TopicPartition[]): Condition {
     return this.when(
       partitions.map(({ topicId }) => topicId),
-      () => this.isDown(node) && partitions.filter((one) => !this.hasLeft(one, node)).length === 0,
+      () =>
+        this.isAbsent(node) && partitions.filter((one) => !this.hasLeft(one, node)).length === 0,
     )
   }
 

@@ -63,6 +63,11 @@ export class BrokerCondition implements BrokerFacts {
     return this.health !== 'down' && this.health !== 'dead'
   }
 
+  /** It serves no range, so a request for one that it leads asks for a fail-over. */
+  get isAbsent(): boolean {
+    return !this.isAlive || this.isRecovering
+  }
+
   /** It is alive, but its open segments move if they can. */
   get isDegraded(): boolean {
     return this.health === 'slow' || this.health === 'excluded'

@@ -87,6 +87,42 @@ test('idle ranges roll later, but within the repair delay, and at once for a wri
     )
   }))
 
+/** In each, the leader loses its leases although no broker finds it down. */
+const WITHOUT_VERDICT = {
+  hangs: async (cluster: Cluster) => {
+    cluster.machine(2).pause(60_000, false, 'event-loop')
+    // An election and a lease, which end before gossip declares it dead.
+    await cluster.sleep(4000)
+  },
+  'replays its WAL': async (cluster: Cluster) => {
+    cluster.kill(2)
+    await cluster.sleep(500)
+    const machine = cluster.machine(2)
+    machine.disk.before = ({ path }) =>
+      machine.shards !== undefined && path.startsWith('wal/') ? new Promise(() => {}) : undefined
+    machine.start()
+    await cluster.sleep(3000)
+  },
+}
+
+for (const [name, apply] of Object.entries(WITHOUT_VERDICT)) {
+  test(`an idle range rolls at once for a write while its leader ${name} [long]`, () =>
+    simulate(REPLICATED, async (cluster) => {
+      await createTopics(cluster, 400)
+      const { nodeId } = cluster.broker(2)
+      const led = [...cluster.machine(0).internals.parts.metadata.localTopics().values()].filter(
+        ({ active }) => active[0]?.segments.at(-1)?.replicas[0] === nodeId,
+      )
+      await apply(cluster)
+      await using producer = cluster.client.producer()
+      const ms = await timed(cluster, () =>
+        Promise.all(led.map(({ name: topic }) => producer.send({ topic, value: 'v' }))),
+      )
+      assert.ok(ms <= 500, `${ms} ms`)
+      cluster.kill(2)
+    }))
+}
+
 test('after a quick restart, most idle ranges roll straight onto all three brokers [long]', () =>
   simulate(REPLICATED, async (cluster) => {
     await createTopics(cluster, 400)

@@ -37,7 +37,11 @@ function rig(replicas: readonly NodeId[] = [A, B]) {
     control: {
       isDown: (node) => down.has(node),
       conditionOf: (node) =>
-        new BrokerCondition({ health: 'healthy', role: 'member', isSilent: silent.has(node) }),
+        new BrokerCondition({
+          health: down.has(node) ? 'down' : 'healthy',
+          role: 'member',
+          isSilent: silent.has(node),
+        }),
       requestFailover: () => void requestedAtMs.push(clock.monotonic()),
       onBrokersChanged: (listener) => {
         onBrokersChanged = listener
