@@ -8,15 +8,11 @@ import { Scope } from '../../base/scope.ts'
 import { CAPABILITIES } from '../../broker/capabilities.ts'
 import { DegradedBrokers } from '../../broker/common/degraded-brokers.ts'
 import type { WallClocks } from '../../broker/common/wall-clocks.ts'
-import { DownMonitor } from '../../broker/degradation/down-monitor.ts'
+import type { DownMonitor } from '../../broker/degradation/down-monitor.ts'
 import { answersToProbes } from '../../broker/degradation/link-prober.ts'
 import { AccessCheck } from '../../broker/metadata/access-check.ts'
 import { keepClusterState, readClusterState } from '../../broker/metadata/cluster-state-file.ts'
-import {
-  checkFeatureLevel,
-  clusterLevel,
-  reportFeatureLevel,
-} from '../../broker/metadata/feature-level.ts'
+import { checkFeatureLevel, reportFeatureLevel } from '../../broker/metadata/feature-level.ts'
 import {
   openShardedLog,
   type ShardedLog,
@@ -33,7 +29,6 @@ import { ControlTransport } from '../../broker/transport/control/control-transpo
 import { CONTROL_TRANSPORT_SETTINGS } from '../../broker/transport/control/settings.ts'
 import type { StartMemory } from '../../model/cluster/boot-history.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
-import { FEATURE_LEVEL_6 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
@@ -44,6 +39,7 @@ import { isFull } from '../lifecycle/disk-failure.ts'
 import { SHARD_HANDOVER_MS } from '../timings.ts'
 import type { ServerPorts, ServerSettings } from '../types.ts'
 import type { Discovery } from './discovery.ts'
+import { monitorPeers } from './down-monitor.ts'
 import { awaitServedLevel, checkLevelForRecovery } from './level-gate.ts'
 import { register } from './registration.ts'
 
@@ -148,21 +144,17 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     const opened = shardsOf(options, peers, degraded, await readClusterState(options.ports.disk))
     log = opened
     down = monitorPeers(saving, options, opened, peers, degraded)
+    const send: OpenedMetadata['send'] = (to, messages) => void peers.send(to, messages)
     accessCheck = new AccessCheck({
       nodeId: dataDir.nodeId,
       log,
       isServing: () => control !== undefined,
-      send: (to, message) => peers.send(to, [message]),
+      send: (to, message) => send(to, [message]),
     })
     discovery.onHint(({ shard, leader, term }) => opened.shards.onLeaderHint(shard, leader, term))
     const bound = await peers.listen(discovery.address)
-    const rebalancer = createRebalancer(
-      rebalancing,
-      options,
-      opened,
-      degraded,
-      (node) => control?.isServing(node) !== false,
-    )
+    const mayLead = (node: NodeId): boolean => control?.isServing(node) !== false
+    const rebalancer = createRebalancer(rebalancing, options, opened, degraded, mayLead)
     const voters = options.settings.membership.metadataReplicationFactor
     return {
       log,
@@ -171,9 +163,7 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
       cluster: bound.address,
       degraded,
       isBanned,
-      send: (to, messages) => {
-        peers.send(to, messages)
-      },
+      send,
       attach: (attached) => {
         control = attached
       },
@@ -292,35 +282,6 @@ function shardsOf(
     },
     onFailed: (error) => options.onFailed(error),
   })
-}
-
-function monitorPeers(
-  scope: Scope,
-  { ports, settings, dataDir, discovery }: MetadataOptions,
-  log: ShardedLog,
-  peers: ControlTransport,
-  degraded: DegradedBrokers,
-): DownMonitor {
-  const monitor = new DownMonitor({
-    scope,
-    log: ports.log,
-    nodeId: dataDir.nodeId,
-    serverOf: (node) => log.state.nodes.get(node)?.server?.id ?? node,
-    silenceMs: settings.segmentTiming.replicaAckTimeoutMs,
-    timeoutMs: settings.segmentTiming.leaseGraceMs,
-    degraded,
-    isEnabled: () => clusterLevel(log) >= FEATURE_LEVEL_6,
-    peers: () =>
-      discovery
-        .known()
-        .flatMap(({ nodeId, state }) => (state === 'alive' || state === 'suspect' ? nodeId : [])),
-    ping: (node) => discovery.ping(node),
-    canPing: (node) => !discovery.withoutUdp().includes(node),
-    send: (to, message) => peers.send(to, [message]),
-  })
-  discovery.onPingAnswer((node) => monitor.onPingAnswer(node))
-  degraded.onChange(() => log.shards.onBrokersChanged())
-  return monitor
 }
 
 function createRebalancer(

@@ -6,7 +6,9 @@
 import { RecentPeak } from '../../../base/recent-peak.ts'
 import { hasQuorum } from '../../../core/raft/members.ts'
 import type { Raft } from '../../../core/raft/raft.ts'
+import { CLUSTER_SHARD } from '../../../model/cluster/shards.ts'
 import { LATE_TICK_MS_MIN, LATE_TICK_WINDOW_MS } from '../timings.ts'
+import type { ShardStateMachine } from './shard-state-machine.ts'
 import type { ShardsOptions } from './types.ts'
 
 const LATE_FACTOR = 8
@@ -15,6 +17,7 @@ const ELECTION_TIMEOUTS_MAX = 2
 const LEASE_SKEW = 0.03
 const TURN_SHARE = 0.2
 const EARLY_TURN_SHARE = 0.1
+const EMPTY_SHARD_TURNS = 4
 
 export class ElectionGrace {
   private readonly lateMs = new RecentPeak(LATE_TICK_WINDOW_MS)
@@ -65,15 +68,20 @@ export function headStartOf(
   return raft.nextTick - dueMs
 }
 
+/** A shard that no write waits for lets the others go first. */
 export function electEarlyIfDown(
   raft: Raft,
-  shard: number,
+  { shard, state }: ShardStateMachine,
   now: number,
   { isDown, electionTimeoutMs }: ShardsOptions,
 ): void {
   if (raft.leader === undefined || isDown?.(raft.leader) !== true) return
   const turn = turnOf(raft, shard) ?? Number.POSITIVE_INFINITY
-  raft.onLeaderDown(now, turn * EARLY_TURN_SHARE * electionTimeoutMs)
+  const isEmpty = shard !== CLUSTER_SHARD && state.topics.size === 0
+  raft.onLeaderDown(
+    now,
+    (turn + (isEmpty ? EMPTY_SHARD_TURNS : 0)) * EARLY_TURN_SHARE * electionTimeoutMs,
+  )
 }
 
 /** The order differs by shard, so that the voters share a leader's shards. Undefined for a learner. */

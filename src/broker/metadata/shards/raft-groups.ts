@@ -255,7 +255,7 @@ export class RaftGroups {
     for (const replica of this.replicas.values()) {
       const { raft, shard } = replica
       const { leader, role } = raft
-      electEarlyIfDown(raft, shard, now, this.options)
+      electEarlyIfDown(raft, this.host.copyOf(shard).full, now, this.options)
       const headStartMs = headStartOf(raft, shard, now, this.options)
       const nextTick = raft.nextTick - headStartMs
       if (leader === undefined || (role !== 'leader' && nextTick < horizon)) {
