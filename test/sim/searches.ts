@@ -27,6 +27,8 @@ export interface Search {
   readonly check?: (count: (event: string) => number) => void
 }
 
+const WRONG_VERDICTS = ['declare-down', 'closed-port', 'block']
+
 const FAULTS = [
   'partition',
   'cut',
@@ -113,6 +115,7 @@ export const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
     inSoak: [
       'plain Kafka batches',
       ...FAULTS,
+      ...WRONG_VERDICTS,
       'cutShort',
       'power cut of several',
       'wipe',
@@ -230,7 +233,7 @@ export const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
           .map((step) => ({ ...step, forMs: 15_000 })),
       },
     ],
-    perRun: { acknowledged: 1000, 'Kafka writes': 10 },
+    perRun: { acknowledged: 1000, 'Kafka writes': 10, crash: 1, freeze: 1 },
     inSoak: [
       'hung-disk',
       'closed-port',
@@ -265,6 +268,7 @@ export const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
       'add-partitions',
       'revoked: lost',
       'delayed commits',
+      ...WRONG_VERDICTS,
     ],
   },
   jobs: {
@@ -348,7 +352,7 @@ export const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
       'exports',
       'revocations',
     ],
-    inSoak: ['excluded brokers', 'limits per partition'],
+    inSoak: ['excluded brokers', 'limits per partition', ...WRONG_VERDICTS],
   },
   wide: {
     promise: 'brokers that keep only some topics serve all of them, and delete none',

@@ -18,12 +18,21 @@ export interface Step {
   readonly asks: 'can-stop' | 'margin'
 }
 
+export interface Failover {
+  readonly fault: 'crash' | 'freeze'
+  readonly broker: number
+  /** Varies the phase of the heartbeats and the writes. */
+  readonly afterMs: number
+}
+
 export interface HalfFailuresPlan {
   readonly seed: number
   /** A letter per broker. */
   readonly zones: string
   /** Idle topics give the brokers no write from which to learn of a fault. */
   readonly idleTopics: number
+  /** These come first, because a half-failure can cause a wrong verdict. */
+  readonly failovers: readonly Failover[]
   readonly steps: readonly Step[]
 }
 
@@ -36,7 +45,13 @@ export function halfFailuresPlan(seed: number): HalfFailuresPlan {
     HALF_FAILURES[seed % HALF_FAILURES.length] ?? 'hung-disk',
     oneOf(rng, HALF_FAILURES),
   ]
-  return { seed, zones, idleTopics: 4, steps: kinds.map((kind) => drawStep(rng, zones, kind)) }
+  const steps = kinds.map((kind) => drawStep(rng, zones, kind))
+  const failovers = (['crash', 'freeze'] as const).map((fault) => ({
+    fault,
+    broker: rng.below(zones.length),
+    afterMs: 5000 + rng.below(1000),
+  }))
+  return { seed, zones, idleTopics: 4, failovers, steps }
 }
 
 function drawStep(rng: Prng, zones: string, kind: HalfFailure['kind']): Step {

@@ -14,7 +14,7 @@ import type { Loop } from '../../simulation.ts'
 import { kafkaSettings } from '../../workloads/kafka-client.ts'
 import { ScenarioRun } from '../run.ts'
 import { Clients } from './clients.ts'
-import type { HalfFailuresPlan, Step } from './plan.ts'
+import type { Failover, HalfFailuresPlan, Step } from './plan.ts'
 
 /** The promises of docs/reference/failures.md. */
 const PAUSE_MS: Readonly<Record<HalfFailure['kind'], number>> = {
@@ -29,6 +29,8 @@ const PAUSE_MS: Readonly<Record<HalfFailure['kind'], number>> = {
 const STOP_PAUSE_MS = 20_000
 /** Includes the time-outs of a client whose first seed is the faulty broker. */
 const NEW_CLIENT_MS = 30_000
+/** Longer than the time-outs, so that the verdict is not a wrong one. */
+const AWAY_MS = 4000
 const ALERT_MS = 20_000
 const SETTLE_MS = 150_000
 const CHECK_MS = 50
@@ -54,11 +56,26 @@ export class HalfFailuresRun extends ScenarioRun<HalfFailuresPlan> {
     await this.settle()
     await this.clients.start(this.plan.idleTopics)
     await this.clients.deploy(0)
+    for (const failover of this.plan.failovers) await this.failOver(failover)
     for (const step of this.plan.steps) {
       await this.sleep(10_000)
       await this.take(step)
     }
     await this.within('reading the topics', SETTLE_MS, this.clients.stopAndRead())
+  }
+
+  private async failOver({ fault, broker, afterMs }: Failover): Promise<void> {
+    const machine = this.cluster.machine(broker)
+    await this.sleep(afterMs)
+    this.count(fault)
+    this.pauses.takeLongestMs()
+    this.pauses.allowFailover(fault)
+    if (fault === 'crash') machine.kill({ keepUnsynced: true }, AWAY_MS)
+    else machine.pause(AWAY_MS, true)
+    await this.sleep(AWAY_MS - 1)
+    this.trace(`the longest send took ${this.pauses.takeLongestMs()} ms`)
+    this.pauses.allow(0)
+    await this.settle()
   }
 
   private async take(step: Step): Promise<void> {
