@@ -34,6 +34,8 @@ export interface FailoverOptions {
 
 /** After this long without a write, brokers count a range as idle. */
 const IDLE_MS = 30_000
+const QUIET_MS = 5000
+const QUIET_CPU_SHARE = 0.2
 const IDLE_TOPICS_WRITTEN = 30
 const PER_SECOND = 100
 const SAMPLE_MS = 100
@@ -68,7 +70,7 @@ export async function* failoverTopics(options: FailoverOptions): AsyncIterable<R
     const idle = topics.slice(options.written ?? topics.length)
     const run = { cluster, client, topics, idle, load, cpu, options }
     try {
-      if (idle.length > 0) await pause(IDLE_MS)
+      if (idle.length > 0) await untilIdle(cpu, options.brokers)
       // A return needs a kill before it, and a rolling restart needs the killed broker back.
       const hasKill = events.includes('kill') || events.includes('return')
       const hasReturn = events.includes('return') || (hasKill && events.includes('restart'))
@@ -81,6 +83,16 @@ export async function* failoverTopics(options: FailoverOptions): AsyncIterable<R
     }
   } finally {
     await cluster.close()
+  }
+}
+
+/** The brokers also flush each idle topic's first record to a file, which must not overlap the event. */
+async function untilIdle(cpu: CpuMeter, brokers: number): Promise<void> {
+  await pause(IDLE_MS)
+  for (let waitedMs = 0; waitedMs < PATIENCE_MS; waitedMs += QUIET_MS) {
+    const beforeMs = cpu.totalMs()
+    await pause(QUIET_MS)
+    if (cpu.totalMs() - beforeMs < QUIET_CPU_SHARE * brokers * QUIET_MS) return
   }
 }
 

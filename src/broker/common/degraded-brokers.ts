@@ -37,7 +37,10 @@ export class DegradedBrokers {
 
   /** The peer with the state that gossip will probably give it. */
   judged<P extends { readonly nodeId: NodeId; readonly state: MemberState }>(peer: P): P {
-    return this.down.has(peer.nodeId) && peer.state !== 'left' ? { ...peer, state: 'dead' } : peer
+    const isLive = peer.state === 'alive' || peer.state === 'suspect'
+    return isLive && this.down.has(peer.nodeId)
+      ? { isOnlyDown: true, ...peer, state: 'dead' }
+      : peer
   }
 
   /** Each with its evidence, for operators. */

@@ -44,6 +44,8 @@ export interface PeerInfo extends Omit<Profile, 'name' | 'capacityBytes' | 'load
   readonly nodeId: NodeId
   readonly displayName: string
   readonly state: MemberState
+  /** It is `dead` by its peers' verdict alone, which a pause of under a second can cause. */
+  readonly isOnlyDown?: true
   /** The peer's boot count. */
   readonly boot: number
 }

@@ -37,6 +37,7 @@ const LIMIT_SHARES: Readonly<Record<Exclude<Priority, 'drain'>, number>> = {
   leader: 3 / 4,
   follower: 1 / 4,
   idle: 0,
+  dormant: 0,
   routine: 1 / 8,
   'restore-written': 0,
   restore: 0,
@@ -172,7 +173,7 @@ export class RangeReconcileQueue {
       if (isNew || !this.rolling.has(task)) this.step(task)
     } else {
       // A range has a reconciler if it was asked for just before its broker was found to be down.
-      this.wait(led, key, priority === 'idle' && task !== undefined ? 'leader' : priority, event)
+      this.wait(led, key, isLazy(priority) && task !== undefined ? 'leader' : priority, event)
     }
     this.fill()
   }
@@ -341,7 +342,7 @@ export class RangeReconcileQueue {
   private admits(priority: Priority): boolean {
     if (priority === 'drain')
       return this.drainRolls.size < DRAIN_ROLLS_MAX && this.admits('routine')
-    if (priority === 'idle' && !this.idlePacer.admits(this.now)) return false
+    if (isLazy(priority) && !this.idlePacer.admits(this.now)) return false
     if (priority === 'restore-written' && !this.admitsSerialRoll()) return false
     if (isRestore(priority) && !this.restorePacer.admits(priority === 'restore-written', this.now))
       return false
@@ -357,7 +358,7 @@ export class RangeReconcileQueue {
     }
     if (isRestore(priority)) this.restoring = task
     this.step(task)
-    if (priority === 'idle') this.idlePacer.onStarted(this.waiting.size, this.now)
+    if (isLazy(priority)) this.idlePacer.onStarted(this.waiting.countOf('idle'), this.now)
     this.restoring = undefined
   }
 
@@ -495,6 +496,10 @@ function first(tasks: ReadonlySet<RangeTask>, count: number): readonly RangeTask
 function include(set: Set<RangeTask>, task: RangeTask, isMember: boolean): void {
   if (isMember) set.add(task)
   else set.delete(task)
+}
+
+function isLazy(priority: Priority): boolean {
+  return priority === 'idle' || priority === 'dormant'
 }
 
 function isRestore(priority: Priority): boolean {

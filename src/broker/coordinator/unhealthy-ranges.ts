@@ -60,9 +60,10 @@ export function findUnhealthyRanges(
       // No broker asks for the fail-over of a leader that has only lost its lease.
       const isAskedFor = leaderFails ? status.conditionOf(leader).isAbsent : isFailover
       const mayWait = status.isLazy && isAskedFor && !isSystemTopic(topic.name)
+      const lazily = leaderFails || status.healthy >= replicas.length ? 'idle' : 'dormant'
       unhealthy.push({
         range,
-        priority: isWritten ? 'written' : mayWait ? 'idle' : role,
+        priority: isWritten ? 'written' : mayWait ? lazily : role,
         isFailover,
       })
     } else if (replicas.some((node) => status.conditionOf(node).isDegraded)) {

@@ -15,6 +15,8 @@ const PRIORITIES = [
   'follower',
   /** A replica is down, and nothing is known to wait for the range. */
   'idle',
+  /** The same for a follower that no broker can replace, so the roll only saves the next write a wait. */
+  'dormant',
   'routine',
   /** The range can regain a replica. Those written recently go first. */
   'restore-written',
@@ -39,6 +41,11 @@ export class WaitingRanges<T> {
 
   get size(): number {
     return this.places.size
+  }
+
+  /** It may count ranges that have since moved to another queue. */
+  countOf(priority: Priority): number {
+    return this.queues[PRIORITIES.indexOf(priority)]?.size ?? 0
   }
 
   get(id: string): T | undefined {

@@ -38,7 +38,7 @@ export class DownMonitor {
       scope: options.scope,
       busyMs: DOWN_TICK_MS,
       idleMs: DOWN_IDLE_TICK_MS,
-      tick: () => this.tick(),
+      tick: (lateMs) => this.tick(lateMs),
     })
   }
 
@@ -77,9 +77,9 @@ export class DownMonitor {
     this.judge()
   }
 
-  private tick(): boolean {
+  private tick(lateMs: number): boolean {
     if (!this.options.isEnabled()) return false
-    const overdue = this.detector.overdue(this.now)
+    const overdue = this.detector.overdue(this.now, lateMs)
     for (const node of overdue) this.options.ping(node)
     this.judge()
     return overdue.length > 0

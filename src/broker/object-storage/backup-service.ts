@@ -174,10 +174,13 @@ export class BackupService {
 
   /** A broker that is alive but does not answer may still be running the job. */
   private isRunning(job: BackupJobRef): Promise<boolean> {
+    const { options } = this.deps
+    const isPaused = (): boolean =>
+      options.others().some(({ nodeId, isOnlyDown }) => nodeId === job.broker && isOnlyDown)
     return this.status(job, false).then(
       ({ state }) => state === 'running',
       (error: unknown) =>
-        !hasCode(error, 'UNKNOWN_BACKUP') && isAlive(this.deps.options, job.broker),
+        !hasCode(error, 'UNKNOWN_BACKUP') && (isAlive(options, job.broker) || isPaused()),
     )
   }
 

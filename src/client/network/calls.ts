@@ -10,6 +10,8 @@ export interface Reply {
   /** Receives the response with its header. Decoding an error response throws. */
   onResponse(payload: Uint8Array): void
   onFailure(error: EastGuardError, maybeArrived: boolean): void
+  /** The request moves offsets back, so a late attempt would undo the commits after it. */
+  readonly isRewind?: boolean
 }
 
 export interface Call {

@@ -277,6 +277,7 @@ export class BrokerConnection {
       // Register first, because `call` may fail synchronously.
       if (signal !== undefined) watchAbort(signal, waiting)
       const reply: Reply = {
+        isRewind: (request as { readonly rewind?: boolean } | undefined)?.rewind === true,
         onResponse: (payload) => {
           settle()
           try {
@@ -679,7 +680,7 @@ export class BrokerConnection {
 function mayMove({ frame, written, reply }: Call): boolean {
   const operation = frame[0]?.[OPERATION_AT] ?? 0
   // A late initialisation would fence the producer that has repeated it elsewhere.
-  if (operation === OPERATION.INIT_TRANSACTIONS) return !written
+  if (operation === OPERATION.INIT_TRANSACTIONS || reply.isRewind === true) return !written
   return MOVABLE.has(operation) && reply !== PING_REPLY
 }
 

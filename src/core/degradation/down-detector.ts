@@ -11,14 +11,23 @@
 // other would find all of them down.
 
 import { getOrAdd } from '../../base/collections/maps.ts'
+import { RecentPeak } from '../../base/recent-peak.ts'
 import type { DownSign } from '../../model/cluster/faults.ts'
 import { countServers, type ServerOf } from '../../model/cluster/servers.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { quietPeriodMs } from './quiet-period.ts'
-import { DOWN_REPORT_TTL_MS, DOWN_SIGN_MS_MAX, PEER_OVERDUE_MS, QUIET_MS_MIN } from './timings.ts'
+import {
+  DOWN_REPORT_TTL_MS,
+  DOWN_SIGN_MS_MAX,
+  OWN_STALL_WINDOW_MS,
+  PEER_OVERDUE_MS,
+  QUIET_MS_MIN,
+} from './timings.ts'
 
 /** One ping is sent per tick, so a stall of this broker counts as one tick of the peer's silence. */
 const UNANSWERED_PINGS_MIN = 6
+/** What stalls this broker may stall its peers too, so they may be silent this many times as long. */
+const STALL_FACTOR = 4
 const WITNESSES = 2
 
 class Peer {
@@ -52,9 +61,12 @@ export class DownDetector {
   private readonly options: DownDetectorOptions
   private readonly peers = new Map<NodeId, Peer>()
   private readonly reports = new Map<NodeId, { signs: readonly DownSign[]; atMs: number }>()
+  private readonly stalls = new RecentPeak(OWN_STALL_WINDOW_MS)
+  private silenceMs: number
 
   constructor(options: DownDetectorOptions) {
     this.options = options
+    this.silenceMs = options.silenceMs
   }
 
   /** For each message or answer to a ping. Returns whether that can change a sign or a verdict. */
@@ -104,8 +116,10 @@ export class DownDetector {
     else this.reports.set(from, { signs, atMs: nowMs })
   }
 
-  /** Call once per tick. Returns the peers to ping. */
-  overdue(nowMs: number): readonly NodeId[] {
+  /** Call once per tick, with its delay. Returns the peers to ping. */
+  overdue(nowMs: number, lateMs: number): readonly NodeId[] {
+    const stalledMs = this.stalls.record(lateMs, nowMs)
+    this.silenceMs = Math.max(this.options.silenceMs, STALL_FACTOR * stalledMs)
     const overdue: NodeId[] = []
     for (const [node, peer] of this.peers) {
       if (peer.signMs !== undefined || nowMs - peer.heardMs < PEER_OVERDUE_MS) continue
@@ -127,8 +141,7 @@ export class DownDetector {
       if (peer.boot === undefined || nowMs < peer.quietUntilMs) continue
       const hasClosed = !peer.isConnected && peer.hasDialFailed
       const isSilent =
-        peer.unansweredPings > UNANSWERED_PINGS_MIN &&
-        nowMs - peer.heardMs >= this.options.silenceMs
+        peer.unansweredPings > UNANSWERED_PINGS_MIN && nowMs - peer.heardMs >= this.silenceMs
       if (hasClosed || isSilent) peer.signMs ??= nowMs
       if (nowMs - (peer.signMs ?? Number.NEGATIVE_INFINITY) < DOWN_SIGN_MS_MAX)
         signs.push({ node, boot: peer.boot })

@@ -44,6 +44,8 @@ assert(
 
 /** A peer that has been silent for this long has missed a heartbeat, and is pinged. */
 export const PEER_OVERDUE_MS = 300
+/** A broker's longest stall in this window extends the silence that it allows its peers. */
+export const OWN_STALL_WINDOW_MS = 5000
 /** How often a broker repeats its signs to its peers. */
 export const DOWN_REPORT_MS = 1000
 /** A report outlasts the loss of the next one. */

@@ -43,9 +43,9 @@ export class IdlePacer {
     return this.bucket.hasToken(nowMs)
   }
 
-  /** `waiting` counts all ranges that wait for a roll. */
+  /** `waiting` counts the ranges that must roll within the repair delay. */
   onStarted(waiting: number, nowMs: number): void {
-    this.mostWaiting = Math.max(this.bucket.isFull(nowMs) ? 0 : this.mostWaiting, waiting, 1)
+    this.mostWaiting = Math.max(waiting === 0 ? 0 : this.mostWaiting, waiting, 1)
     this.bucket.charge(
       nowMs,
       Math.min(1, this.withinMs / this.mostWaiting / IDLE_ROLL_INTERVAL_MS_MAX),

@@ -41,7 +41,7 @@ class Watcher {
   passes(ms: number, { answers = false, tickMs = TICK_MS } = {}): void {
     for (const endMs = this.now + ms; this.now < endMs; ) {
       this.now += tickMs
-      const isPinged = this.detector.overdue(this.now).includes(PEER)
+      const isPinged = this.detector.overdue(this.now, tickMs - TICK_MS).includes(PEER)
       this.detector.signs(this.now)
       if (isPinged && answers) this.detector.onHeard(PEER, this.now)
     }
@@ -80,7 +80,8 @@ test('a peer that answers no ping shows a sign after 750 ms, and a busy one neve
 
 test("this broker's own stall and blocked UDP are no signs", () => {
   const [stalled, blocked] = [new Watcher(), new Watcher()]
-  stalled.passes(2000, { tickMs: 1000 })
+  stalled.passes(500, { tickMs: 500 })
+  stalled.passes(1000)
   blocked.hasUdp = false
   blocked.passes(2000)
   assert.deepEqual([stalled.hasSign, blocked.hasSign], [false, false])
