@@ -36,7 +36,7 @@ export function kafkaClient(
   }
   const login = { ca: CA, ...SERVICE.credentials }
   const admin = new Admin(common)
-  const send = batching(new Producer({ ...common, acks: -1 }))
+  const send = batching(new Producer(common))
   return {
     ...(variant?.startsWith('java') && { generator: javaGenerator(ports) }),
     ...(variant?.startsWith('go') && {
@@ -91,7 +91,8 @@ function batching(producer: Producer): System['send'] {
     while (waiting.length > 0 && calls < CALLS_IN_FLIGHT) {
       const taken = waiting.splice(0, RECORDS_PER_CALL)
       calls++
-      producer.send({ messages: taken.map(({ message }) => message) }, (error) => {
+      // The producer ignores `acks` among its own options.
+      producer.send({ messages: taken.map(({ message }) => message), acks: -1 }, (error) => {
         calls--
         for (const { resolve, reject } of taken) {
           if (error) reject(error)
