@@ -58,7 +58,8 @@ export function kafkaClient(
     async leaders(topics) {
       // The connections of an older client may lead to a process that has ended.
       const asker = new Admin({ ...common, retries: 0, timeout: 5000 })
-      const metadata = await asker.metadata({ topics: [...topics] }).finally(() => asker.close())
+      await using _closed = { [Symbol.asyncDispose]: () => asker.close() }
+      const metadata = await asker.metadata({ topics: [...topics] })
       return topics.map((topic) => {
         const partitions = metadata.topics.get(topic)?.partitions ?? []
         if (partitions.length === 0 || partitions.some(({ isr }) => isr.length < ports.length))

@@ -96,6 +96,8 @@ export class Coordinator {
   /** Brokers that report a stalled disk. */
   private readonly stuck = new Set<NodeId>()
   private readonly ticker: AdaptiveTicker
+  /** The brokers that were down or dead at the last change. */
+  private failed: readonly NodeId[] = []
   private checkedPeriod = -1
   private overloadEndMs = Number.NEGATIVE_INFINITY
   private hasOverdueLease = false
@@ -327,8 +329,12 @@ export class Coordinator {
   }
 
   private brokersChanged(): void {
+    this.ticker.wake()
     this.ranges.brokersChanged()
-    for (const led of this.led.values()) this.rescan(led)
+    const before = this.failed
+    this.failed = this.brokers.nodes().filter((node) => !this.brokers.conditionOf(node).isAlive)
+    const isFailure = this.failed.some((node) => !before.includes(node))
+    for (const led of this.led.values()) this.rescan(led, isFailure)
     this.moves.brokersChanged()
     for (const listener of this.brokerListeners) listener()
   }
@@ -388,11 +394,11 @@ export class Coordinator {
   // Scanning for unhealthy ranges.
 
   /** Starts the shard's fail-overs at once. The rest of the scan visits every segment, so it takes turns. */
-  private rescan(led: LedShard): void {
+  private rescan(led: LedShard, mayFailOver: boolean = true): void {
     this.ticker.wake()
     this.unscanned.add(led)
     const { topics } = this.options.shards.stateMachineOf(led.shard).state
-    if (topics.size === 0) return
+    if (!mayFailOver || topics.size === 0) return
     const status = this.statusOf(led)
     for (const topic of topics.values()) {
       for (const { range, priority, isFailover } of findUnhealthyRanges(topic, status))
@@ -504,7 +510,7 @@ export class Coordinator {
 
   private onAwaited(key: RangeKey): void {
     const led = this.ledOfTopic(key.topicId)
-    if (led === undefined) return
+    if (led === undefined || this.ranges.of(key)?.reconciler.isRolling === true) return
     this.ticker.wake()
     this.ranges.enqueue(led, key, 'blocked')
   }

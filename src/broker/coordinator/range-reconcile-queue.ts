@@ -414,7 +414,12 @@ export class RangeReconcileQueue {
       this.wait(task.led, task.key, mayBeWritten ? 'restore-written' : 'restore')
       return false
     }
-    this.restorePacer.onStarted(mayBeWritten, this.options.isOverloaded(), this.now)
+    this.restorePacer.onStarted(
+      mayBeWritten,
+      this.options.isOverloaded(),
+      this.now,
+      this.waiting.size,
+    )
     if (mayBeWritten) this.onSerialRoll(task)
     return true
   }

@@ -88,7 +88,9 @@ export class LeaderWatch {
       const times = getOrAdd(this.requested, open, () => ({ firstMs: nowMs, lastMs: -Infinity }))
       // A leader that replays its WAL is replaced only once its lease has expired.
       isExpected ||= this.isDown(leader) && nowMs - times.firstMs < FAILOVER_WAIT_MS
-      if (nowMs - times.lastMs >= FAILOVER_REQUEST_MS) {
+      // Thousands may wait for their turn, so the pauses grow.
+      const pauseMs = Math.min(times.lastMs - times.firstMs, FAILOVER_WAIT_MS)
+      if (nowMs - times.lastMs >= Math.max(FAILOVER_REQUEST_MS, pauseMs)) {
         times.lastMs = nowMs
         this.deps.control.requestFailover({ topicId: target.topicId, range: range.range })
       }

@@ -12,6 +12,8 @@ import {
 } from './timings.ts'
 
 const RESTORES_PER_INTERVAL = 12
+/** The groups grow if the waiting ranges would need more intervals than this. */
+const RESTORE_INTERVALS_MAX = 100
 /** The interval is this many times longer while the broker is overloaded. */
 const OVERLOAD_SLOWDOWN = 8
 /** More ranges than this roll together, which shares their syncs and keeps the shutdown short. */
@@ -56,6 +58,7 @@ export class IdlePacer {
 /** Gives a returning broker its replicas, and its write load gradually, while its code warms up. */
 export class RestorePacer {
   private intervalEndMs = Number.NEGATIVE_INFINITY
+  private perInterval = RESTORES_PER_INTERVAL
   private left = 0
   private writtenLeft = 0
   private rampStartMs = 0
@@ -65,13 +68,15 @@ export class RestorePacer {
     return nowMs >= this.intervalEndMs || (this.left > 0 && !(isWritten && this.writtenLeft === 0))
   }
 
-  onStarted(isWritten: boolean, isOverloaded: boolean, nowMs: number): void {
+  onStarted(isWritten: boolean, isOverloaded: boolean, nowMs: number, waiting: number = 0): void {
+    if (nowMs - this.intervalEndMs >= ROLL_PACING_RESET_MS) this.perInterval = RESTORES_PER_INTERVAL
+    this.perInterval = Math.max(this.perInterval, Math.ceil(waiting / RESTORE_INTERVALS_MAX))
     if (nowMs - this.writtenAtMs >= ROLL_PACING_RESET_MS) this.rampStartMs = nowMs
     if (nowMs >= this.intervalEndMs) {
       this.intervalEndMs = nowMs + (isOverloaded ? OVERLOAD_SLOWDOWN : 1) * RESTORE_INTERVAL_MS
-      this.left = RESTORES_PER_INTERVAL
+      this.left = this.perInterval
       const steps = Math.floor((nowMs - this.rampStartMs) / RESTORE_RAMP_STEP_MS)
-      this.writtenLeft = Math.min(RESTORES_PER_INTERVAL, 2 ** steps)
+      this.writtenLeft = Math.min(this.perInterval, 2 ** steps)
     }
     this.left--
     if (!isWritten) return

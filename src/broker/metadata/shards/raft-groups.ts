@@ -271,6 +271,19 @@ export class RaftGroups {
     this.checkpoints.tick()
   }
 
+  /** Campaigns where the leader is down, without waiting for a tick. */
+  electEarly(): void {
+    const { now } = this
+    for (const replica of this.replicas.values()) {
+      const { raft, shard } = replica
+      electEarlyIfDown(raft, this.host.copyOf(shard).full, now, this.options)
+      if (!raft.isLeaderDown || raft.leader === undefined || replica.isWaitingForSpace) continue
+      this.isElecting = true
+      raft.tick(now)
+      if (raft.hasWork) this.scheduler.mark(replica)
+    }
+  }
+
   /**
    * Whether the replica still has log entries of a shard from which this broker was removed. A
    * leader sends a removed member nothing more, so only the applied membership shows the removal.

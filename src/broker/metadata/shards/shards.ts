@@ -267,7 +267,7 @@ export class Shards {
   /** Starts the elections of the shards whose leader is down. */
   onBrokersChanged(): void {
     if (this.ended !== undefined) return
-    this.groups.tick(0)
+    this.groups.electEarly()
     this.ticker.wake()
   }
 
