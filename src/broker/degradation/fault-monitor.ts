@@ -207,11 +207,11 @@ export class FaultMonitor {
     this.peers = new Map(this.options.peers().map((peer) => [peer.nodeId, peer]))
     const isSame = (node: NodeId): boolean =>
       this.peers.has(node) && this.peers.get(node)?.boot === before.get(node)?.boot
-    for (const [node, { boot, state }] of this.peers) {
+    for (const [node, { boot }] of this.peers) {
       if (!isSame(node)) this.presentSinceMs.set(node, nowMs)
       this.starts.observe(node, boot, this.options.isRecovering(node), nowMs)
       if (!before.has(node)) this.starts.onReturned(node, nowMs)
-      if (state === 'suspect' || this.resumedAtMs === nowMs) this.own.onPaused(node, nowMs)
+      if (this.mayBePaused(node) || this.resumedAtMs === nowMs) this.own.onPaused(node, nowMs)
     }
     this.own.retain(isSame)
     for (const node of this.probeAtMs.keys()) if (!isSame(node)) this.probeAtMs.delete(node)
@@ -247,10 +247,13 @@ export class FaultMonitor {
     for (const node of this.checkedPeers()) void this.prober.dataPort(node)
   }
 
+  private mayBePaused(node: NodeId): boolean {
+    return this.peers.get(node)?.state === 'suspect' || this.options.degraded.isDown(node)
+  }
+
   private async probe(node: NodeId): Promise<void> {
     const startMs = this.now
-    const isSuspect = (): boolean => this.peers.get(node)?.state === 'suspect'
-    const wasSuspect = isSuspect()
+    const wasSuspect = this.mayBePaused(node)
     this.probeAtMs.set(node, Number.POSITIVE_INFINITY)
     const failed = await this.failedPorts(node)
     this.probeAtMs.set(node, startMs + ANNOUNCE_MS)
@@ -262,7 +265,7 @@ export class FaultMonitor {
       !this.options.hasShardLeader() &&
       [...this.peers.values()].some(({ state }) => state === 'suspect')
     const isExcused =
-      isOffline || wasSuspect || isSuspect() || this.starts.isStarting(node, this.now)
+      isOffline || wasSuspect || this.mayBePaused(node) || this.starts.isStarting(node, this.now)
     this.own.onProbed(node, failed, isExcused, this.now)
   }
 

@@ -68,7 +68,7 @@ export class Survivor {
       })),
       alive: options
         .others()
-        .filter((peer) => peer.state === 'alive' || peer.state === 'suspect' || peer.isOnlyDown)
+        .filter((peer) => peer.state === 'alive' || peer.state === 'suspect')
         .map(({ nodeId }) => nodeId)
         .filter((node) => !file.isBanned(node)),
       copies: shards.copies.all.flatMap((_, shard) => this.copiesOf(shard)),

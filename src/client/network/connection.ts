@@ -32,7 +32,7 @@ import type { Message } from '../../wire/native/message.ts'
 import { MOVABLE, OPERATION, VERSION_MAX, VERSION_MIN } from '../../wire/native/operations.ts'
 import type { ClientPorts } from '../ports.ts'
 import { type Call, HELLO_REQUEST_ID, PendingCalls, type Reply } from './calls.ts'
-import { handshakeError, NotStartedError } from './failures.ts'
+import { handshakeError, NotStartedError, SilentBrokerError } from './failures.ts'
 import { IdleProbe } from './idle-probe.ts'
 import { KeepAlive } from './keep-alive.ts'
 import type { LogIn } from './login.ts'
@@ -407,7 +407,7 @@ export class BrokerConnection {
     if (this.stream === undefined) return
     // Otherwise the requests would still reach the broker when a network partition heals.
     this.stream.reset?.()
-    this.drop(this.stream, new EastGuardError('CONNECTION_LOST', message))
+    this.drop(this.stream, new SilentBrokerError('CONNECTION_LOST', message))
   }
 
   private hasCapacity(): boolean {

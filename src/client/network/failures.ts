@@ -43,6 +43,9 @@ export function retriesTimedOut(what: string, last: EastGuardError): EastGuardEr
 /** The broker closed the connection, and said that it had not started the request. */
 export class NotStartedError extends EastGuardError {}
 
+/** The client closed the connection, because the broker had not answered for too long. */
+export class SilentBrokerError extends EastGuardError {}
+
 /** Whether the connection was lost while the broker may have been executing the request. */
 export function isInterrupted(error: EastGuardError): boolean {
   return error.code === 'CONNECTION_LOST' && !(error instanceof NotStartedError)
@@ -70,6 +73,8 @@ export class FailedAttempts {
     this.best = mostInformative(this.best, error)
     const wasSent = error.code === 'TIMEOUT' && isConnected
     if (wasSent || (this.isChange && isInterrupted(error))) this.unanswered = error
+    else if (error instanceof SilentBrokerError)
+      this.unanswered = new EastGuardError('TIMEOUT', error.message, { cause: error })
   }
 
   /** The error to report at the deadline. */

@@ -26,7 +26,8 @@ const PROGRAM = `
   const PING = Buffer.from([${PING_MAGIC.join()}])
   const ANSWER = Buffer.from([${ANSWER_MAGIC.join()}])
   const socket = require('node:dgram').createSocket(type)
-  const report = (kind, { message, code }, to) => parent.postMessage({ kind, message, code, to })
+  const report = (kind, { message, code, port }, to) =>
+    parent.postMessage({ kind, message, code, port, to })
   const close = () => socket.close(() => parent.close())
   socket.on('message', (packet, from) => {
     if (packet.length === ${ECHO_BYTES} && PING.equals(packet.subarray(0, PING.length))) {
@@ -55,10 +56,11 @@ const PROGRAM = `
     })
   })`
 
-/** An error loses its code when it is copied between threads, so it is sent as plain fields. */
+/** An error loses its code and port when it is copied between threads, so it is sent as plain fields. */
 interface Failure {
   readonly message: string
   readonly code: string | undefined
+  readonly port: number | undefined
 }
 
 type Report =
@@ -132,6 +134,6 @@ export function bindInThread(
   })
 }
 
-function errorOf({ message, code }: Failure): Error {
-  return Object.assign(new Error(message), { code })
+function errorOf({ message, code, port }: Failure): Error {
+  return Object.assign(new Error(message), { code, port })
 }

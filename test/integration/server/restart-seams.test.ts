@@ -29,7 +29,7 @@ test('a founder with a cluster key and logins rejoins its cluster after losing i
   })
   return simulate(secured(3, settings), { warmUpMs: 8000 }, async (c) => {
     await addUser(c, 'app', topicGrant('produce', 't'))
-    await c.admin.createTopic('t')
+    await c.admin.createTopic('t', { policy: { replicationFactor: 3 } })
     const { clusterId } = c.machine(0)
     c.machine(0).wipe()
     await c.start(0)

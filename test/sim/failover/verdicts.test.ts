@@ -52,9 +52,11 @@ test('a healthy broker that is declared down costs one roll and one election of 
   slowRun(1, async (run) => {
     await run.beginLoaded(3, 6)
     const [{ now, rolls }, termsBefore, { led }] = [run, terms(run), run.shardsOf(FAULTY)]
-    new ForcedVerdicts(run).force({ kind: 'declare-down', broker: FAULTY, by: PEERS, forMs: 300 })
-    await run.cluster.sleep(290)
+    new ForcedVerdicts(run).force({ kind: 'declare-down', broker: FAULTY, by: PEERS, forMs: 600 })
+    await run.cluster.sleep(100)
     assert.equal(run.openSegmentsOn(FAULTY), 0)
+    // Shards without topics are elected last.
+    await run.cluster.sleep(490)
     assert.deepEqual([run.rolls - rolls, terms(run) - termsBefore], [6, led])
     await run.untilBack(FAULTY)
     assert.ok(run.slowestSince(now) < 500, `${run.slowestSince(now)} ms`)

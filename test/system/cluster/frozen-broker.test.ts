@@ -25,7 +25,7 @@ test('an application with TLS and a login fails over from a frozen broker [long]
   const consumer = service.consumer({ topic: 'payments' })
   const read: string[] = []
   const reading = (async () => {
-    for await (const { value } of consumer) read.push(String(value))
+    for await (const { value } of consumer) if (String(value) !== '') read.push(String(value))
   })()
   const sent: string[] = []
   const pay = async (): Promise<void> => {
@@ -42,7 +42,13 @@ test('an application with TLS and a login fails over from a frozen broker [long]
   const { ranges } = await admin.describeTopic('payments')
   const leader = brokers.find(({ nodeId }) => nodeId === ranges[0]?.segments.at(-1)?.replicas[0])
   const frozen = cluster.brokers.find(({ name }) => name === leader?.displayName) ?? assert.fail()
+  // Without a sequence, a batch stays with its broker until the client gives up the connection.
+  const plain = service.producer({ idempotent: false })
+  const sendPlain = (): Promise<unknown> =>
+    plain.send({ topic: 'payments', partition: 0, value: '' })
+  await sendPlain()
   frozen.pause()
+  const unanswered = Promise.allSettled([sendPlain()])
   await pay()
   await within(
     60_000,
@@ -50,6 +56,7 @@ test('an application with TLS and a login fails over from a frozen broker [long]
     () => logged.some((line) => line.includes('the broker does not answer')),
   )
   await pay()
+  await unanswered
   frozen.resume()
   await Promise.all([consumer.close(), reading])
   assert.deepEqual(read.sort(), sent)

@@ -147,8 +147,11 @@ test('a connection that closes while the pool is forwarded fails none of the oth
 
 test('a short time-out of one process fails no batch of another while the leader is down', () =>
   simulate(KAFKA_CLUSTER, async (cluster) => {
-    const { former, formerHost, leaderHost } = await afterMove(cluster)
+    const { former, formerHost, leader, leaderHost } = await afterMove(cluster)
     const impatient = await connectTo(cluster, formerHost)
+    // The fail-over then waits for the lease.
+    await leader.call(PRODUCE, { ...produceRequest(batchAt([0])), acks: 1 })
+    await cluster.sleep(100)
     cluster.kill(cluster.machines.findIndex(({ host }) => host === leaderHost))
     await cluster.sleep(200)
     const short = sendWithin(impatient, batchAt([1]), 400)
