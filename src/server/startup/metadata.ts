@@ -312,7 +312,7 @@ function createRebalancer(
     hasTopics: (shard) => log.shards.stateMachineOf(shard).state.topics.size > 0,
     hasLocalTopics: () => log.localTopics().size > 0,
     degraded,
-    mayLead,
+    mayLead: (node) => mayLead(node) && !degraded.isDown(node),
     registry: log.state,
     setVoters: (voters) => log.propose({ kind: 'SetVoters', voters }),
   })

@@ -58,7 +58,7 @@ export interface ShardRebalancerOptions extends ShardPlannerOptions {
   liveBrokers(): LiveBrokers
   hasTopics(shard: number): boolean
   hasLocalTopics(): boolean
-  /** False while the broker is stopping, or replaying its WAL and thus granting no leases. */
+  /** False while the broker is down, stopping, or replaying its WAL and thus granting no leases. */
   mayLead(node: NodeId): boolean
   /** Stores the number of voters in shard 0. */
   setVoters(voters: number): Promise<unknown>

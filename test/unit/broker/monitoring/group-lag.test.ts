@@ -21,7 +21,7 @@ function meterOf(commits: Record<string, number>): { meter: GroupLagMeter; asked
   const offsets = {
     localGroups: async () => groups,
     topicsOf: async () => new Map([['t', { name: 't', logStartOffsets: [0] }]]),
-    read: async (group: string, view: (state: undefined, store: object) => unknown) => {
+    readLocal: async (group: string, view: (state: undefined, store: object) => unknown) => {
       if (group === 'moved') throw new Error('another broker leads this group')
       return view(undefined, { progress })
     },
