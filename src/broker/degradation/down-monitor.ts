@@ -6,6 +6,7 @@ import { DownDetector, type DownDetectorOptions } from '../../core/degradation/d
 import { DOWN_REPORT_MS } from '../../core/degradation/timings.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Log } from '../../ports/log.ts'
+import type { Counter, Metrics } from '../../ports/metrics.ts'
 import type { BrokersDown } from '../../wire/peer/segments.ts'
 import { isHeartbeatMessage, type PeerMessage } from '../../wire/peer/shards.ts'
 import { AdaptiveTicker } from '../common/adaptive-ticker.ts'
@@ -16,6 +17,7 @@ import { DOWN_IDLE_TICK_MS, DOWN_TICK_MS } from './timings.ts'
 export interface DownMonitorOptions extends DownDetectorOptions {
   readonly scope: Scope
   readonly log: Log
+  readonly metrics: Metrics
   readonly degraded: DegradedBrokers
   /** False below feature level 6, where brokers may trust a lease. */
   isEnabled(): boolean
@@ -29,11 +31,16 @@ export class DownMonitor {
   private readonly options: DownMonitorOptions
   private readonly detector: DownDetector
   private readonly ticker: AdaptiveTicker
+  private readonly verdicts: Counter
   private reported = { signs: '', atMs: 0 }
 
   constructor(options: DownMonitorOptions) {
     this.options = options
     this.detector = new DownDetector(options)
+    this.verdicts = options.metrics.counter(
+      'eastguard_members_down_total',
+      'Times that this broker found another one down',
+    )
     this.ticker = new AdaptiveTicker({
       scope: options.scope,
       busyMs: DOWN_TICK_MS,
@@ -101,8 +108,9 @@ export class DownMonitor {
     }
     const down = detector.verdict(signs, now)
     for (const node of down) {
-      if (!options.degraded.isDown(node) && options.peers().includes(node))
-        options.log.warn('a broker is down, so its leaders are replaced', { node })
+      if (options.degraded.isDown(node) || !options.peers().includes(node)) continue
+      this.verdicts.add(1)
+      options.log.warn('a broker is down, so its leaders are replaced', { node })
     }
     options.degraded.setDown(down)
   }

@@ -321,7 +321,10 @@ export class RangeReconciler {
     }
     this.open.fence(why, nowMs)
     this.rollRequester.done()
-    const text = `fencing a segment because its leader failed: ${cause}`
+    const wait = this.view.segment.leaderAcks
+      ? '; writes with acks=1 make it wait for the lease'
+      : ''
+    const text = `fencing a segment because its leader failed: ${cause}${wait}`
     // Every range is fenced after its leader restarts, so that case is not a warning.
     this.report.log(why === 'restarted' ? 'info' : 'warn', text, { leader, replicas })
   }

@@ -28,6 +28,7 @@ export function monitorPeers(
   const monitor = new DownMonitor({
     scope,
     log: ports.log,
+    metrics: ports.metrics,
     nodeId: dataDir.nodeId,
     serverOf: (node) => log.state.nodes.get(node)?.server?.id ?? node,
     silenceMs: settings.segmentTiming.replicaAckTimeoutMs,

@@ -45,6 +45,8 @@ for (const fault of ['crash', 'freeze'] as const) {
       await run.cluster.sleep(3000)
       assert.ok(run.slowestSince(now) <= FAILOVER_MS[fault], `${run.slowestSince(now)} ms`)
       assert.equal(run.rolls - rolls, 48)
+      const metrics = await run.cluster.machine(PEERS[0]).metrics.render()
+      assert.match(metrics, /^eastguard_members_down_total 1$/m)
     }))
 }
 
