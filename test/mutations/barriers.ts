@@ -21,6 +21,13 @@ export const BARRIER_MUTATIONS: readonly JudgedMutation[] = [
     replace: 'mayBeSealed(leader)',
   },
   {
+    name: 'pass a barrier although the replica has not followed the metadata',
+    judge: replaced('replaced leader that is stopping'),
+    file: BARRIER,
+    find: 'topic === undefined || !lagsBehind(replica, topic)',
+    replace: 'true',
+  },
+  {
     name: "answer a metadata read from the shard leader's lease",
     judge: replaced('shard leader with a lease'),
     file: 'src/core/raft/leader.js',

@@ -7,6 +7,8 @@
 // The barriers that begin in one turn of the event loop share one request per metadata shard.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { activeRange, openOf } from '../../core/metadata/lookup.ts'
+import type { Topic } from '../../core/metadata/types.ts'
 import type { SegmentLeader } from '../../core/segment/leader.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { RangeReplica } from './range-replica.ts'
@@ -14,7 +16,7 @@ import type { RangeReplica } from './range-replica.ts'
 export type BarrierLog = Pick<MetadataLog, 'readBarrier'>
 
 export interface Leading {
-  readonly replica: Pick<RangeReplica, 'key' | 'name' | 'open'>
+  readonly replica: Pick<RangeReplica, 'key' | 'name' | 'open' | 'range' | 'status'>
   readonly segment: Pick<SegmentLeader, 'mayBeSealed'> | undefined
 }
 
@@ -43,14 +45,22 @@ export async function passBarrier(
   { replica }: Leading,
 ): Promise<EastGuardError | undefined> {
   try {
-    await metadata.readBarrier({ topicId: replica.key.topicId })
-    return undefined
+    const topic = await metadata.readBarrier({ topicId: replica.key.topicId })
+    if (topic === undefined || !lagsBehind(replica, topic)) return undefined
+    return new EastGuardError('NOT_LEADER', `${replica.name}: a later segment has opened`)
   } catch (error) {
     if (!(error instanceof EastGuardError)) throw error
     if (replica.open.replicas.length === 1) return error
     const message = `${replica.name}: another broker may be the leader, because ${error.message}`
     return new EastGuardError('NOT_LEADER', message, { cause: error })
   }
+}
+
+/** A stopping broker still applies metadata, but no longer passes it on to its replicas. */
+function lagsBehind({ key, range, status }: Leading['replica'], topic: Topic): boolean {
+  if (status === 'gone') return false
+  const active = activeRange(topic, range.firstPartition)
+  return active?.range !== key.range || openOf(active)?.segment !== key.segment
 }
 
 /**

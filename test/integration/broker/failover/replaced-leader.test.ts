@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../../src/base/errors.ts'
+import type { Scope } from '../../../../src/base/scope.ts'
 import {
   ACKS_ALL,
   ACKS_LEADER,
@@ -238,6 +239,20 @@ for (const [name, subject] of Object.entries(CASES)) {
       const outcome = answered(api, questions)
       await cluster.sleep(10)
       cluster.world.network.calm()
+      assert.deepEqual(await outcome, [])
+    }))
+
+  test(`a replaced leader that is stopping answers nothing about ${name}`, () =>
+    simulate(REPLICATED, async (cluster) => {
+      const [api, questions] = await replaceLeader(cluster, subject, false)
+      const old = cluster.machines.find(({ internals }) => internals.api === api) ?? assert.fail()
+      const outcome = answered(api, questions)
+      await cluster.sleep(10)
+      // The first stage of a stop, after which its replicas live on until replication has stopped.
+      await (old.internals as unknown as { scope: Scope }).scope.stop()
+      cluster.world.network.calm()
+      await cluster.sleep(2000)
+      await old.stop()
       assert.deepEqual(await outcome, [])
     }))
 }
