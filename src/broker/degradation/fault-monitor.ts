@@ -76,6 +76,7 @@ export class FaultMonitor {
   private readonly reports = new Map<NodeId, { report: FaultReport; atMs: number }>()
   /** The peers at the last tick. */
   private peers: ReadonlyMap<NodeId, PeerInfo> = new Map()
+  private down: ReadonlySet<NodeId> = new Set()
   private readonly starts = new PeerStarts()
   /** When each peer last started or returned. Its silence before that says nothing of the link. */
   private readonly presentSinceMs = new Map<NodeId, number>()
@@ -205,13 +206,18 @@ export class FaultMonitor {
   private refreshPeers(nowMs: number): void {
     const before = this.peers
     this.peers = new Map(this.options.peers().map((peer) => [peer.nodeId, peer]))
+    const wasDown = this.down
+    this.down = new Set([...this.peers.keys()].filter((node) => this.options.degraded.isDown(node)))
     const isSame = (node: NodeId): boolean =>
       this.peers.has(node) && this.peers.get(node)?.boot === before.get(node)?.boot
-    for (const [node, { boot }] of this.peers) {
+    for (const [node, { boot, state }] of this.peers) {
       if (!isSame(node)) this.presentSinceMs.set(node, nowMs)
       this.starts.observe(node, boot, this.options.isRecovering(node), nowMs)
       if (!before.has(node)) this.starts.onReturned(node, nowMs)
-      if (this.mayBePaused(node) || this.resumedAtMs === nowMs) this.own.onPaused(node, nowMs)
+      // A verdict comes before gossip's suspicion. One that lasts without it may be a broken link.
+      const isNewlyDown = this.down.has(node) && !wasDown.has(node)
+      if (state === 'suspect' || isNewlyDown || this.resumedAtMs === nowMs)
+        this.own.onPaused(node, nowMs)
     }
     this.own.retain(isSame)
     for (const node of this.probeAtMs.keys()) if (!isSame(node)) this.probeAtMs.delete(node)
@@ -247,13 +253,10 @@ export class FaultMonitor {
     for (const node of this.checkedPeers()) void this.prober.dataPort(node)
   }
 
-  private mayBePaused(node: NodeId): boolean {
-    return this.peers.get(node)?.state === 'suspect' || this.options.degraded.isDown(node)
-  }
-
   private async probe(node: NodeId): Promise<void> {
     const startMs = this.now
-    const wasSuspect = this.mayBePaused(node)
+    const isSuspect = (): boolean => this.peers.get(node)?.state === 'suspect'
+    const wasSuspect = isSuspect()
     this.probeAtMs.set(node, Number.POSITIVE_INFINITY)
     const failed = await this.failedPorts(node)
     this.probeAtMs.set(node, startMs + ANNOUNCE_MS)
@@ -265,7 +268,7 @@ export class FaultMonitor {
       !this.options.hasShardLeader() &&
       [...this.peers.values()].some(({ state }) => state === 'suspect')
     const isExcused =
-      isOffline || wasSuspect || this.mayBePaused(node) || this.starts.isStarting(node, this.now)
+      isOffline || wasSuspect || isSuspect() || this.starts.isStarting(node, this.now)
     this.own.onProbed(node, failed, isExcused, this.now)
   }
 
