@@ -1,6 +1,7 @@
 // The verdicts of `broker/degradation` on all brokers, this one included: those that have declared
 // themselves slow, those excluded for a hung disk or a broken link, and those that are down.
 
+import { isLive } from '../../core/swim/order.ts'
 import type { Health } from '../../model/cluster/condition.ts'
 import { type ClusterFaults, NO_FAULTS } from '../../model/cluster/faults.ts'
 import type { MemberState } from '../../model/cluster/swim.ts'
@@ -35,11 +36,10 @@ export class DegradedBrokers {
     return this.down.size > 0
   }
 
-  /** The peer with the state that gossip will probably give it. */
+  /** The peer with the verdict on it. */
   judged<P extends { readonly nodeId: NodeId; readonly state: MemberState }>(peer: P): P {
-    const isLive = peer.state === 'alive' || peer.state === 'suspect'
-    return isLive && this.down.has(peer.nodeId)
-      ? { isOnlyDown: true, ...peer, state: 'dead' }
+    return isLive(peer.state) && this.down.has(peer.nodeId)
+      ? { isDown: true, ...peer, state: 'suspect' }
       : peer
   }
 

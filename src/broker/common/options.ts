@@ -2,6 +2,7 @@
 
 import { STOPPED_REPAIR_DELAY_MS } from '../../core/segment/timings.ts'
 import { SEGMENT_TIMING, type SegmentTiming } from '../../core/segment/types.ts'
+import { isLive } from '../../core/swim/order.ts'
 import type { Quota } from '../../model/access/types.ts'
 import type { ConfigSource, DynamicKey } from '../../model/cluster/config.ts'
 import type { QuorumStatus } from '../../model/cluster/raft-status.ts'
@@ -43,11 +44,17 @@ interface ShardMembers {
 export interface PeerInfo extends Omit<Profile, 'name' | 'capacityBytes' | 'loadBytes'> {
   readonly nodeId: NodeId
   readonly displayName: string
+  /** Only gossip makes it `dead`. A broker that is down is `suspect` until then. */
   readonly state: MemberState
-  /** It is `dead` by its peers' verdict alone, which a pause of under a second can cause. */
-  readonly isOnlyDown?: true
+  /** Its peers' verdict, which a pause of under a second can cause. */
+  readonly isDown?: true
   /** The peer's boot count. */
   readonly boot: number
+}
+
+/** Whether to ask the peer or give it work. To conclude that it has stopped, use `state`. */
+export function isUp({ state, isDown }: Pick<PeerInfo, 'state' | 'isDown'>): boolean {
+  return isLive(state) && isDown !== true
 }
 
 /** This broker's connectivity, judged by the TCP messages that it receives from its peers. */

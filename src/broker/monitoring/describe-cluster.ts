@@ -7,7 +7,7 @@ import { coreOf, countServers, serverId, serverOfPeer } from '../../model/cluste
 import type { NodeId } from '../../model/ids.ts'
 import type { RedirectBroker } from '../../model/topic/redirect.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
-import type { BrokerOptions, PeerInfo } from '../common/options.ts'
+import { type BrokerOptions, isUp, type PeerInfo } from '../common/options.ts'
 import { eligibleLocations } from '../coordinator/placement/new-ranges.ts'
 import type { RangeAlert } from '../coordinator/types.ts'
 import type { ReplicaIndex } from '../range/replica-index.ts'
@@ -61,7 +61,7 @@ export function localDamageAlerts({ broken }: Pick<ReplicaIndex, 'broken'>): rea
 }
 
 export function livenessOf(options: BrokerOptions, state: ClusterView): Liveness {
-  const peers = options.others().filter(({ state }) => state === 'alive' || state === 'suspect')
+  const peers = options.others().filter(isUp)
   const alive = new Set([options.nodeId, ...peers.map(({ nodeId }) => nodeId)])
   const usable = countServers(
     eligibleLocations(options, state.nodes, undefined, alive.size),
@@ -116,7 +116,7 @@ function describeBrokers(
  */
 export function countShards(options: BrokerOptions, registry: ClusterView): ShardCounts {
   const keptOf = keptVotes(registry, livenessOf(options, registry).alive)
-  const gone = options.others().filter(({ state }) => state === 'dead' || state === 'left')
+  const gone = options.others().filter((peer) => !isUp(peer))
   const silent = new Set(gone.map(({ nodeId }) => nodeId))
   const shards = options.shards()
   const heldBy = new Map<NodeId, number>()

@@ -7,6 +7,7 @@ import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
+import { isUp } from '../common/options.ts'
 import { PEER_REPORT_TIMEOUT_MS } from '../common/timings.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
@@ -97,7 +98,7 @@ export class SegmentReports {
 
   private reporters(): NodeId[] {
     const { options } = this.deps
-    const peers = options.others().filter(({ state }) => state === 'alive' || state === 'suspect')
+    const peers = options.others().filter(isUp)
     return [options.nodeId, ...peers.map(({ nodeId }) => nodeId)]
   }
 

@@ -27,9 +27,9 @@ import { RequestedJobs } from './jobs/runner.ts'
 import { serveStaging } from './restore/pipelines.ts'
 import { checkRestoreRequest, Restore, type RestoreDeps } from './restore/restore.ts'
 import { Verification } from './restore/verification.ts'
+import { livePeers } from './store/sharing-proof.ts'
 import { asBrokerError } from './store/store-connection.ts'
 import type { DamagedUploads } from './tiering/damaged-uploads.ts'
-import { isAlive } from './tiering/request-upload.ts'
 import { CANCEL_WAIT_MS, SOURCE_RETRY_MS, STATUS_CALL_MS } from './timings.ts'
 
 /**
@@ -175,12 +175,12 @@ export class BackupService {
   /** A broker that is alive but does not answer may still be running the job. */
   private isRunning(job: BackupJobRef): Promise<boolean> {
     const { options } = this.deps
-    const isPaused = (): boolean =>
-      options.others().some(({ nodeId, isOnlyDown }) => nodeId === job.broker && isOnlyDown)
+    const mayRun = (): boolean =>
+      job.broker === options.nodeId ||
+      livePeers(this.deps).some(({ nodeId }) => nodeId === job.broker)
     return this.status(job, false).then(
       ({ state }) => state === 'running',
-      (error: unknown) =>
-        !hasCode(error, 'UNKNOWN_BACKUP') && (isAlive(options, job.broker) || isPaused()),
+      (error: unknown) => !hasCode(error, 'UNKNOWN_BACKUP') && mayRun(),
     )
   }
 

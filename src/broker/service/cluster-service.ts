@@ -11,7 +11,7 @@ import { RESIZE_REQUEST, type ResizeRequest } from '../../model/topic/resize.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import type { NamedListener } from '../api/request-context.ts'
-import type { PeerInfo } from '../common/options.ts'
+import { isUp, type PeerInfo } from '../common/options.ts'
 import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
 import { RESIZE_TIMEOUT_MS } from '../coordinator/timings.ts'
 import { Router } from '../forwarding/router.ts'
@@ -50,19 +50,21 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
   const { options, metadata, control, scrubber } = deps
   const reach = (node: NodeId): readonly RedirectBroker[] => reachable(options, [node])
   const brokers: ClusterApi['brokers'] = ({ listener }) => {
-    const self = { state: 'alive', rackLabel: options.rackLabel, kafka: options.advertisedKafka }
+    const { rackLabel, advertisedKafka: kafka } = options
+    const self = { state: 'alive', rackLabel, kafka } as const
     const peers = new Map(options.others().map((peer) => [peer.nodeId, peer]))
     const trustsGossip = isGossipReliable(deps, [...peers.values()])
     return Array.from(metadata.state.nodes, ([nodeId, record]) => {
       const { number: nodeNumber, role, server, profile } = record
       const known = nodeId === options.nodeId ? self : peers.get(nodeId)
-      const isAlive = known?.state === 'alive' || known?.state === 'suspect'
+      const isAlive = known !== undefined && isUp(known)
+      const isMissing = known !== undefined && known.state !== 'left' && role !== 'removed'
       return {
         nodeId,
         server,
         nodeNumber,
         isAlive,
-        mayBeAlive: isAlive || (known?.state === 'dead' && role !== 'removed' && !trustsGossip),
+        mayBeAlive: isAlive || (isMissing && !trustsGossip),
         isRemoved: role === 'removed',
         rackLabel: known?.rackLabel ?? profile?.zone ?? '',
         kafka: listener?.addressOf === undefined ? known?.kafka : listener.addressOf(nodeId),
@@ -132,9 +134,7 @@ function isGossipReliable({ options, metadata }: ServiceDeps, peers: readonly Pe
   const { contact } = options
   const members = peers.filter(({ nodeId }) => metadata.state.nodes.get(nodeId)?.role !== 'removed')
   const silent = members.filter(({ state }) => state === 'dead' || state === 'suspect')
-  const isContradicted = silent.some(
-    ({ nodeId, state }) => state === 'dead' && contact.hasHeardFrom(nodeId),
-  )
+  const isContradicted = silent.some((peer) => !isUp(peer) && contact.hasHeardFrom(peer.nodeId))
   const servers = countServers([options, ...members], serverOfPeer)
   return contact.hasLeader && !isContradicted && 2 * countServers(silent, serverOfPeer) <= servers
 }

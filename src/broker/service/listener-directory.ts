@@ -15,7 +15,7 @@ import { repeat } from '../../base/periodic-task.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Log } from '../../ports/log.ts'
-import type { BrokerOptions, PeerInfo } from '../common/options.ts'
+import { type BrokerOptions, isUp, type PeerInfo } from '../common/options.ts'
 import { JSON_NODE_ID, json } from '../rpc/json.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 
@@ -97,7 +97,7 @@ export class ListenerDirectory {
     const peers = options.others()
     const known = new Set(peers.map(({ nodeId }) => nodeId))
     for (const node of this.entries.keys()) if (!known.has(node)) this.entries.delete(node)
-    const live = peers.filter(({ state }) => state === 'alive' || state === 'suspect')
+    const live = peers.filter(isUp)
     await Promise.all(live.filter(this.isUnheard).map((peer) => this.exchange(peer, [])))
     await this.askAnother(live)
   }

@@ -15,7 +15,7 @@ import { redirectIn, redirects } from '../../model/topic/redirect.ts'
 import type { OffsetQuery, RecordsApi } from '../api/records.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import { toEastGuardError } from '../common/errors.ts'
-import type { PeerInfo } from '../common/options.ts'
+import { isUp, type PeerInfo } from '../common/options.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
 import { Forwarder } from '../forwarding/forwarder.ts'
 import { Connections } from '../forwarding/ordered/connections.ts'
@@ -111,10 +111,8 @@ function orderedDeps(deps: Dependencies): OrderedDeps {
   const { partitions, store, router, options } = deps
   const { links } = options
   // A broker that is down but still connected may resume, and then passes on what it holds.
-  const mayHoldBatches = ({ nodeId, state }: PeerInfo): boolean =>
-    state === 'alive' ||
-    state === 'suspect' ||
-    (state === 'dead' && router.calls.isConnected(nodeId))
+  const mayHoldBatches = (peer: PeerInfo): boolean =>
+    isUp(peer) || (peer.state !== 'left' && router.calls.isConnected(peer.nodeId))
   return {
     clock: router.clock,
     calls: router.calls,

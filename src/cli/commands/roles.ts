@@ -149,7 +149,7 @@ async function lossesOf(context: CommandContext, target: Target): Promise<readon
   const losses: string[] = []
   if (isLast(target))
     losses.push(`${subject} is the last broker, and the cluster cannot take writes without it`)
-  if (cores.some(({ state, role }) => state === 'alive' && role === 'member')) {
+  if (cores.some((core) => isLive(core) && core.role === 'member')) {
     losses.push(`${subject} is alive and was not drained; run drain-broker first`)
   }
   const zone = zoneLoss(target.brokers, target)

@@ -41,6 +41,18 @@ test('refusals, previews and needless recoveries ban nobody', () =>
     assert.equal(await alertOf(cluster, 'CollectionSuspended'), undefined)
   }))
 
+test('a broker that is down for a moment cannot be given up as lost', () =>
+  simulateZones({}, async (cluster) => {
+    const { admin } = cluster
+    const { nodeId } = cluster.broker(2)
+    cluster.machine(2).pause(1500, true)
+    const isDown = (broker: number) => cluster.machine(broker).metadata?.degraded.isDown(nodeId)
+    await cluster.until('the others find it down', () => isDown(0) === true && isDown(1) === true)
+    const { brokers } = await admin.describeCluster()
+    assert.equal(brokers.find((broker) => broker.nodeId === nodeId)?.state, 'suspect')
+    await assert.rejects(admin.recoverMetadata([nodeId]), /are running/)
+  }))
+
 test('reports and refusals list the brokers by number, whatever order they registered in', () =>
   simulate(
     {
@@ -102,8 +114,10 @@ test('a producer, a search by time and compaction continue after a lost open seg
     const producer = client.producer({ deliveryTimeoutMs: 120_000 })
     const send = (value: string) => producer.send({ topic: 't', key: 'k', value })
     await send('lost')
-    const lost = await loseLeader(cluster, 't')
+    const holders = await holdersOf(cluster, 't')
+    const losing = lose(cluster, ...holders)
     const inDoubt = assert.rejects(send('in flight'), { detail: { maybeStored: true } })
+    const lost = await losing
     const { shards, losses } = await admin.recoverMetadata(lost)
     assert.deepEqual(shards, [])
     assert.deepEqual(losses, [

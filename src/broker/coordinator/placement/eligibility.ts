@@ -3,13 +3,13 @@
 
 import type { Brokers } from '../../../model/cluster/condition.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { PeerInfo } from '../../common/options.ts'
+import { isUp, type PeerInfo } from '../../common/options.ts'
 import type { SeenBroker } from '../types.ts'
 
 export function seenBroker(peer: PeerInfo): SeenBroker {
   const { nodeId: node, server, hostLabel, rackLabel, state, boot } = peer
-  const suspect = state === 'suspect'
-  const alive = state === 'alive' || suspect
+  const alive = isUp(peer)
+  const suspect = alive && state === 'suspect'
   return { node, server, hostLabel, rackLabel, alive, suspect, hasLeft: state === 'left', boot }
 }
 

@@ -5,7 +5,7 @@ import type { Segment, Topic } from '../../../core/metadata/types.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import { type SegmentKey, storageNumber } from '../../../model/segment/key.ts'
 import { toEastGuardError } from '../../common/errors.ts'
-import type { BrokerOptions } from '../../common/options.ts'
+import { type BrokerOptions, isUp } from '../../common/options.ts'
 import type { SegmentOfRange } from '../../metadata/changed-segments.ts'
 import type { PeerCalls } from '../../rpc/peer-calls.ts'
 import { TRANSFER_CALL_MS } from '../timings.ts'
@@ -21,9 +21,7 @@ export function keyOf({ topicId }: Topic, { range, segment }: SegmentOfRange): S
 }
 
 export function isAlive({ nodeId, others }: UploadCalls['options'], node: NodeId): boolean {
-  if (node === nodeId) return true
-  const state = others().find((peer) => peer.nodeId === node)?.state
-  return state === 'alive' || state === 'suspect'
+  return node === nodeId || others().some((peer) => peer.nodeId === node && isUp(peer))
 }
 
 /**
