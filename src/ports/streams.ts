@@ -107,6 +107,12 @@ export interface PskListenOptions {
   onRefused(from: Address, fault: TlsFault, reason: string): void
 }
 
+export interface ListenOptions {
+  /** Only brokers connect, so the port spends no descriptors on accepting many connections at once. */
+  readonly isForPeers?: true
+  readonly psk?: PskListenOptions
+}
+
 export interface ConnectOptions {
   /** Connects with TLS 1.3. A failed handshake rejects with TlsHandshakeError. */
   readonly psk?: PreSharedKey
@@ -119,7 +125,7 @@ export interface Streams {
   listen(
     address: Address,
     onConnection: (connection: Connection) => void,
-    psk?: PskListenOptions,
+    options?: ListenOptions,
   ): Promise<Listener>
   /** Rejects with an Error whose message names the address and the cause. */
   connect(address: Address, options: ConnectOptions): Promise<Connection>

@@ -90,7 +90,11 @@ export class ClusterPort {
 
   async bind(address: Address): Promise<void> {
     const { datagrams } = this.options.ports
-    this.listener = await this.connections.listen(address, (connection) => this.accept(connection))
+    this.listener = await this.connections.listen(
+      address,
+      (connection) => this.accept(connection),
+      { isForPeers: true },
+    )
     this.socket = await datagrams.bind(this.listener.address, (packet, from) => {
       if (!this.closed) this.options.onPacket(packet, from)
     })

@@ -13,7 +13,7 @@ import type {
   Connection,
   ConnectOptions,
   Listener,
-  PskListenOptions,
+  ListenOptions,
   Streams,
   TlsSession,
 } from '../../ports/streams.ts'
@@ -51,7 +51,7 @@ export function nodeStreamsWith(lookup: net.LookupFunction): Streams {
 export function tlsServerStreams(server: ServerTls): Streams {
   return {
     connect,
-    listen: (address, onConnection, psk) => listen(address, onConnection, psk, server),
+    listen: (address, onConnection, options) => listen(address, onConnection, options, server),
   }
 }
 
@@ -90,7 +90,7 @@ function tlsConnection(socket: net.Socket, remote: Address, session: TlsSession)
 async function listen(
   address: Address,
   onConnection: (connection: Connection) => void,
-  psk?: PskListenOptions,
+  { isForPeers, psk }: ListenOptions = {},
   certificate?: ServerTls,
 ): Promise<Listener> {
   const serverTls = psk === undefined ? certificate : pskServer(psk)
@@ -111,8 +111,7 @@ async function listen(
       const remote = { host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 }
       onConnection(new TcpConnection(socket, sink, remote, flushLater))
     })
-  // Only a few brokers connect to a port with a pre-shared key.
-  const count = psk === undefined ? LISTENING_SOCKETS : 1
+  const count = isForPeers === true ? 1 : LISTENING_SOCKETS
   const servers = await listenOn(address, count, create).catch((error: Error) => {
     throw networkError(`cannot listen on ${showAddress(address)}`, error)
   })

@@ -68,14 +68,14 @@ export class LocalOnly {
   streams(protocol: Protocol, streams: Streams = this.open.streams): Streams {
     return {
       connect: (address, options) => streams.connect(address, options),
-      listen: (address, onConnection, psk) =>
+      listen: (address, onConnection, options) =>
         streams.listen(
           address,
           (connection) => {
             if (this.admits(connection.remote)) onConnection(connection)
             else this.refuse(connection, REFUSALS[protocol])
           },
-          psk,
+          options,
         ),
     }
   }

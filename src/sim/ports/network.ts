@@ -143,7 +143,7 @@ class Network implements SimNetwork {
       connect: (to, peer) => this.connect(host, to, gate, peer.gate),
     }
     return {
-      listen: async (address, onConnection, psk) =>
+      listen: async (address, onConnection, { psk } = {}) =>
         this.bind(this.acceptors, address, { gate, psk, accept: onConnection }),
       connect: (address, options) => dialWithTls(caller, address, options),
     }

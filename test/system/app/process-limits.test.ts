@@ -37,9 +37,9 @@ test('a broker keeps serving after the reader of standard error is gone', () =>
 
 test('a broker writes, recovers and reads more segments than it may open files', () =>
   inTempDir(async (dataDir) => {
-    const place = { ...HERE, enter: ['sh', '-c', 'ulimit -n 128 && exec "$@"', 'sh'] }
+    const place = { ...HERE, enter: ['sh', '-c', 'ulimit -n 64 && exec "$@"', 'sh'] }
     const start = (): Promise<BrokerProcess> => spawnBroker({ dataDir, flags, place })
-    const topics = Array.from({ length: 140 }, (_, i) => `topic-${i}`)
+    const topics = Array.from({ length: 70 }, (_, i) => `topic-${i}`)
     await serve(await start(), 'SIGKILL', async (client) => {
       await Promise.all(topics.map((topic) => client.admin().createTopic(topic)))
       const producer = client.producer()

@@ -33,7 +33,9 @@ async function echoServer(t: TestContext, options?: tls.TlsOptions) {
     connection.handle({ onData: (chunk) => connection.write([chunk.slice()]), onClose: () => {} })
   }
   const listener = await (options === undefined
-    ? nodeStreams.listen(ANY, accept, { keys: [OLD, NEW], plaintextReply: utf8('no'), onRefused })
+    ? nodeStreams.listen(ANY, accept, {
+        psk: { keys: [OLD, NEW], plaintextReply: utf8('no'), onRefused },
+      })
     : tlsServerStreams({ options, onRefused }).listen(ANY, accept))
   t.after(() => {
     for (const connection of accepted) connection.destroy()

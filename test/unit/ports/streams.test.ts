@@ -29,9 +29,7 @@ const TRANSPORTS: Record<string, Streams> = {
   'pre-shared key': {
     listen: (address, accept) =>
       nodeStreams.listen(address, accept, {
-        keys: [psk],
-        plaintextReply: new Uint8Array(),
-        onRefused,
+        psk: { keys: [psk], plaintextReply: new Uint8Array(), onRefused },
       }),
     connect: (address, given) => nodeStreams.connect(address, { ...given, psk }),
   },

@@ -15,10 +15,8 @@ export interface DataPort {
 /** Rejects with an Error that names the address. */
 export async function openDataPort(streams: Streams, address: Address): Promise<DataPort> {
   let handler: ((connection: Connection) => void) | undefined
-  const listener = await streams.listen(address, (connection) => {
-    if (handler !== undefined) return handler(connection)
-    closeUnused(connection)
-  })
+  const accept = (connection: Connection): void => (handler ?? closeUnused)(connection)
+  const listener = await streams.listen(address, accept, { isForPeers: true })
   const taken = (onConnection: (connection: Connection) => void): Listener => {
     if (handler !== undefined) throw new Error('the data port already has a listener')
     handler = onConnection

@@ -32,8 +32,10 @@ export function encryptedStreams(
     return keys.bind(connection, identity)
   }
   return {
-    listen: (address, onConnection) =>
-      streams.listen(address, (peer) => onConnection(bound(peer, peer.tls?.pskIdentity)), psk),
+    listen: (address, onConnection, options) => {
+      const accept = (peer: Connection): void => onConnection(bound(peer, peer.tls?.pskIdentity))
+      return streams.listen(address, accept, { ...options, psk })
+    },
     connect(address, options) {
       const own = keys.first.psk
       return streams

@@ -68,10 +68,14 @@ class Loaded {
     return {
       streams: {
         connect: (address, options) => streams.connect(address, options),
-        listen: (address, accept, psk) => {
+        listen: (address, accept, options) => {
           broker = this.cluster.machines.findIndex(({ host }) => host === address.host)
           const isForClients = address.port === KAFKA_PORT || address.port === CLIENT_PORT
-          return streams.listen(address, (one) => accept(isForClients ? counted(one) : one), psk)
+          return streams.listen(
+            address,
+            (one) => accept(isForClients ? counted(one) : one),
+            options,
+          )
         },
       },
       metrics: {
