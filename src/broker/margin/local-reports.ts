@@ -61,6 +61,7 @@ export function serveSurveys(deps: Dependencies): void {
   calls.register(LED_SHARDS, async (registryIndex) => {
     await placement.reach(CLUSTER_SHARD, registryIndex)
     const { ring, shards } = placement.outlook()
+    for (const { shard } of shards) placement.announce(shard)
     return { ring, shards, sets: sets.read(shards.map(({ shard }) => shard)) }
   })
   calls.register(LED_BYTES, () =>

@@ -77,6 +77,8 @@ export interface VoterPlacement {
   topicsOf(shard: number): ReadonlyMap<TopicId, Topic>
   /** Resolves once the shard is applied up to `index`, or by default up to its leader's commit. */
   reach(shard: number, index?: number): Promise<void>
+  /** Brings the views of a led shard up to date, which spares each a read barrier in `reach`. */
+  announce(shard: number): void
   /** The number of voters rises only if `responders` finds enough brokers. */
   confirmBrokersBy(responders: () => Promise<ReadonlySet<NodeId>>): void
   /** The brokers and number of voters in this broker's plan, and the shards that it leads. */

@@ -29,6 +29,7 @@ export function voterPlacement(
       if (log.deferred.has(shard)) throw deferredShard(shard)
       if (log.appliedOf(shard) < index) await shards.readBarrier(shard)
     },
+    announce: (shard) => shards.copies.viewSources.announceToAll(shard),
     confirmBrokersBy(responders) {
       rebalancer.responders = responders
     },

@@ -2,10 +2,11 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { type Deadline } from '../../base/timing.ts'
 import { FORCE_END_DRY_RUN } from '../../model/cluster/admin.ts'
 import type { GroupProgress, GroupSummary } from '../../model/group/summary.ts'
-import type { NodeId } from '../../model/ids.ts'
+import type { NodeId, TopicId } from '../../model/ids.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import { checkKeysMayMove } from '../../model/topic/added-partitions.ts'
 import type { CompactionProgress } from '../../model/topic/compaction.ts'
@@ -25,6 +26,7 @@ import {
   describeTopics,
   type TopicDescription,
 } from '../../wire/native/describe-topics.ts'
+import { awaitRoutes, NO_VERSION } from '../../wire/native/failover.ts'
 import { listGroups } from '../../wire/native/groups.ts'
 import {
   addPartitions,
@@ -108,7 +110,9 @@ export class ClusterAdmin extends ClusterBrokers implements Admin {
     const what = `creating topic '${name}'`
     const { created, topicId } = await this.change(what, createTopic, request, deadline)
     this.cluster.onTopicReplaced(name, topicId)
-    const view = await this.describe(name, deadline)
+    const view =
+      (created ? await this.describeNew(name, topicId, deadline) : undefined) ??
+      (await this.describe(name, deadline))
     if (view.topicId !== topicId) {
       const message = `topic '${name}' was created, but another client has since deleted it`
       throw new EastGuardError('UNKNOWN_TOPIC', message, { detail: { topicId } })
@@ -502,6 +506,25 @@ export class ClusterAdmin extends ClusterBrokers implements Admin {
     const item = await this.describeOne(name, deadline)
     if ('error' in item) throw new EastGuardError(item.error, item.message)
     return item.topic
+  }
+
+  /** Every version of a new topic is recent enough, so this saves the broker a read barrier. */
+  private async describeNew(
+    name: string,
+    topicId: TopicId,
+    deadline: Deadline,
+  ): Promise<TopicView | undefined> {
+    const request = { topics: [{ name, topicId, version: NO_VERSION }] }
+    try {
+      const [item] = (
+        await this.cluster.call(`describing topic '${name}'`, awaitRoutes, request, deadline)
+      ).topics
+      return item !== undefined && 'topic' in item && item.brief !== true ? item.topic : undefined
+    } catch (error) {
+      // Release 0.5.0.
+      if (hasCode(error, 'UNKNOWN_OPERATION')) return undefined
+      throw error
+    }
   }
 
   private async describeOne(name: string, deadline: Deadline): Promise<TopicDescription> {

@@ -8,6 +8,9 @@ import { OPERATION } from './operations.ts'
 /** The longest that a broker holds either request. */
 export const FAILOVER_POLL_MS = 1000
 
+/** The version that a client knows of a topic that it has just created. It asks for the full view. */
+export const NO_VERSION = 0
+
 /**
  * Waits until one of the topics has a newer version, and returns the brief views of those that do.
  * Meanwhile, their ranges fail over before idle ones.

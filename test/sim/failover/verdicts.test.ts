@@ -57,10 +57,12 @@ test('a healthy broker that is declared down costs one roll and one election of 
     new ForcedVerdicts(run).force({ kind: 'declare-down', broker: FAULTY, by: PEERS, forMs: 600 })
     await run.cluster.sleep(100)
     assert.equal(run.openSegmentsOn(FAULTY), 0)
-    await run.cluster.sleep(490)
     // It keeps a shard without topics, whose voters wait longer and hear from it meanwhile.
-    assert.deepEqual([led, run.shardsOf(FAULTY).led], [3, 1])
-    assert.deepEqual([run.rolls - rolls, terms(run) - termsBefore], [6, 2])
+    for (const ms of [190, 300]) {
+      await run.cluster.sleep(ms)
+      assert.deepEqual([led, run.shardsOf(FAULTY).led], [3, 1])
+      assert.deepEqual([run.rolls - rolls, terms(run) - termsBefore], [6, 2])
+    }
     await run.untilBack(FAULTY)
     assert.ok(run.slowestSince(now) < 500, `${run.slowestSince(now)} ms`)
   }))

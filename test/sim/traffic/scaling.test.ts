@@ -32,8 +32,8 @@ function assertAtMost(what: string, costs: Costs, limits: Readonly<Record<string
 const SCANS = { 'shard ticks': 0.1, 'coordinator checks': 0.15, 'lease scans': 0.5 }
 
 for (const [brokers, creationWrites, rollWrites] of [
-  [5, 31, 25],
-  [10, 44, 30],
+  [5, 24, 25],
+  [10, 33, 30],
 ] as const) {
   test(`a creation or a roll on ${brokers} brokers takes few socket writes and no pass over all shards [long]`, async (t) => {
     const { creation, roll } = await measure(t, brokers)

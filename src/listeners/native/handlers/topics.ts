@@ -6,7 +6,7 @@ import type { Upload } from '../../../model/segment/upload.ts'
 import type { SegmentView, TopicView } from '../../../model/topic/metadata.ts'
 import { isCompacted } from '../../../model/topic/policy.ts'
 import { describeTopics, type TopicDescription } from '../../../wire/native/describe-topics.ts'
-import { awaitRoutes, FAILOVER_POLL_MS } from '../../../wire/native/failover.ts'
+import { awaitRoutes, FAILOVER_POLL_MS, NO_VERSION } from '../../../wire/native/failover.ts'
 import {
   addPartitions,
   alterTopic,
@@ -57,7 +57,8 @@ export const TOPIC_HANDLERS: readonly HandlerEntry[] = [
   ),
   handler(awaitRoutes, async (api, context, { topics }) => {
     const newer = await api.topics.awaitNewer(context, topics, FAILOVER_POLL_MS)
-    return { topics: newer.map((topic) => descriptionOf(topic, true)) }
+    const isBrief = topics.length > 1 || topics[0]?.version !== NO_VERSION
+    return { topics: newer.map((topic) => descriptionOf(topic, isBrief)) }
   }),
   handler(listTopics, async (api, context, { after, limit }) => {
     const found = await api.topics.list(context, { after, limit: limit + 1 })

@@ -169,6 +169,8 @@ async function moveShardTo(cluster: Cluster, broker: number): Promise<void> {
       if (other.nodeId !== nodeId) other.shards.transferLeadership(0, nodeId)
     return shards.view(0)?.role === 'leader'
   })
+  // The rebalancer would hand it back.
+  shards.transferLeadership = () => 'not-leader'
 }
 
 function cutOff({ machines, world }: Cluster, broker: number): void {

@@ -107,6 +107,10 @@ export class ViewSources {
     if (subscriber.index < subscriber.source.machine.appliedIndex) this.markDue(subscriber)
   }
 
+  announceToAll(shard: number): void {
+    for (const node of this.sources.get(shard)?.subscribers.keys() ?? []) this.announce(node, shard)
+  }
+
   /** Ends the shard's subscriptions, because the local copy skipped entries or is gone. */
   endAll(shard: number): void {
     const source = this.sources.get(shard)
