@@ -50,8 +50,18 @@ export class OutputPositions {
     const byLeader = groupBy(topic.active, ({ segments }) => segments.at(-1)?.replicas[0] as NodeId)
     const answers = Array.from(byLeader, ([leader, ranges]) => {
       const request = { firstPartitions: ranges.map((range) => range.firstPartition), ...query }
+      const partitions = request.firstPartitions.map((partition) => ({
+        topicId: query.output,
+        partition,
+      }))
       return calls
-        .call(leader, RANGE_OUTPUTS, request, PIPELINE_LOOKUP_MS)
+        .call(
+          leader,
+          RANGE_OUTPUTS,
+          request,
+          PIPELINE_LOOKUP_MS,
+          leaders.failedOver(leader, partitions),
+        )
         .catch((error: unknown) => {
           // A broker of release 0.5.0.
           if (hasCode(error, 'UNKNOWN_OPERATION')) return []

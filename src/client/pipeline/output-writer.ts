@@ -34,6 +34,10 @@ const HEADER_KEY = utf8(SOURCE_HEADER)
 const SPLIT_CODES = new Set(['PARTIAL_DUPLICATE', 'RECORD_TOO_LARGE', 'BATCH_TOO_LARGE'])
 
 class PipelineBatch extends ProducerBatch {
+  override get hasSourcePosition(): boolean {
+    return true
+  }
+
   override bytes(): Uint8Array {
     return super.bytes({ producerId: NO_PRODUCER, epoch: PIPELINE_EPOCH })
   }

@@ -76,6 +76,11 @@ export class ProducerBatch {
     this.deadlineMs = deadlineMs
   }
 
+  /** Whether the leader recognises a repeat without a sequence number. */
+  get hasSourcePosition(): boolean {
+    return false
+  }
+
   get count(): number {
     return this.completions.length
   }

@@ -2,7 +2,7 @@
 // request are watched while it is slow or its broker is suspect. If a batch's leader has changed:
 //
 //   not yet written            cancel the request and send to the new leader
-//   written, idempotent        resend to the new leader, which deduplicates
+//   written, idempotent        resend to the new leader, which deduplicates; likewise for a pipeline
 //   written, not idempotent    keep waiting until the request completes or fails
 
 import type { Clock, Timer } from '../../ports/clock.ts'
@@ -116,7 +116,8 @@ export class InFlightRequests {
       return
     }
     for (const part of parts) {
-      if (!part.lane.queue.idempotent || !hasLeaderChanged(flight, part)) continue
+      const mayRepeat = part.lane.queue.idempotent || part.batch.hasSourcePosition
+      if (!mayRepeat || !hasLeaderChanged(flight, part)) continue
       part.isDetached = true
       this.hooks.requeue(part, true)
     }

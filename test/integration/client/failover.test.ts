@@ -11,6 +11,7 @@ import { BrokerConnection } from '../../../src/client/network/connection.ts'
 import { QUIET_MS, SECOND_BROKER_MS } from '../../../src/client/network/timings.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../src/sim/settings.ts'
+import { CONSUMER_GROUP_HEARTBEAT } from '../../../src/wire/kafka/messages/consumer-group-heartbeat.ts'
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts'
@@ -19,14 +20,15 @@ import { OPERATION } from '../../../src/wire/native/operations.ts'
 import { batchAt, first, send } from '../../support/kafka/partition.ts'
 import { connectKafka, type RawClient } from '../../support/kafka/raw-client.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { KAFKA_PORT, kafkaListener, walrusListener } from '../../support/setups.ts'
+import { KAFKA_PORT, kafkaListener, WITH_HTTP, walrusListener } from '../../support/setups.ts'
 import { simulate, type TestSetup, timed } from '../../support/simulate.ts'
 import { connectWalrus } from '../../support/walrus.ts'
+import { HttpClient } from '../listeners/http/client.ts'
 
 const SETUP: TestSetup = {
   warmUpMs: 8000,
   settings: (broker) => ({
-    defaultReplicationFactor: 3,
+    ...WITH_HTTP,
     kafka: kafkaListener(broker),
     walrus: walrusListener(broker),
   }),
@@ -85,6 +87,13 @@ function retryingKafkaClient(
       leader = undefined
     }
   }
+}
+
+function coordinatorClient(rig: Rig, groupId: string): ReturnType<typeof retryingKafkaClient> {
+  return retryingKafkaClient(rig, 'kgo', async (bootstrap) => {
+    const { host } = await bootstrap.call(FIND_COORDINATOR, { key: groupId }, 3)
+    return host === '' ? undefined : host
+  })
 }
 
 async function kafkaProducer(rig: Rig, name: string, isIdempotent: boolean): Promise<Step> {
@@ -156,6 +165,35 @@ const WORKLOADS: Record<string, (rig: Rig, name: string) => Promise<Step>> = {
       await consumer.close()
     }
   },
+  async 'SDK worker'(rig, name) {
+    const topic = await rig.createTopic(`worker-${name}`)
+    const producer = rig.connect().producer()
+    let onRecord = (): void => {}
+    const consumer = rig.connect().consumer({ group: topic, topics: [topic] })
+    void consumer.run({ eachRecord: async () => onRecord() })
+    return () => {
+      const handled = new Promise<void>((resolve) => {
+        onRecord = resolve
+      })
+      return Promise.all([producer.send({ topic, value: 'x' }), handled])
+    }
+  },
+  async 'SDK pipeline that starts and ends'(rig, name) {
+    const topic = await rig.createTopic(`input-${name}`)
+    const output = { topic: await rig.createTopic(`output-${name}`) }
+    const client = rig.connect()
+    const producer = client.producer()
+    const input = { group: topic, topic, stopAtEnd: true }
+    return async () => {
+      await producer.send({ topic, value: 'x' })
+      await client.pipeline({ input, output, transform: () => ({ value: 'x' }) }).run()
+    }
+  },
+  async 'HTTP write'(rig, name) {
+    const topic = await rig.createTopic(`http-${name}`)
+    const http = new HttpClient(rig.cluster, {}, rig.survivor)
+    return () => http.ok(`POST /v1/topics/${topic}/records`, { records: [{ value: 'x' }] })
+  },
   async 'Walrus PUT'(rig, name) {
     const topic = await rig.createTopic(`put-${name}`)
     const client = await connectWalrus(rig.cluster, rig.survivor)
@@ -173,15 +211,29 @@ const WORKLOADS: Record<string, (rig: Rig, name: string) => Promise<Step>> = {
   [UNSEQUENCED]: (rig, name) => kafkaProducer(rig, name, false),
   async 'Kafka offset commit'(rig, name) {
     const groupId = await rig.createTopic(`kafka-group-${name}`)
-    const call = retryingKafkaClient(rig, 'kgo', async (bootstrap) => {
-      const { host } = await bootstrap.call(FIND_COORDINATOR, { key: groupId }, 3)
-      return host === '' ? undefined : host
-    })
+    const call = coordinatorClient(rig, groupId)
     const topics = [{ name: groupId, partitions: [{ committedOffset: 1 }] }]
     return () =>
       call(async (client) => {
         const response = await client.call(OFFSET_COMMIT, { groupId, topics }, 8)
         return first(first(response.topics).partitions).errorCode
+      })
+  },
+  async 'Kafka heartbeat of the consumer protocol'(rig, name) {
+    const groupId = await rig.createTopic(`kafka-member-${name}`)
+    const call = coordinatorClient(rig, groupId)
+    const joining = {
+      rebalanceTimeoutMs: 20_000,
+      subscribedTopicNames: [groupId],
+      topicPartitions: [],
+    }
+    let memberEpoch = 0
+    return () =>
+      call(async (client) => {
+        const request = { groupId, memberId: 'm', memberEpoch, ...(memberEpoch === 0 && joining) }
+        const response = await client.call(CONSUMER_GROUP_HEARTBEAT, request)
+        if (response.errorCode === 0) memberEpoch = response.memberEpoch
+        return response.errorCode
       })
   },
 }
@@ -320,6 +372,31 @@ test('an idle range fails over at once for a request that needs its leader, and 
       assert.ok(ms < 100 && !waiting().includes(topic), `${what} took ${ms} ms`)
     }
   })
+})
+
+test('a rewind that a frozen broker holds does not undo the commits after it', async () => {
+  for (const victim of BROKERS) {
+    await simulate(SETUP, async (cluster) => {
+      const { createTopic, connect } = rigOf(cluster, victim)
+      const topic = await createTopic('t')
+      const records = Array.from({ length: 10 }, () => ({ topic, value: 'x' }))
+      await cluster.client.producer().sendBatch(records)
+      const consumer = connect().consumer({ group: 'g', topics: [topic], autoCommit: false })
+      const iterator = consumer[Symbol.asyncIterator]()
+      const commitAfter = async (count: number): Promise<void> => {
+        for (let i = 0; i < count; i++) await iterator.next()
+        await consumer.commit()
+      }
+      await commitAfter(5)
+      consumer.seek({ topic, partition: 0, offset: 0 })
+      await iterator.next()
+      cluster.machine(victim).pause(2000, true)
+      await commitAfter(0)
+      await commitAfter(7)
+      await cluster.sleep(5000)
+      assert.equal((await cluster.admin.describeGroup('g')).partitions[0]?.committed, 8)
+    })
+  }
 })
 
 test('a new leader waits for a frozen one that may still hold batches without a sequence', async () => {
