@@ -233,7 +233,8 @@ export class RaftLeader {
 
   holdsLease(now: number): boolean {
     const { log, options } = this.host
-    if (this.transfer !== undefined) return false
+    // Votes bind nobody, so the lease begins when a quorum has the term's first entry.
+    if (!this.termBegun || this.transfer !== undefined) return false
     if (this.isSoleVoter()) return true
     // A leader being removed has no lease: a sole remaining voter can elect itself at once.
     if (!isVoter(log.members, options.id)) return false

@@ -222,6 +222,10 @@ export class Group implements World {
 
   elected(machine: Machine): void {
     const { chance, profile, calm } = this
+    for (const { member, raft, now } of this.machines) {
+      if (raft !== undefined && machine.raft !== undefined && raft.holdsLease(now))
+        this.truth.holdsLeaseAtElection(member, raft.term, machine.raft)
+    }
     const { onElected } = this
     this.onElected = undefined
     if (onElected !== undefined) return onElected(machine)

@@ -253,6 +253,7 @@ export class Machine {
   }
 
   findLeaderDown(turnMs: number): void {
+    this.world.truth.hasVerdicts = true
     this.turn((raft) => raft.onLeaderDown(this.now, turnMs))
   }
 

@@ -2,6 +2,7 @@
 // implementation:
 //
 //   - a term has one leader; a member's term never decreases and its vote in a term never changes
+//   - a lease ends before the next election, unless that follows a verdict and its winner knows it
 //   - an index and term identify one entry and its predecessor
 //   - all members apply the same entry at an index and reach the same state
 //   - an applied entry is durable on a quorum, and no member that has seen the term in which it
@@ -11,6 +12,7 @@
 //   - a proposal is answered by its own entry
 //   - a learner is promoted only when caught up; a single voter needs two such learners
 
+import type { Raft } from '../../../../src/core/raft/raft.ts'
 import type { Effects } from '../../../../src/core/raft/types.ts'
 import type { Entry, HardState, Members, Payload } from '../../../../src/model/cluster/raft.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
@@ -39,6 +41,8 @@ export class SafetyChecker {
   acknowledged = 0
   reads = 0
   conflicts = 0
+  /** Whether a leader has been declared down. */
+  hasVerdicts = false
   private readonly trace: (line: string) => void
   private readonly promised = new Map<NodeId, HardState>()
   private readonly written = new Map<string, string>()
@@ -67,6 +71,13 @@ export class SafetyChecker {
     } else if (known !== member) {
       this.violation(`${name(known)} and ${name(member)} lead in term ${term}`)
     }
+  }
+
+  holdsLeaseAtElection(member: NodeId, term: number, winner: Raft): void {
+    if (term >= winner.term || (this.hasVerdicts && winner.wasCampaignEarly)) return
+    this.violation(
+      `${name(member)} holds the lease of term ${term} when ${name(winner.id)} wins term ${winner.term}`,
+    )
   }
 
   // Disks.
