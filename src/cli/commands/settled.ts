@@ -85,6 +85,8 @@ function placementProblem(
     byServer.includes(shards)
   )
     return `one ${unitAmong(members)} keeps all metadata until a third one joins`
+  // The shares of the others say nothing while one is missing, which is a reason by itself.
+  if (!members.every(isPresent)) return undefined
   const moving = `shards are being moved: brokers hold ${list(held)}`
   if (margin !== undefined)
     return margin.movingShards > shards - shardsLed ? `${moving} and lead ${list(led)}` : undefined
