@@ -18,6 +18,8 @@ assert(
 )
 /** A longer time-out of a call to another broker is cut to this. */
 export const PEER_CALL_TIMEOUT_MS_MAX = 3_600_000
+/** A request for a range's fail-over may be lost, so it is repeated at this interval. */
+export const FAILOVER_REQUEST_MS = 250
 
 // Background work
 

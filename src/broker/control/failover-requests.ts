@@ -4,10 +4,10 @@
 import { shardOfTopic } from '../../model/cluster/shards.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentMessage } from '../../wire/peer/segments.ts'
+import { FAILOVER_REQUEST_MS } from '../common/timings.ts'
 import type { RangeKey } from '../coordinator/range-reconcile-queue.ts'
 import type { ControlOptions } from '../coordinator/types.ts'
 import { rangeId } from '../metadata/segment-load.ts'
-import { FAILOVER_REQUEST_MS } from './timings.ts'
 
 interface Request {
   readonly key: RangeKey

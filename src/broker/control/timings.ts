@@ -8,5 +8,3 @@ export const ALERT_TTL_MS: number = 3 * ALERT_BROADCAST_MS
 export const DRAIN_POLL_MS = 100
 /** A drain gives up after this long without progress if too few brokers can take over. */
 export const DRAIN_STALL_MS = 2000
-/** A broker asks for the fail-over of a range at most this often. */
-export const FAILOVER_REQUEST_MS = 250

@@ -11,11 +11,12 @@ import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { TopicPartition } from '../../model/group/offsets.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
+import { FAILOVER_REQUEST_MS } from '../common/timings.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import type { Condition } from '../rpc/peer-calls.ts'
-import { FAILOVER_REQUEST_MS, FAILOVER_WAIT_MS, VERDICT_WAIT_MS } from './timings.ts'
+import { FAILOVER_WAIT_MS, VERDICT_WAIT_MS } from './timings.ts'
 
 interface Dependencies {
   readonly metadata: Pick<MetadataLog, 'watch' | 'onChange'>

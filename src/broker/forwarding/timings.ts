@@ -2,15 +2,13 @@
 // explains drains and handovers.
 
 import { assert } from '../../base/assert.ts'
-import { PEER_CONNECT_MS } from '../common/timings.ts'
+import { FAILOVER_REQUEST_MS, PEER_CONNECT_MS } from '../common/timings.ts'
 import { STALE_METADATA_MS } from '../range/timings.ts'
 
 // Fail-overs
 
 /** How long requests wait for the successor of a leader that is down, counted from the first. */
 export const FAILOVER_WAIT_MS = 1000
-/** A request for a fail-over may be lost, so it is repeated at this interval. */
-export const FAILOVER_REQUEST_MS = 250
 assert(2 * FAILOVER_REQUEST_MS < FAILOVER_WAIT_MS, 'a wait for a fail-over survives a lost request')
 /** How long a client's lookup waits for the verdict on a leader that this broker cannot reach. */
 export const VERDICT_WAIT_MS = 50
