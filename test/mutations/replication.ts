@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { type Judge, REPLICATION, SEGMENT, SHARDS, STORAGE } from './judges.ts'
 import type { JudgedMutation } from './mutate.ts'
-import { SEGMENT_MUTATIONS } from './segment.ts'
+import { SEGMENT_MUTATIONS, WITHOUT_PROOF } from './segment.ts'
 
 function ofSegments(name: string): JudgedMutation {
   const mutation = SEGMENT_MUTATIONS.find((one) => one.name === name)
@@ -135,6 +135,14 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     },
   },
   ofSegments('trust a fence response from a replica that may have lost entries'),
+  {
+    name: 'end a segment on the response of one restarted broker',
+    judge: {
+      file: 'test/unit/core/segment/range-reconciler.test.js',
+      test: 'a restarted replica does not end its segment alone',
+    },
+    ...WITHOUT_PROOF,
+  },
   {
     name: 'keep a fence response after its sender has restarted',
     judge: dialogue('a fence response from an earlier boot'),

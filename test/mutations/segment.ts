@@ -1,7 +1,14 @@
 // Mutations that break replication rules in the segment state machines or in their simulated host.
 // The simulation in test/unit/core/segment must detect them.
 
-import type { Mutation } from './mutate.ts'
+import type { Edit, Mutation } from './mutate.ts'
+
+/** The check that a fenced end has enough witnesses, which also stops other wrong ends. */
+export const WITHOUT_PROOF: Edit = {
+  file: 'src/core/segment/fencing.js',
+  find: 'if (witnesses.some(({ answer }) => answer.hasRestarted !== true))',
+  replace: 'if (true)',
+}
 
 export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   // Replicas.
@@ -108,22 +115,28 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     file: 'src/core/segment/fencing.js',
     find: 'if (answer.unsure === undefined && counts(node))',
     replace: 'if (counts(node))',
-    also: {
-      file: 'src/core/segment/fencing.js',
-      find: 'return answer?.unsure === undefined && answer?.end',
-      replace: 'return answer?.end',
-    },
+    also: [
+      {
+        file: 'src/core/segment/fencing.js',
+        find: 'return answer?.unsure === undefined && answer?.end',
+        replace: 'return answer?.end',
+      },
+      WITHOUT_PROOF,
+    ],
   },
   {
     name: "guess a segment's end when no replica responds",
     file: 'src/core/segment/fencing.js',
     find: 'if (end < 0)\n            return undefined;',
     replace: 'if (end < 0)\n            return { end: 0, holders: [...this.replicas] };',
-    also: {
-      file: 'src/core/segment/fencing.js',
-      find: 'nowMs - Math.max(first, ...askedMs)',
-      replace: 'nowMs - Math.min(first, this.sinceMs, ...askedMs)',
-    },
+    also: [
+      {
+        file: 'src/core/segment/fencing.js',
+        find: 'nowMs - Math.max(first, ...askedMs)',
+        replace: 'nowMs - Math.min(first, this.sinceMs, ...askedMs)',
+      },
+      WITHOUT_PROOF,
+    ],
   },
   {
     name: 'accept a seal with a stale attempt number',
