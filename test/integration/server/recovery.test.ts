@@ -18,7 +18,6 @@ import {
   countRecords,
   holdersOf,
   lose,
-  loseLeader,
   simulateZones,
   untilCaughtUp,
   writePairs,
