@@ -3,7 +3,7 @@
 import { groupBy } from '../../base/collections/maps.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { BrokerOptions, PeerInfo } from '../common/options.ts'
+import { type BrokerOptions, isUp, type PeerInfo } from '../common/options.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 
@@ -40,7 +40,12 @@ export function bySource<T>(
   shardOf: (item: T) => number,
   mayAsk: (node: NodeId) => boolean,
 ): Map<NodeId | undefined, T[]> {
-  const states = new Map(options.others().map(({ nodeId, state }) => [nodeId, state]))
+  const states = new Map(
+    options
+      .others()
+      .filter(isUp)
+      .map(({ nodeId, state }) => [nodeId, state]),
+  )
   const sources = options.shards().map(({ leader, members }) => {
     const nodes = (leader === undefined ? members : [leader, ...members]).filter(mayAsk)
     const first = (state: PeerInfo['state']) => nodes.find((node) => states.get(node) === state)

@@ -1,6 +1,7 @@
 // Asks the live brokers about their processes: when they started, and which cluster keys they have.
 
 import * as z from 'zod'
+import { isLive } from '../../core/swim/order.ts'
 import { KEY_FILE_STATES, type ProcessReport } from '../../model/cluster/processes.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { ClusterApi } from '../api/cluster.ts'
@@ -50,10 +51,9 @@ export function processApi(deps: ServiceDeps): Pick<ClusterApi, 'processes'> {
   }
   if (keys !== undefined && keyReloader !== undefined) {
     keyReloader.askPeers = async () => {
-      const { alive } = livenessOf(options, metadata.state)
-      const reports = await Promise.all(
-        [...alive].filter((node) => node !== options.nodeId).map(ask),
-      )
+      // A broker that is only down may resume, and then still needs its key.
+      const peers = options.others().filter(({ state }) => isLive(state))
+      const reports = await Promise.all(peers.map(({ nodeId }) => ask(nodeId)))
       return reports.map((report) => report?.status?.clusterKeys)
     }
   }

@@ -46,9 +46,9 @@ export async function surveyBrokers(
 ): Promise<readonly BrokerInfo[]> {
   const options = { ...call, timeoutMs: SURVEY_ANSWER_MS }
   const ask = async (broker: BrokerInfo): Promise<boolean> => {
-    const { nodeId, host } = broker
-    // The broker lacks the listener that this client uses.
-    if (host === '') return false
+    const { nodeId, host, state } = broker
+    // The broker lacks the listener that this client uses, or would keep the command waiting.
+    if (host === '' || state !== 'alive') return false
     const admin = (nodeId === info.nodeId ? client : clientAt(clientAddress(broker))).admin()
     // Another broker may have the address by now.
     if ((await admin.describeCluster(options)).nodeId !== nodeId) return false

@@ -198,7 +198,7 @@ async function checkRoom({ context }: View, target: Target, flags: Flags): Promi
 
 /** A broker that is down cannot hand over the records that only it has. */
 async function checkRecords(view: View, target: Target): Promise<void> {
-  if (target.cores.some(isLive)) return
+  if (target.cores.some(({ state }) => state === 'alive')) return
   const { time, signal } = view.context
   // The copies of brokers that have just restarted count only once their segments have ended.
   const deadline = time.now() + SEGMENTS_END_WITHIN_MS

@@ -17,7 +17,7 @@ import {
   SEGMENT_OPENS_POLL_MS,
   SEGMENT_OPENS_WITHIN_MS,
 } from '../timings.ts'
-import { ifAvailable } from './broker-survey.ts'
+import { ifAvailable, isLive } from './broker-survey.ts'
 
 export const AFTER_GAP =
   "records below these offsets are kept, and new ones follow a gap; SDK consumers need onUnreadable: 'skip' to pass it"
@@ -147,7 +147,7 @@ export async function describeWhenAnswered(
     const known = await describeWhenStuck(context, topic, number)
     const { brokers } = await client.admin().describeCluster(call)
     const awaited = known.silent.filter((node) =>
-      brokers.some(({ nodeId, state }) => nodeId === node && state === 'alive'),
+      brokers.some((broker) => broker.nodeId === node && isLive(broker)),
     )
     if (awaited.length === 0 || time.now() >= deadline) return { known, brokers }
     if (first) out.note(`waiting for ${namesOf(awaited, brokers)} to examine the segment`)

@@ -18,8 +18,7 @@ export async function queryReplicas(
   const segments = topic.ranges.flatMap((range) => range.segments)
   const holders = new Set(segments.flatMap(({ replicas }) => replicas))
   const targets = brokers.filter(
-    ({ nodeId, state, host }) =>
-      holders.has(nodeId) && host !== '' && (state === 'alive' || state === 'suspect'),
+    ({ nodeId, state, host }) => holders.has(nodeId) && host !== '' && state === 'alive',
   )
   const views = new Map<NodeId, TopicView>()
   await Promise.all(

@@ -38,6 +38,8 @@ export async function scrubCluster(
   }
 }
 
+const DOWN = 'the broker is down'
+
 class ScrubPoller {
   result: BrokerScrub
   private readonly cluster: Cluster
@@ -53,7 +55,7 @@ class ScrubPoller {
     const { nodeId, nodeNumber, state, host } = broker
     const unreachable =
       host === '' ? 'the broker lacks the listener that this client uses' : undefined
-    const error = state === 'dead' || state === 'left' ? 'the broker is down' : unreachable
+    const error = state === 'dead' || state === 'left' ? DOWN : unreachable
     this.result = { ...NOT_STARTED, nodeId, nodeNumber, error }
   }
 
@@ -76,8 +78,9 @@ class ScrubPoller {
       this.answeredAtMs = clock.monotonic()
     } catch (error) {
       if (!(error instanceof EastGuardError) || !error.retriable) throw error
-      if (clock.monotonic() - this.answeredAtMs < this.timeoutMs) return
-      this.result = { ...this.result, error: error.message }
+      if (this.broker.state === 'suspect') this.result = { ...this.result, error: DOWN }
+      else if (clock.monotonic() - this.answeredAtMs >= this.timeoutMs)
+        this.result = { ...this.result, error: error.message }
     }
   }
 }

@@ -16,7 +16,7 @@ export interface Replica {
   /** Labels are empty if unknown. */
   readonly hostLabel: string
   readonly rackLabel: string
-  /** The broker is dead or has left, so it is tried last. */
+  /** The broker is suspect or dead, or has left, so it is tried last. */
   readonly isDown: boolean
 }
 
@@ -116,7 +116,7 @@ function replicaOf(broker: BrokerView): Replica {
     address,
     hostLabel,
     rackLabel,
-    isDown: state === 'dead' || state === 'left',
+    isDown: state !== 'alive',
   }
 }
 

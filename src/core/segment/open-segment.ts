@@ -248,10 +248,10 @@ export class OpenSegment {
     return { answers, silent, highWatermark }
   }
 
-  /** The live replicas that must read their copies before an operator can choose an end. */
+  /** The replicas that must read their copies before an operator can choose an end. One that is only down may. */
   uncounted(candidates: Candidates): readonly NodeId[] {
     if (this.fencing === undefined || this.forceable(candidates) === undefined) return []
-    return this.fencing.uncounted().filter((node) => candidates.conditionOf(node).isAlive)
+    return this.fencing.uncounted().filter((node) => candidates.conditionOf(node).health !== 'dead')
   }
 
   /** Whether the end covers every entry that was readable. */

@@ -85,11 +85,14 @@ test('a dead broker that has the only copy of some records is refused', () =>
     await (await keepWriting(cluster, 1))()
     const [dead = 0] = (await replicasOf(cluster, 'copies-1')).flat()
     cluster.kill(dead)
-    await cluster.sleep(15_000)
-    const ran = await runCli(cluster, `decommission-broker ${dead + 1} --yes`, {
-      seed: (dead + 1) % 4,
-    })
-    assertEnded(ran, 1, /is down, and without it .* replication_factor 1/)
+    // Before and after gossip has declared it dead.
+    for (const ms of [100, 15_000]) {
+      await cluster.sleep(ms)
+      const ran = await runCli(cluster, `decommission-broker ${dead + 1} --yes`, {
+        seed: (dead + 1) % 4,
+      })
+      assertEnded(ran, 1, /is down, and without it .* replication_factor 1/)
+    }
     assert.deepEqual(await rolesOf(cluster), ['member'])
   }))
 

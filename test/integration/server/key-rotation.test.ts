@@ -70,6 +70,21 @@ test('a new key encrypts once all brokers have it, and the links of a removed ke
     await verify()
   }))
 
+test('a new key waits for a broker that is down until gossip calls it dead', () =>
+  withKeyFiles(async (cluster, files) => {
+    const keys = await observer(cluster)
+    files.fill('new old', 0, 2)
+    assert.deepEqual(await keys(), ['old new waiting', 'old new waiting', 'old applied'])
+    cluster.logs.length = 0
+    cluster.kill(2)
+    await cluster.sleep(2000)
+    assert.ok(warningsIn(cluster).includes('a broker is down, so its leaders are replaced'))
+    const hasReloaded = () =>
+      cluster.logs.some(({ message }) => message === 'reloaded the cluster keys')
+    assert.ok(!hasReloaded())
+    await cluster.until(hasReloaded)
+  }))
+
 test('an empty file, or one without the key in use, is refused and holds up a rolling restart', () =>
   withKeyFiles(async (cluster, files) => {
     const keys = await observer(cluster)

@@ -7,8 +7,9 @@ import type { NodeId } from '../../../model/ids.ts'
 import { type ByteRange, ObjectStoreError } from '../../../ports/object-store.ts'
 import type { ObjectReader } from '../../../storage/remote/remote-segment.ts'
 import { toEastGuardError } from '../../common/errors.ts'
+import { isUp } from '../../common/options.ts'
 import { json } from '../../rpc/json.ts'
-import { livePeers, type PeerDependencies } from './sharing-proof.ts'
+import type { PeerDependencies } from './sharing-proof.ts'
 
 const CALL_MS = 30_000
 
@@ -52,7 +53,13 @@ export class PeerStore {
     fault: EastGuardError,
   ): Promise<Uint8Array> {
     const { calls, options } = this.deps
-    const nodes = [options.nodeId, ...livePeers(this.deps).map(({ nodeId }) => nodeId)]
+    const nodes = [
+      options.nodeId,
+      ...options
+        .others()
+        .filter(isUp)
+        .map(({ nodeId }) => nodeId),
+    ]
     const rank = (node: NodeId): number => (node === this.preferred ? 0 : 1)
     let why = fault.message
     for (const node of nodes.sort((a, b) => rank(a) - rank(b))) {

@@ -68,7 +68,12 @@ const SEAMS: Readonly<Record<string, Seam>> = {
       return [await send(c, 'new', 'same')]
     },
     async around(c, fail) {
-      const compacted = c.admin.compactTopic('t', { timeoutMs: 120_000 })
+      let hasBegun = false
+      const compacted = c.admin.compactTopic('t', {
+        timeoutMs: 120_000,
+        onProgress: () => void (hasBegun = true),
+      })
+      await c.until(() => hasBegun)
       const broker = await fail()
       await c.sleep(3000)
       await c.start(broker)
@@ -103,8 +108,14 @@ const SEAMS: Readonly<Record<string, Seam>> = {
   'a backup is taken': {
     prepare: (c) => history(c, 2),
     async around(c, fail) {
+      let hasBegun = false
+      const backup = c.admin.backup({
+        timeoutMs: 180_000,
+        onProgress: () => void (hasBegun = true),
+      })
+      await c.until(() => hasBegun)
       await fail()
-      assert.ok((await c.admin.backup()).isConsistent)
+      assert.ok((await backup).isConsistent)
       return []
     },
   },
