@@ -177,6 +177,9 @@ test("a lock ends one user's connections on every protocol, and outlasts a resta
     await oidc.client(token).access().whoami()
     const kafka = await kafkaClient(oidc, token)
     const colleague = await kafkaClient(oidc, oidc.token({ sub: 'other', groups: ['readers'] }))
+    const closed: string[] = []
+    for (const [name, client] of Object.entries({ kafka, colleague }))
+      void client.closed.then(() => closed.push(name))
     const { body } = await httpWithToken(cluster, token).open('GET /v1/topics/t/tail')
     const tail = timed(cluster, async () => {
       for await (const _ of body as AsyncIterable<unknown>) continue
@@ -187,7 +190,7 @@ test("a lock ends one user's connections on every protocol, and outlasts a resta
     )
     await cluster.sleep(1100)
     assert.ok((await tail) < 1500)
-    assert.deepEqual([kafka.isEnded, colleague.isEnded], [true, false])
+    assert.deepEqual(closed, ['kafka'])
     assert.ok(oidc.audited('session_ended').some(({ listener }) => listener === 'native'))
     await assert.rejects(cluster.access.deleteUser(APP), /would let it log in/)
     await cluster.access.createUser(APP)

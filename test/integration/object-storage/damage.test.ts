@@ -150,7 +150,10 @@ test('outages, failed requests and retention are not damage [long]', () =>
     Object.assign(c.store.faults, { outage: 'none', failBefore: 0.2 })
     await c.sleep(30_000)
     await c.admin.alterTopic('t', { retentionMs: 1000 })
-    await c.until('collected', () => c.store.keys('segments/').length === 0)
+    // A pass of the collector needs about ten requests in a row, so only luck ends it meanwhile.
+    await c.sleep(30_000)
+    c.store.faults.failBefore = 0
+    await c.until('collected', () => c.store.keys('segments/').length === 0, 10_000)
     assert.deepEqual(
       c.logs.filter(({ message }) => message.includes('is damaged')),
       [],
