@@ -36,8 +36,8 @@ export function sortByLocality(
     })
 }
 
-function distance({ hostLabel, rackLabel, isDown }: Replica, near: Locality): number {
-  if (isDown) return 3
+function distance({ hostLabel, rackLabel, isDown, isSuspect }: Replica, near: Locality): number {
+  if (isDown || isSuspect === true) return 3
   if (near.hostLabel !== '' && hostLabel === near.hostLabel) return 0
   return near.rackLabel !== '' && rackLabel === near.rackLabel ? 1 : 2
 }

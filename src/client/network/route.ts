@@ -16,8 +16,10 @@ export interface Replica {
   /** Labels are empty if unknown. */
   readonly hostLabel: string
   readonly rackLabel: string
-  /** The broker is suspect or dead, or has left, so it is tried last. */
+  /** The broker is dead or has left, so it is tried last. */
   readonly isDown: boolean
+  /** It is tried last too, but no error blames it: the broker that says so may be cut off itself. */
+  readonly isSuspect?: boolean
 }
 
 export interface PartitionRoute {
@@ -116,7 +118,8 @@ function replicaOf(broker: BrokerView): Replica {
     address,
     hostLabel,
     rackLabel,
-    isDown: state !== 'alive',
+    isDown: state === 'dead' || state === 'left',
+    isSuspect: state === 'suspect',
   }
 }
 

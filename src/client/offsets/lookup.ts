@@ -297,8 +297,13 @@ class RedirectHistory {
     // Reuse the route's Address objects, because requests are grouped by object identity.
     const left = brokers
       .filter(({ address }) => !this.tried.has(addressName(address)))
-      .map(({ address }) => route.brokers.get(addressName(address)) ?? { address, isDown: false })
-    this.to = (left.find(({ isDown }) => !isDown) ?? left[0])?.address
+      .map(
+        ({ address }) =>
+          route.brokers.get(addressName(address)) ?? { address, isDown: false, isSuspect: false },
+      )
+    this.to = (
+      left.find(({ isDown, isSuspect }) => !isDown && isSuspect !== true) ?? left[0]
+    )?.address
     if (this.to === undefined) this.tried.clear()
     return further
   }
