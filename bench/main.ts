@@ -1,5 +1,5 @@
 // npm run bench -- append|tiny|replicated|platform|overload|elastic|range-load|groups|compaction|deduplication|sharing|tail|catchup|metadata|creates|bystander|sdk|import|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
-// npm run bench -- figures|failover|peers|control|tiering|events|history|jobs [--help]
+// npm run bench -- figures|interfaces|failover|peers|control|tiering|events|history|jobs [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
 
@@ -17,6 +17,7 @@ import { figures } from './cases/figures.ts'
 import { groups } from './cases/groups.ts'
 import { history } from './cases/history.ts'
 import { importTime } from './cases/import-time.ts'
+import { interfaces } from './cases/interfaces.ts'
 import { jobs } from './cases/jobs.ts'
 import { metadata } from './cases/metadata.ts'
 import { overload } from './cases/overload.ts'
@@ -88,6 +89,7 @@ const program = new Command('bench')
   )
   .option('--json', 'one JSON object per result')
   .addHelpText('after', '\nTo repeat the figures of the manual, see: bench figures --help')
+  .addHelpText('after', 'To compare the interfaces, see: bench interfaces --help')
   .addHelpText('after', 'To measure fail-overs, see: bench failover --help')
   .addHelpText('after', 'To compare with other systems, see: bench peers --help')
   .addHelpText('after', 'To compare run() with BullMQ, see: bench jobs --help')
@@ -97,6 +99,7 @@ const program = new Command('bench')
   .addHelpText('after', 'To measure with a long history, see: bench history --help')
 
 if (process.argv[2] === 'figures') figures(process.argv.slice(3))
+else if (process.argv[2] === 'interfaces') await interfaces(process.argv.slice(3))
 else if (process.argv[2] === 'failover') await failover(process.argv.slice(3))
 else if (process.argv[2] === 'peers') await peers(process.argv.slice(3))
 else if (process.argv[2] === 'control') await control(process.argv.slice(3))

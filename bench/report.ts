@@ -79,12 +79,17 @@ export function print(results: readonly Result[], json: boolean): void {
   process.stdout.write(`${table.toString()}\n`)
 }
 
+export function median(values: readonly number[]): number {
+  const sorted = values.toSorted((a, b) => a - b)
+  const at = (index: number): number => sorted[index] as number
+  return (at((values.length - 1) >> 1) + at(values.length >> 1)) / 2
+}
+
 /** The median of several rounds, followed by their range. */
 export function summary(values: readonly number[]): string {
   if (values.length === 0) return ''
-  const sorted = values.toSorted((a, b) => a - b)
-  const at = (index: number): number => sorted.at(index) as number
-  const median = (at((values.length - 1) >> 1) + at(values.length >> 1)) / 2
-  const [middle, min, max] = [median, at(0), at(-1)].map((value) => Number(value.toPrecision(3)))
+  const [middle, min, max] = [median(values), Math.min(...values), Math.max(...values)].map(
+    (value) => Number(value.toPrecision(3)),
+  )
   return min === max ? `${middle}` : `${middle} (${min}-${max})`
 }
