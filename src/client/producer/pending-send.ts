@@ -41,55 +41,90 @@ export interface Completion {
   failed(error: EastGuardError): void
 }
 
-export class PendingSend implements Completion, Abortable {
+export class PendingSend implements Completion {
   readonly timestamp: number
   readonly round: FlushRound
   /** The record is in a batch, so aborting no longer prevents sending it. */
   batched = false
   done = false
-  private signal: AbortSignal | undefined
-  private readonly resolve: (place: RecordPlace) => void
-  private readonly reject: (error: EastGuardError) => void
+  private readonly call: SendCall
+  private readonly slot: number
 
-  constructor(
-    timestamp: number,
-    round: FlushRound,
-    resolve: (place: RecordPlace) => void,
-    reject: (error: EastGuardError) => void,
-  ) {
+  constructor(timestamp: number, round: FlushRound, call: SendCall, slot: number) {
     this.timestamp = timestamp
     this.round = round
-    this.signal = undefined
-    this.resolve = resolve
-    this.reject = reject
-  }
-
-  /** Aborting rejects immediately, but a record that is already in a batch is still sent. */
-  watch(signal: AbortSignal): void {
-    this.signal = signal
-    watchAbort(signal, this)
-  }
-
-  onAbort(signal: AbortSignal): void {
-    this.failed(
-      new EastGuardError('ABORTED', 'send was aborted by the caller', {
-        cause: signal.reason,
-        detail: { maybeStored: this.batched },
-      }),
-    )
+    this.call = call
+    this.slot = slot
   }
 
   stored(place: RecordPlace): void {
     if (this.done) return
     this.done = true
-    if (this.signal !== undefined) unwatchAbort(this.signal, this)
-    this.resolve(place)
+    this.call.stored(this.slot, place)
   }
 
   failed(error: EastGuardError): void {
     if (this.done) return
     this.done = true
+    this.call.failed(this.slot, error)
+  }
+}
+
+/** A call of `send` or `sendBatch`. Its records share it, so that each needs only one object. */
+export abstract class SendCall implements Abortable {
+  readonly signal: AbortSignal | undefined
+  private watched: PendingSend[] | undefined
+
+  constructor(signal: AbortSignal | undefined) {
+    this.signal = signal
+  }
+
+  /** One of these is called once for each record. */
+  abstract stored(slot: number, place: RecordPlace): void
+  abstract failed(slot: number, error: EastGuardError): void
+
+  /** Aborting rejects immediately, but a record that is already in a batch is still sent. */
+  watch(send: PendingSend): void {
+    if (this.signal === undefined) return
+    if (this.watched === undefined) watchAbort(this.signal, this)
+    this.watched ??= []
+    this.watched.push(send)
+  }
+
+  onAbort(signal: AbortSignal): void {
+    for (const send of this.watched ?? []) {
+      if (send.done) continue
+      const options = { cause: signal.reason, detail: { maybeStored: send.batched } }
+      send.failed(new EastGuardError('ABORTED', 'send was aborted by the caller', options))
+    }
+  }
+
+  protected unwatch(): void {
     if (this.signal !== undefined) unwatchAbort(this.signal, this)
+  }
+}
+
+export class SingleSend extends SendCall {
+  private readonly resolve: (place: RecordPlace) => void
+  private readonly reject: (error: EastGuardError) => void
+
+  constructor(
+    signal: AbortSignal | undefined,
+    resolve: (place: RecordPlace) => void,
+    reject: (error: EastGuardError) => void,
+  ) {
+    super(signal)
+    this.resolve = resolve
+    this.reject = reject
+  }
+
+  stored(_slot: number, place: RecordPlace): void {
+    this.unwatch()
+    this.resolve(place)
+  }
+
+  failed(_slot: number, error: EastGuardError): void {
+    this.unwatch()
     this.reject(error)
   }
 }
@@ -97,7 +132,7 @@ export class PendingSend implements Completion, Abortable {
 /**
  * The result of `sendBatch`. Waits for all records, then rejects with the first failure, if any.
  */
-export class PendingSendBatch {
+export class PendingSendBatch extends SendCall {
   private readonly places: RecordPlace[]
   private readonly errors: (EastGuardError | undefined)[] = []
   private left: number
@@ -107,10 +142,12 @@ export class PendingSendBatch {
 
   constructor(
     count: number,
+    signal: AbortSignal | undefined,
     resolve: (places: readonly RecordPlace[]) => void,
     reject: (error: EastGuardError) => void,
   ) {
-    this.places = Array.from({ length: count })
+    super(signal)
+    this.places = Array<RecordPlace>(count)
     this.left = count
     this.resolve = resolve
     this.reject = reject
@@ -130,13 +167,14 @@ export class PendingSendBatch {
   private countDown(): void {
     this.left--
     if (this.left > 0) return
+    this.unwatch()
     if (this.failure === undefined) this.resolve(this.places)
     else this.reject(this.withResults(this.failure))
   }
 
   /** Builds a new error, because other calls with records in the same batch share `first`. */
   private withResults(first: EastGuardError): EastGuardError {
-    const results = this.places.map((place, slot): SendResult => {
+    const results = Array.from(this.places, (place, slot): SendResult => {
       const error = this.errors[slot]
       if (error === undefined) return { status: 'stored', ...place }
       return { status: error.detail['maybeStored'] === true ? 'unknown' : 'failed', error }

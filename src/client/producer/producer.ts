@@ -37,6 +37,8 @@ import {
   PendingSend,
   PendingSendBatch,
   type RecordBytes,
+  type SendCall,
+  SingleSend,
   type WaitingRecord,
 } from './pending-send.ts'
 import { ProducerName } from './producer-name.ts'
@@ -123,7 +125,7 @@ export class BatchingProducer implements Producer {
 
   send(record: ProducerRecord, options?: SendOptions): Promise<RecordPlace> {
     return new Promise((resolve, reject) => {
-      this.accept(record, this.signalOf('send', options), resolve, reject)
+      this.accept(record, new SingleSend(this.signalOf('send', options), resolve, reject), 0)
     })
   }
 
@@ -135,11 +137,9 @@ export class BatchingProducer implements Producer {
       const list = recordsArgument(records)
       const signal = this.signalOf('sendBatch', options)
       if (list.length === 0) resolve([])
-      const group = new PendingSendBatch(list.length, resolve, reject)
-      for (const [slot, record] of list.entries()) {
-        const failed = (error: EastGuardError): void => group.failed(slot, error)
-        this.accept(record, signal, (place) => group.stored(slot, place), failed)
-      }
+      const { length } = list
+      const call = new PendingSendBatch(length, signal, resolve, reject)
+      for (let slot = 0; slot < length; slot++) this.accept(list[slot], call, slot)
     })
   }
 
@@ -192,12 +192,8 @@ export class BatchingProducer implements Producer {
     return signalOption(this.cluster.callOptions.check(call, options, SEND_OPTIONS))
   }
 
-  private accept(
-    record: unknown,
-    signal: AbortSignal | undefined,
-    resolve: (place: RecordPlace) => void,
-    reject: (error: EastGuardError) => void,
-  ): void {
+  private accept(record: unknown, call: SendCall, slot: number): void {
+    const { signal } = call
     const { clock } = this.cluster.ports
     let bytes: SerializedRecord
     let sizeBytes: number
@@ -208,11 +204,11 @@ export class BatchingProducer implements Producer {
       bytes = serializedRecord(record, this.settings, clock)
       sizeBytes = checkedSize(bytes, this.settings)
     } catch (error) {
-      reject(typed(error))
+      call.failed(slot, typed(error))
       return
     }
-    const outgoing = new PendingSend(bytes.timestamp, this.flushes.current, resolve, reject)
-    if (signal !== undefined) outgoing.watch(signal)
+    const outgoing = new PendingSend(bytes.timestamp, this.flushes.current, call, slot)
+    call.watch(outgoing)
     const topic = this.topics.get(bytes.topic)
     const { pending } = bytes
     const isSerializing = pending !== undefined
