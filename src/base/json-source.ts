@@ -7,19 +7,26 @@ export interface Span {
   readonly end: number
 }
 
-const isSpace = (character: string | undefined): boolean =>
-  character === ' ' || character === '\n' || character === '\r' || character === '\t'
+const codeOf = (character: string): number => character.charCodeAt(0)
+const [SPACE, QUOTE, BACKSLASH, COMMA, COLON] = [' ', '"', '\\', ',', ':'].map(codeOf) as [
+  number,
+  ...number[],
+]
+const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = ['[', ']', '{', '}'].map(codeOf)
 
+/** Outside its strings, valid JSON has no other control characters than white space. */
 function skipSpace(text: string, from: number): number {
   let at = from
-  while (isSpace(text[at])) at++
+  while (at < text.length && text.charCodeAt(at) <= SPACE) at++
   return at
 }
 
 function endOfString(text: string, start: number): number {
-  let at = start + 1
-  while (text[at] !== '"') at += text[at] === '\\' ? 2 : 1
-  return at + 1
+  for (let at = start + 1; ; at++) {
+    const code = text.charCodeAt(at)
+    if (code === QUOTE) return at + 1
+    if (code === BACKSLASH) at++
+  }
 }
 
 /** The first value at or after `from`. */
@@ -27,37 +34,50 @@ export function valueAt(text: string, from: number): Span {
   const start = skipSpace(text, from)
   let at = start
   for (let depth = 0; at < text.length; ) {
-    const character = text[at]
-    if (character === '{' || character === '[') depth++
-    else if (character === '}' || character === ']') depth--
-    if (
-      depth < 0 ||
-      (depth === 0 && (character === ',' || character === ':' || isSpace(character)))
-    )
-      break
-    at = character === '"' ? endOfString(text, at) : at + 1
+    const code = text.charCodeAt(at)
+    if (code === OPEN_OBJECT || code === OPEN_ARRAY) depth++
+    else if (code === CLOSE_OBJECT || code === CLOSE_ARRAY) depth--
+    if (depth < 0 || (depth === 0 && (code === COMMA || code === COLON || code <= SPACE))) break
+    at = code === QUOTE ? endOfString(text, at) : at + 1
   }
   return { start, end: at }
 }
 
-/** The items of a list, or the names and values of an object in turn. */
-export function partsOf(text: string, { start, end }: Span): Span[] {
-  const parts: Span[] = []
-  for (let at = skipSpace(text, start + 1); at < end - 1; ) {
-    const part = valueAt(text, at)
-    parts.push(part)
-    at = skipSpace(text, part.end) + 1
+/**
+ * Visits the items of the list, or the members of the object, that is next after `from`, and returns
+ * its end. `visit` gets the start of each value and returns its end, so nested values are read once.
+ */
+export function walk(
+  text: string,
+  from: number,
+  visit: (at: number, name: string) => number,
+): number {
+  const start = skipSpace(text, from)
+  const isObject = text.charCodeAt(start) === OPEN_OBJECT
+  let at = skipSpace(text, start + 1)
+  while (text.charCodeAt(at) !== (isObject ? CLOSE_OBJECT : CLOSE_ARRAY)) {
+    let name = ''
+    if (isObject) {
+      const end = endOfString(text, at)
+      name = text.slice(at + 1, end - 1)
+      if (name.includes('\\')) name = parsed(text, { start: at, end }) as string
+      at = skipSpace(text, skipSpace(text, end) + 1)
+    }
+    at = skipSpace(text, visit(at, name))
+    if (text.charCodeAt(at) === COMMA) at = skipSpace(text, at + 1)
   }
-  return parts
+  return at + 1
 }
 
-/** The names and values of an object, in order. */
-export function membersOf(text: string, object: Span): [string, Span][] {
-  const parts = partsOf(text, object)
-  return Array.from({ length: parts.length / 2 }, (_, i) => [
-    parsed(text, parts[2 * i] as Span) as string,
-    parts[2 * i + 1] as Span,
-  ])
+/** The names and values of an object, in order. The items of a list have empty names. */
+export function membersOf(text: string, from: number): [string, Span][] {
+  const members: [string, Span][] = []
+  walk(text, from, (at, name) => {
+    const span = valueAt(text, at)
+    members.push([name, span])
+    return span.end
+  })
+  return members
 }
 
 export function parsed(text: string, { start, end }: Span): unknown {
@@ -66,13 +86,14 @@ export function parsed(text: string, { start, end }: Span): unknown {
 
 /** The value's text without the white space between its tokens. */
 export function compacted(text: string, { start, end }: Span): string {
-  const runs: string[] = []
+  let result = ''
   let runStart = start
   for (let at = start; at < end; ) {
-    if (isSpace(text[at])) {
-      runs.push(text.slice(runStart, at))
+    const code = text.charCodeAt(at)
+    if (code <= SPACE) {
+      result += text.slice(runStart, at)
       at = runStart = skipSpace(text, at)
-    } else at = text[at] === '"' ? endOfString(text, at) : at + 1
+    } else at = code === QUOTE ? endOfString(text, at) : at + 1
   }
-  return runs.join('') + text.slice(runStart, end)
+  return result + text.slice(runStart, end)
 }

@@ -1,6 +1,6 @@
 // Parses a JSON document into a record: one that `consume --json` printed, or a bare value.
 
-import { compacted, membersOf, valueAt } from '../../base/json-source.ts'
+import { compacted, membersOf } from '../../base/json-source.ts'
 import type { Data } from '../../client/api.ts'
 import { UsageError } from '../failure.ts'
 import { didYouMean, type FieldRole, sameName } from './field-name.ts'
@@ -93,7 +93,7 @@ function compact(json: string): string {
 
 /** The compact text of a member of a JSON object. Of repeated names, the last one counts. */
 function memberSource(object: string, name: string): string | undefined {
-  const member = membersOf(object, valueAt(object, 0)).findLast(([each]) => each === name)
+  const member = membersOf(object, 0).findLast(([each]) => each === name)
   return member && compacted(object, member[1])
 }
 
@@ -139,7 +139,7 @@ function textOf(fields: Fields, name: string): string | null {
   if (typeof value !== 'string') {
     throw new UsageError(`${name} must be a string or null`)
   }
-  if (/\p{Surrogate}/u.test(value)) throw new UsageError(`${name} has an unpaired surrogate`)
+  if (!value.isWellFormed()) throw new UsageError(`${name} has an unpaired surrogate`)
   return value
 }
 

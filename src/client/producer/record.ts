@@ -62,7 +62,7 @@ export function encodeRecord(record: unknown, clock: Clock): RecordBytes {
 
 function idBytes(id: unknown): Uint8Array | null {
   // UTF-8 has one replacement for all unpaired surrogates, so different ids would become equal.
-  if (typeof id === 'string' && /\p{Surrogate}/u.test(id))
+  if (typeof id === 'string' && !id.isWellFormed())
     throw new EastGuardError('INVALID_ARGUMENT', 'the deduplicationId has an unpaired surrogate')
   return dataBytes('deduplicationId', id ?? null)
 }

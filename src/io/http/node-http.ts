@@ -133,9 +133,10 @@ async function readBody(
   const body = Buffer.allocUnsafe(Number(request.headers['content-length'] ?? maxBytes))
   progress.pendingBytes = body.length
   const received = new TransferProgress()
-  const stallCheck = setInterval(() => {
+  const checkStall = (): void => {
     if (!received.hasAdvanced(progress.doneBytes)) request.socket.destroy()
-  }, HTTP_STALL_MS).unref()
+  }
+  const stallCheck = request.complete ? undefined : setInterval(checkStall, HTTP_STALL_MS).unref()
   return new Promise<Uint8Array | undefined>((resolve) => {
     request.on('data', (chunk: Buffer) => {
       if (chunk.length > body.length - progress.doneBytes) resolve(undefined)

@@ -28,6 +28,9 @@ const STREAMS_MAX = 64
 const RESERVED_REQUESTS = 32
 const FEW_REQUESTS = 4
 
+/** Every request ends with it, and an error of its own would cost each a stack trace. */
+const DISCONNECTED = disconnected()
+
 const CONSOLE_FILES = new Map([
   ['/', 'text/html; charset=utf-8'],
   ['/main.js', 'text/javascript; charset=utf-8'],
@@ -133,6 +136,7 @@ export class HttpApi {
   }
 
   private checkCapacity(route: Route, caller: string): void {
+    if (!route.isStream && this.active.size <= REQUESTS_MAX) return
     const admitted = [...this.active.values()].filter((each) => each.caller !== undefined)
     const streams = route.isStream ? admitted.filter((each) => each.route.isStream) : []
     if (admitted.length < REQUESTS_MAX && streams.length < STREAMS_MAX) return
@@ -159,7 +163,7 @@ export class HttpApi {
     const active: ActiveRequest = { route, caller: undefined }
     this.active.set(controller, active)
     void request.closed.then(() => {
-      controller.abort(disconnected())
+      controller.abort(DISCONNECTED)
       api.records.setReadState(context, 'closed')
     })
     try {

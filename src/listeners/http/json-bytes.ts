@@ -1,7 +1,7 @@
 // Converts keys, values and header values to and from their JSON form.
 
 import { Buffer, isUtf8 } from 'node:buffer'
-import { fromUtf8, utf8 } from '../../base/bytes.ts'
+import { fromUtf8 } from '../../base/bytes.ts'
 import type { JsonBytes } from '../../model/http-api.ts'
 
 export function asBuffer(bytes: Uint8Array): Buffer {
@@ -15,5 +15,5 @@ export function toJsonBytes(bytes: Uint8Array | null): JsonBytes {
 
 export function fromJsonBytes(value: JsonBytes): Uint8Array | null {
   if (value === null) return null
-  return typeof value === 'string' ? utf8(value) : Buffer.from(value.base64, 'base64')
+  return typeof value === 'string' ? Buffer.from(value) : Buffer.from(value.base64, 'base64')
 }

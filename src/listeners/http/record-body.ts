@@ -2,14 +2,7 @@
 // or a boolean is stored as its source text, so that no digit is lost.
 
 import * as z from 'zod'
-import {
-  compacted,
-  membersOf,
-  parsed,
-  partsOf,
-  type Span,
-  valueAt,
-} from '../../base/json-source.ts'
+import { compacted, membersOf, parsed, type Span, valueAt, walk } from '../../base/json-source.ts'
 import { ID_BYTES_MAX } from '../../model/batch/deduplication.ts'
 import { TIMESTAMP_MAX } from '../../model/batch/encode.ts'
 import type { JsonBytes } from '../../model/http-api.ts'
@@ -105,42 +98,63 @@ function pairNeedsSource({ key, value }: Fields): boolean {
   return needsSource(key) || needsSource(value)
 }
 
-/** Replaces `key` and `value`, and returns the spans of all fields. As in parsing, the last wins. */
-function replacePair(pair: Fields, text: string, span: Span): Map<string, Span> {
-  const spans = new Map(membersOf(text, span))
-  for (const name of ['key', 'value'])
-    if (needsSource(pair[name])) pair[name] = compacted(text, spans.get(name) as Span)
-  return spans
+/** The spans of an object's fields. As in parsing, the last of a name wins. */
+type Spans = ReadonlyMap<string, Span>
+
+function replacePair(pair: Fields, text: string, spans: Spans): void {
+  if (needsSource(pair['key'])) pair['key'] = compacted(text, spans.get('key') as Span)
+  if (needsSource(pair['value'])) pair['value'] = compacted(text, spans.get('value') as Span)
 }
 
-function replaceRecord(record: Fields, text: string, span: Span): void {
-  const spans = replacePair(record, text, span)
+function replaceRecord(record: Fields, text: string, spans: Spans): void {
+  replacePair(record, text, spans)
   if (typeof record['deduplicationId'] === 'number')
     record['deduplicationId'] = compacted(text, spans.get('deduplicationId') as Span)
   const source = spans.get('headers') as Span
   const { headers } = record
   if (isObject(headers)) {
     // One more than is allowed, so that the validation refuses them.
-    record['headers'] = membersOf(text, source)
+    record['headers'] = membersOf(text, source.start)
       .slice(0, HEADERS_MAX + 1)
       .map(([key, at]) => {
         const value = parsed(text, at)
         return { key, value: needsSource(value) ? compacted(text, at) : value }
       })
   } else if (Array.isArray(headers) && headers.length <= HEADERS_MAX) {
-    for (const [i, at] of partsOf(text, source).entries())
-      if (isObject(headers[i])) replacePair(headers[i], text, at)
+    for (const [i, [, { start }]] of membersOf(text, source.start).entries())
+      if (isObject(headers[i])) replacePair(headers[i], text, new Map(membersOf(text, start)))
   }
+}
+
+/** Reads the body once. Of a repeated list of records, the last counts. */
+function spansOfRecords(text: string): Spans[] {
+  let records: Spans[] = []
+  const readRecord = (start: number): number => {
+    const spans = new Map<string, Span>()
+    if (records.length < RECORDS_MAX) records.push(spans)
+    if (text[start] !== '{') return valueAt(text, start).end
+    return walk(text, start, (at, name) => {
+      const span = valueAt(text, at)
+      spans.set(name, span)
+      return span.end
+    })
+  }
+  walk(text, 0, (at, name) => {
+    if (name !== 'records' || text[at] !== '[') return valueAt(text, at).end
+    records = []
+    return walk(text, at, readRecord)
+  })
+  return records
 }
 
 /** Leaves whatever is invalid to the validation. */
 export function toStoredForms(body: unknown, text: string): void {
   const records = isObject(body) ? body['records'] : undefined
   if (!Array.isArray(records) || records.length > RECORDS_MAX) return
-  let spans: Span[] | undefined
+  let spans: Spans[] | undefined
   for (const [i, record] of records.entries()) {
     if (!isObject(record) || !recordNeedsSource(record)) continue
-    spans ??= partsOf(text, new Map(membersOf(text, valueAt(text, 0))).get('records') as Span)
-    replaceRecord(record, text, spans[i] as Span)
+    spans ??= spansOfRecords(text)
+    replaceRecord(record, text, spans[i] as Spans)
   }
 }

@@ -16,7 +16,7 @@ const heldBack = unknownInt.describe(
 )
 
 export const TEXT: z.ZodType<string> = text.refine(
-  (value) => !/\p{Surrogate}/u.test(value),
+  (value) => value.isWellFormed(),
   'the text has an unpaired surrogate',
 )
 

@@ -1,13 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import {
-  compacted,
-  membersOf,
-  parsed,
-  partsOf,
-  type Span,
-  valueAt,
-} from '../../../src/base/json-source.ts'
+import { compacted, membersOf, parsed, type Span, valueAt } from '../../../src/base/json-source.ts'
 import { fc } from '../../support/fast-check.ts'
 import { seedCount } from '../../support/seed-count.ts'
 
@@ -15,11 +8,9 @@ function checkSpans(text: string, span: Span, value: unknown): void {
   assert.deepEqual(parsed(text, span), value)
   assert.equal(compacted(text, span), JSON.stringify(value))
   if (typeof value !== 'object' || value === null) return
-  const parts = Array.isArray(value)
-    ? partsOf(text, span).map((part, i) => [String(i), part] as const)
-    : membersOf(text, span)
+  const parts = membersOf(text, span.start)
   assert.deepEqual(
-    parts.map(([name]) => name),
+    parts.map(([name], i) => (Array.isArray(value) ? String(i) : name)),
     Object.keys(value),
   )
   for (const [i, each] of Object.values(value).entries())

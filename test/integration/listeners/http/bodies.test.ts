@@ -21,7 +21,7 @@ test('a JSON document, number or boolean is stored as its source text, with ever
   withTopic(async (http) => {
     await http.ok(
       WRITE,
-      String.raw`{ "records" : [
+      String.raw`{ "records": 7, "records": [3, {"key": 1, "value": 2}], "records" : [
         {"key": 12345678901234567890, "value": {"id": 9007199254740993, "2": 1.10, "1": [ 1e400, "a, \" }" ]}},
         {"key": "plain", "value": "{ \"kept\": 1 }", "headers": [{"key": 7, "value": {"a": false}}]},
         {"value": "first", "val\u0075e": [ ], "headers": {"b": 9007199254740993, "1": null, "b": {"base64": "/w=="}, "__proto__": "x"}},
