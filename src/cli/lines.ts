@@ -34,8 +34,12 @@ export async function* linesOf(
     let from = 0
     try {
       for (let at = chunk.indexOf(NEWLINE); at >= 0; at = chunk.indexOf(NEWLINE, from)) {
-        grow(chunk.subarray(from, at))
-        lines.push(take())
+        const part = chunk.subarray(from, at)
+        if (pendingBytes === 0 && part.length <= lineBytesMax) lines.push(part)
+        else {
+          grow(part)
+          lines.push(take())
+        }
         from = at + 1
       }
       grow(chunk.subarray(from))

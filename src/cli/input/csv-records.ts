@@ -114,9 +114,10 @@ class CsvTable {
       )
     }
     // Written as text, because an object would move names that are numbers to the front.
-    const members: string[] = []
-    for (const [i, cell] of cells.entries()) {
-      if (names[i]) members.push(`${this.prefixes[i]}${JSON.stringify(cell)}`)
+    let members = ''
+    for (let i = 0; i < cells.length; i++) {
+      const cell = cells[i] as string
+      if (names[i]) members += `${members && ','}${this.prefixes[i]}${JSON.stringify(cell)}`
       else if (!isEmpty(cell)) {
         throw new UsageError(
           `line ${line} has a value in column ${i + 1}, which has no name; ${HEADER_ADVICE}, and a field that contains the delimiter needs quotes`,
@@ -131,7 +132,7 @@ class CsvTable {
     }
     return {
       key: this.keyOf(cells, line),
-      value: `{${members.join(',')}}`,
+      value: `{${members}}`,
       deduplicationId: this.idOf(cells, line),
     }
   }

@@ -55,7 +55,9 @@ export async function* csvRows(
     relax_column_count: true,
     max_record_size: ITEM_BYTES_MAX,
     on_record: (cells: string[]) => {
-      const lines = cells.reduce((sum, cell) => sum + (cell.match(LINE_END)?.length ?? 0), 1)
+      let lines = 1
+      for (const cell of cells)
+        if (cell.includes('\n') || cell.includes('\r')) lines += cell.match(LINE_END)?.length ?? 0
       rows.push({ cells, line, nextLine: line + lines })
       line += lines
       return null

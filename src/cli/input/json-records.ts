@@ -10,6 +10,7 @@ import { RewindableInput } from './rewindable.ts'
 import type { InputOptions, InputRecord, RecordReader } from './types.ts'
 
 const EPOCH_SECONDS_DIGITS = 10
+const BYTE_ORDER_MARK_START = 0xef
 /** Also drops a byte order mark. */
 const UTF8 = new TextDecoder('utf-8', { fatal: true })
 const LENIENT_UTF8 = new TextDecoder()
@@ -28,7 +29,14 @@ export function jsonReader(options: InputOptions, out: Output): RecordReader {
   ): InputRecord | undefined => {
     const text = UTF8.decode(item.bytes)
     if (text.trim() === '') return undefined
-    if (values) return withId(parseJsonValue(text, keyField))
+    if (values) {
+      const record = withId(parseJsonValue(text, keyField))
+      // Usually the line is the value, which then need not be encoded again.
+      const isSame = record.value === text && item.bytes[0] !== BYTE_ORDER_MARK_START
+      return isSame
+        ? { key: record.key, value: item.bytes, deduplicationId: record.deduplicationId }
+        : record
+    }
     const record = parseJsonRecord(text)
     if (record.isExported && layout !== undefined) layout.add(record, () => placeOf(item))
     else if ((record.partition ?? 0) >= partitions)
