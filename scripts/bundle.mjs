@@ -29,7 +29,7 @@ const shared = {
     'bin/eastguard': 'build/src/cli/eastguard.js',
     'bin/core': 'build/src/cli/server/core-main.js',
     'bin/walrus-node': 'build/src/cli/walrus-node.js',
-    'bin/eg-cli': 'build/src/cli/eg-cli.js',
+    'bin/eg-cli': 'build/src/cli/eg-cli-launcher.js',
     'bin/test-broker': 'build/src/app/test-cluster/broker-main.js',
   },
   outdir: 'build',

@@ -1,5 +1,3 @@
-#!/usr/bin/env node
-
 // Entry point of `eg-cli`. Runs the command in its arguments, or else a REPL or a piped script.
 
 import { createInterface } from 'node:readline'

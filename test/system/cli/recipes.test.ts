@@ -2,7 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { execFile, execFileSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import Module from 'node:module'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { after, test } from 'node:test'
@@ -153,6 +155,14 @@ test('a connection profile overrides the connection environment variables', asyn
   const words = ['build/bin/eg-cli.js', 'create-topic', 'by-profile', '--profile', 'a']
   await promisify(execFile)(process.execPath, words, { env })
   assert.match(await cli('list-topics'), /by-profile/)
+})
+
+test("the compile cache is in the user's own folder, and the command works without one", async (t) => {
+  const home = mkdtempSync(join(tmpdir(), 'eastguard-home-'))
+  t.after(() => rmSync(home, { recursive: true }))
+  for (const env of [{ HOME: home }, { HOME: '/dev/null' }, {}])
+    await promisify(execFile)(process.execPath, ['build/bin/eg-cli.js', '--version'], { env })
+  assert.equal(existsSync(join(home, '.cache/eastguard')), 'enableCompileCache' in Module)
 })
 
 test('the bash completion script completes commands, options and choices', async () => {
