@@ -12,6 +12,30 @@ export function inOwnScope<A extends unknown[], T>(call: (...args: A) => T, ...a
   return resource.runInAsyncScope(call as (...args: unknown[]) => T, undefined, ...args)
 }
 
+/**
+ * `signal` is an own property, so that a spread copies it. All contexts share its getter: one per
+ * call, as in an object literal, would give each a shape of its own.
+ */
+class CallContext implements RunContext {
+  private static readonly SIGNAL: PropertyDescriptor = {
+    enumerable: true,
+    get(this: CallContext) {
+      return this.#call.takeSignal()
+    },
+  }
+  declare readonly signal: AbortSignal
+  readonly attempt: number
+  readonly crashes: number
+  readonly #call: HandlerCall
+
+  constructor(call: HandlerCall, attempt: number, crashes: number) {
+    this.#call = call
+    this.attempt = attempt
+    this.crashes = crashes
+    Object.defineProperty(this, 'signal', CallContext.SIGNAL)
+  }
+}
+
 export class HandlerCall {
   private readonly partitionSignal: AbortSignal
   private timer: Timer | undefined
@@ -32,17 +56,12 @@ export class HandlerCall {
   }
 
   start<T>(handler: (context: RunContext) => T, attempt: number, crashes: number): T {
-    const signalOf = (): AbortSignal => {
-      this.hasTakenSignal = true
-      return this.hasEnded ? (this.watched?.signal ?? this.partitionSignal) : this.watch().signal
-    }
-    return inOwnScope(handler, {
-      attempt,
-      crashes,
-      get signal() {
-        return signalOf()
-      },
-    })
+    return inOwnScope(handler, new CallContext(this, attempt, crashes))
+  }
+
+  takeSignal(): AbortSignal {
+    this.hasTakenSignal = true
+    return this.hasEnded ? (this.watched?.signal ?? this.partitionSignal) : this.watch().signal
   }
 
   /** For a handler that has returned. Throws the signal's reason if the handler saw it fire. */

@@ -6,6 +6,7 @@ import type { Clock, Timer } from '../../ports/clock.ts'
 import type { DeferredRecords } from '../group/api.ts'
 import { isDeserializerError } from '../record-conversion.ts'
 import { CallGate } from './call-gate.ts'
+import { KeyMap, type TaskKey } from './key-map.ts'
 import { QueueLimits, type QueueShare, type QueueSources } from './queue-limits.ts'
 
 /** A deferred record or batch, and its partition. */
@@ -42,8 +43,7 @@ interface QueueEvents extends QueueSources {
   onError(error: unknown): void
 }
 
-export interface Task {
-  readonly key: string
+export interface Task extends TaskKey {
   readonly bytes: number
   readonly run: (running: RunningTask) => Promise<unknown>
 }
@@ -53,7 +53,7 @@ interface Queued extends Abortable, RunningTask {
   /** Counts the tasks in the order of their delivery. */
   readonly serial: number
   /** The following task of the same key. */
-  next?: Queued | undefined
+  next: Queued | undefined
 }
 
 /** The first task of a key that waits for `resume`, and the totals of that key's tasks. */
@@ -86,7 +86,7 @@ export class KeyedQueue {
   private readonly concurrency: number
   private readonly failureWaitMs: number
   private readonly events: QueueEvents
-  private readonly lastByKey = new Map<string, Queued>()
+  private readonly lastByKey = new KeyMap<Queued>()
   private readonly paused = new Set<Paused>()
   /** No longer paused, and waiting for a slot. */
   private readonly resumed = new Set<Paused>()
@@ -136,6 +136,7 @@ export class KeyedQueue {
       task,
       serial: this.added++,
       delivery,
+      next: undefined,
       onAbort: () => deferred.abandon(),
       whilePaused: () => this.whilePaused(queued),
       takeFollowing: () => this.takeFollowing(queued),
@@ -145,8 +146,7 @@ export class KeyedQueue {
       waitForRetry: this.waitForRetry,
       waitWithoutSlot: this.waitWithoutSlot,
     }
-    const previous = this.lastByKey.get(task.key)
-    this.lastByKey.set(task.key, queued)
+    const previous = this.lastByKey.replace(task, queued)
     this.limits.count(delivery.queueShare, 1, task.bytes)
     if (previous === undefined) void this.runKey(queued)
     else {
@@ -192,7 +192,7 @@ export class KeyedQueue {
   }
 
   wake(): void {
-    for (const resolve of this.waiters.splice(0)) resolve()
+    if (this.waiters.length > 0) for (const resolve of this.waiters.splice(0)) resolve()
     this.events.onChange()
   }
 
@@ -225,7 +225,7 @@ export class KeyedQueue {
       following.push(each.delivery)
     }
     queued.next = undefined
-    this.lastByKey.set(queued.task.key, queued)
+    this.lastByKey.replace(queued.task, queued)
     return following
   }
 
@@ -273,7 +273,7 @@ export class KeyedQueue {
     await this.attempt(queued)
     this.running--
     this.limits.count(delivery.queueShare, -1, -task.bytes)
-    if (queued.next === undefined) this.lastByKey.delete(task.key)
+    if (queued.next === undefined) this.lastByKey.delete(task)
     else void this.runKey(queued.next)
     if (this.resumed.size > 0) this.fillSlots()
     if (this.pendingFailure !== undefined) this.checkFailure()

@@ -44,7 +44,9 @@ export class HandlerTasks {
 
   ofRecord(record: ConsumerRecord, keyId: number): Task {
     return {
-      key: `${record.topic}:${record.partition}:${keyId}`,
+      topic: record.topic,
+      partition: record.partition,
+      keyId,
       bytes: bytesOf(record),
       run: (task) => this.handleRecord(record, task),
     }
@@ -164,7 +166,7 @@ export class HandlerTasks {
 /** Batches of one partition run in order. */
 export function batchTask({ topic, partition, records }: ConsumerBatch, run: Task['run']): Task {
   const bytes = records.reduce((sum, record) => sum + bytesOf(record), 0)
-  return { key: `${topic}:${partition}`, bytes, run }
+  return { topic, partition, keyId: 0, bytes, run }
 }
 
 function historyOf(

@@ -181,3 +181,14 @@ test('closing the client while run() or a pipeline looks up its topics is no err
     await client.close()
     assert.deepEqual(await Promise.all(runs), [undefined, undefined])
   }))
+
+test("a copy of a handler's context has its signal", () =>
+  withTopic({ records: 1 }, async (c) => {
+    const copies: HandlerContext[] = []
+    const eachRecord = async (_: unknown, context: HandlerContext) =>
+      void copies.push({ ...context })
+    startWorker(c, { eachRecord })
+    await c.until(() => copies.length > 0)
+    assert.deepEqual(Object.keys(copies[0] ?? {}), ['attempt', 'crashes', 'signal'])
+    assert.ok(copies[0]?.signal instanceof AbortSignal)
+  }))

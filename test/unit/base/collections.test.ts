@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ChurnMap } from '../../../src/base/collections/churn-map.ts'
 import { Deque } from '../../../src/base/collections/deque.ts'
 import { LruMap } from '../../../src/base/collections/lru-map.ts'
 import { RoundRobin } from '../../../src/base/collections/round-robin.ts'
@@ -39,4 +40,15 @@ test('members take turns, also while others are added and deleted', () => {
   assert.deepEqual(set.next(2), [4, 5])
   assert.deepEqual(set.next(2), [6, 1])
   assert.deepEqual(set.next(9), [1, 2, 4, 5, 6])
+})
+
+test('a ChurnMap keeps its entries and their order through many deletions', () => {
+  const [churned, plain] = [new ChurnMap<number, number>(), new Map<number, number>()]
+  for (let n = 0; n < 5000; n++) {
+    for (const map of [churned, plain]) map.set(n % 701, n)
+    const key = (n * 37) % 701
+    assert.equal(churned.delete(key), plain.delete(key))
+    assert.equal(churned.get(n % 701), plain.get(n % 701))
+  }
+  assert.deepEqual([churned.size, ...churned.values()], [plain.size, ...plain.values()])
 })

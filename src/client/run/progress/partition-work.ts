@@ -4,6 +4,7 @@
 
 import { watchAbort } from '../../../base/aborts.ts'
 import { assert } from '../../../base/assert.ts'
+import { ChurnMap } from '../../../base/collections/churn-map.ts'
 import {
   ALL_RECORDS,
   countRecords,
@@ -62,7 +63,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   private readonly earlierSuccesses: number
   private readonly shared: SharedWork
   /** In offset order. An abandoned delivery stays, because its records are unfinished. */
-  private readonly queued = new Set<TrackedDelivery>()
+  private readonly queued = new ChurnMap<TrackedDelivery, TrackedDelivery>()
   /** This partition's part of `shared.queued`, which it takes back while it is paused. */
   private readonly counts: SharedWork['queued'] = { fromLog: 0, fromBacklog: 0 }
   /** Set while the partition is paused: the ready keys whose turn has come. */
@@ -257,7 +258,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
       return undefined
     }
     const delivery = new TrackedDelivery(this, record, this.owned.position, keyId)
-    this.queued.add(delivery)
+    this.queued.set(delivery, delivery)
     this.sequence++
     this.count('fromLog', 1)
     this.owned.onTaskAdded()
@@ -276,7 +277,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   }
 
   hasQueuedBefore(offset: number): boolean {
-    const [first] = this.queued
+    const [first] = this.queued.values()
     return first !== undefined && first.offset < offset
   }
 
@@ -441,7 +442,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
   }
 
   private oldest(): { readonly offset: number; readonly timestamp: number } | undefined {
-    const [first] = this.queued
+    const [first] = this.queued.values()
     let oldest = first && { offset: first.offset, timestamp: first.record.timestamp }
     for (const key of this.backlog.keys.values())
       if (oldest === undefined || key.offset < oldest.offset) oldest = key
@@ -454,7 +455,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
       number,
       { id: number; offset: number; lastOffset: number; count: number }
     >()
-    for (const { keyId: id, offset } of this.queued) {
+    for (const { keyId: id, offset } of this.queued.values()) {
       const key = keys.get(id)
       if (key === undefined) keys.set(id, { id, offset, lastOffset: offset, count: 1 })
       else if (offset < position) {
