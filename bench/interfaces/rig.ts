@@ -18,7 +18,7 @@ import { eventsOf } from './events.ts'
 
 const HOST = '127.0.0.1'
 const PARTITIONS = 12
-export const BATCH_RECORDS = 1000
+const BATCH_RECORDS = 1000
 
 export class Rig {
   readonly root: string

@@ -1,6 +1,6 @@
 import type { Rig } from './rig.ts'
 
-export interface Work {
+interface Work {
   /** The part that is timed. */
   run(): Promise<unknown>
   /** Throws if the work was not done. */
