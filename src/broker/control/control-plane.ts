@@ -118,6 +118,12 @@ export class ControlPlane implements CoordinatorClient {
     return !(isStopping || (isAlive && isRecovering))
   }
 
+  /** Whether it could grant leases. One that gossip has just revived may be replaying its WAL. */
+  mayCoordinate(node: NodeId): boolean {
+    const { isAbsent, isStopping } = this.conditionOf(node)
+    return !isAbsent && !isStopping
+  }
+
   /** Whether the peer is known to have replayed its WAL. */
   hasRecovered(node: NodeId): boolean {
     return this.coordinator.brokers.hasRecovered(node)

@@ -68,7 +68,7 @@ export type ConnectionFailureListener = (node: NodeId, silentMs: number) => void
 
 interface Control {
   readonly receive: Receive
-  isServing(node: NodeId): boolean
+  mayCoordinate(node: NodeId): boolean
 }
 
 export interface OpenedMetadata {
@@ -153,7 +153,7 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     })
     discovery.onHint(({ shard, leader, term }) => opened.shards.onLeaderHint(shard, leader, term))
     const bound = await peers.listen(discovery.address)
-    const mayLead = (node: NodeId): boolean => control?.isServing(node) !== false
+    const mayLead = (node: NodeId): boolean => control?.mayCoordinate(node) !== false
     const rebalancer = createRebalancer(rebalancing, options, opened, degraded, mayLead)
     const voters = options.settings.membership.metadataReplicationFactor
     return {
@@ -289,7 +289,7 @@ function createRebalancer(
   { ports, settings, dataDir, discovery }: MetadataOptions,
   log: ShardedLog,
   degraded: DegradedBrokers,
-  mayLead: Control['isServing'],
+  mayLead: Control['mayCoordinate'],
 ): ShardRebalancer {
   const { membership } = settings
   return new ShardRebalancer({
@@ -312,7 +312,7 @@ function createRebalancer(
     hasTopics: (shard) => log.shards.stateMachineOf(shard).state.topics.size > 0,
     hasLocalTopics: () => log.localTopics().size > 0,
     degraded,
-    mayLead: (node) => mayLead(node) && !degraded.isDown(node),
+    mayLead,
     registry: log.state,
     setVoters: (voters) => log.propose({ kind: 'SetVoters', voters }),
   })
