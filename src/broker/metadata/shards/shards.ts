@@ -346,12 +346,15 @@ export class Shards {
 
   /** The last known leader, while its successor is being elected or is not yet known here. */
   private outgoingLeaderOf(shard: number): NodeId | undefined {
-    const { members } = this.copies.of(shard).current
     // A non-member can learn of a term before it learns of that term's leader.
-    const isOutside = members !== undefined && !isMember(members, this.options.nodeId)
-    return isOutside || this.groups.isInSuccession(shard)
+    return this.isOutside(shard) || this.groups.isInSuccession(shard)
       ? this.leaders.get(shard)?.node
       : undefined
+  }
+
+  private isOutside(shard: number): boolean {
+    const { members } = this.copies.of(shard).current
+    return members !== undefined && !isMember(members, this.options.nodeId)
   }
 
   /**
@@ -365,7 +368,8 @@ export class Shards {
     if (view?.leader !== undefined && view.term >= Math.max(cached?.term ?? 0, appliedTerm)) {
       return { node: view.leader, term: view.term }
     }
-    const over = Math.max(appliedTerm, view?.term ?? 0)
+    // A removed replica may have campaigned in a term that its former group never reaches.
+    const over = Math.max(appliedTerm, this.isOutside(shard) ? 0 : (view?.term ?? 0))
     // Ignore hints that name this broker: its own Raft state is authoritative.
     const itself = cached?.node === this.options.nodeId
     return cached === undefined || itself || cached.term < over ? undefined : cached

@@ -2,6 +2,7 @@
 //   - An acknowledged change stays in every replica exactly once; a rejected one is in none.
 //   - Replicas at the same index have the same state.
 //   - A fresh read includes every change acknowledged before it began.
+//   - A leader acts only with every change acknowledged before its term began.
 //   - Ids are unique.
 //   - State reported as durable survives a restart (durability-checker.ts).
 
@@ -51,6 +52,8 @@ export class InvariantChecker {
   /** By shard, index and term: its proposal, and the term of the one before. */
   private readonly entries = new Map<string, { readonly id: string; readonly before: number }>()
   private readonly askedBy = new Map<string, string>()
+  /** By shard and term: what was acknowledged when no broker had reached that term yet. */
+  readonly beforeTerm: Map<string, Expected> = new Map<string, Expected>()
   private readonly ids: [number, number][] = []
 
   violated(what: string): void {

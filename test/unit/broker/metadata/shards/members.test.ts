@@ -76,6 +76,24 @@ test('a removed voter follows its shard again before an election time-out has pa
   assert.ok(await world.runUntil(() => applied(removed) === applied(leader), 150))
 })
 
+test('a voter removed after a campaign that nobody heard of can still use its shard', async () => {
+  const world = await group(3)
+  const [leader, removed] = world.brokers as [Broker, Broker]
+  const termOf = (broker: Broker) => logOf(broker).shards.view(SHARD)?.term
+  world.filter = (sent) => sent.kind !== 'raft' || sent.message.from !== removed.id
+  // The shortest way to the state after a pre-vote that it has won.
+  const message = { kind: 'timeout-now', from: leader.id, to: removed.id, term: 1 } as const
+  logOf(removed).shards.receive(leader.id, [{ kind: 'raft', shard: SHARD, message }])
+  await change(world, leader, 'remove', removed)
+  await world.run(500)
+  world.filter = () => true
+  await world.run(2000)
+  assert.deepEqual([termOf(leader), termOf(removed)], [1, 2])
+  assert.equal(logOf(removed).shards.leaderOf(SHARD)?.node, leader.id)
+  assert.ok(await isFresh(world, logOf(removed)))
+  assert.ok(await isAnswered(world, logOf(removed)))
+})
+
 test('a broker that needs absent peers to catch up logs that once and continues when they return', async () => {
   const world = new World(1, 2)
   const [founder, late] = world.brokers as [Broker, Broker]

@@ -44,17 +44,22 @@ function lookAll({ brokers, truth }: World): void {
   for (let shard = 0; shard < SHARDS; shard++) lookAtLeaders(brokers, truth, shard)
 }
 
-/** A confirmed leader is unique and has every acknowledged change. */
+/** A leader with a lease is unique and has every acknowledged change. */
 function lookAtLeaders(brokers: readonly Broker[], truth: InvariantChecker, shard: number): void {
   const certain = brokers.filter(({ log }) => log?.shards.holdsLease(shard) === true)
   if (certain.length > 1)
     truth.violated(`${certain.length} brokers lead shard ${shard} for certain`)
-  for (const { id, log } of certain) {
-    if (log?.shards.leads(shard) === undefined) continue
-    const { there, gone } = truth.expected()
-    const ofShard = ({ topicId }: ExpectedTopic): boolean => shardOfTopic(topicId, SHARDS) === shard
-    truth.check(log, { there: there.filter(ofShard), gone: gone.filter(ofShard) }, id)
+  const { there, gone } = truth.expected()
+  const ofShard = ({ topicId }: ExpectedTopic): boolean => shardOfTopic(topicId, SHARDS) === shard
+  const now = { there: there.filter(ofShard), gone: gone.filter(ofShard) }
+  for (const broker of brokers) {
+    const term = broker.log?.shards.leads(shard)
+    if (broker.log === undefined || term === undefined) continue
+    const expected = certain.includes(broker) ? now : truth.beforeTerm.get(`${shard} ${term}`)
+    if (expected !== undefined) truth.check(broker.log, expected, broker.id)
   }
+  const terms = brokers.map(({ log }) => log?.shards.stateMachineOf(shard).appliedTerm ?? 0)
+  truth.beforeTerm.set(`${shard} ${Math.max(...terms) + 1}`, now)
 }
 
 function trouble(world: World): void {
