@@ -19,6 +19,7 @@ export const GROUP_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
   },
   {
     name: 'evict members during a broker fail-over',
+    judge: { file: 'test/unit/core/group/liveness.test.js', test: 'an outage of the log' },
     file: 'src/core/group/liveness.js',
     find: 'sinceMs + excusedMs',
     replace: 'sinceMs',
