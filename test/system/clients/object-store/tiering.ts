@@ -89,8 +89,10 @@ export async function tiering(harness: Harness, server: SeaweedFs): Promise<void
   await kafka.alterConfigs({ validateOnly: false, resources })
   const { offloadedSegments } = await admin.describeRemoteStorage('history')
   for (const records of [300, 300]) await writeSegment('history', records)
+  assert.ok(uploadedFiles.length >= 3, 'each replica has the uploaded segment')
+  // A replica writes a small segment's file only after the seal.
+  await harness.until('each replica has its files', () => segmentFiles(site, 'history').length >= 6)
   const newFiles = segmentFiles(site, 'history')
-  assert.ok(uploadedFiles.length >= 3 && newFiles.length >= 6, 'each replica has its files')
   await harness.until('uploads lag', async () => {
     return (await admin.describeRemoteStorage('history')).lagMs > OUTAGE_MS
   })
