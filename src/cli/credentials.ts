@@ -2,7 +2,7 @@
 // never from the command line, which other users and the shell history can see.
 
 import { type Command, Option } from 'commander'
-import { readSecretFile } from '../app/config/auth.ts'
+import { readSecretFile } from '../app/config/text-file.ts'
 import type { Credentials } from '../client/admin/access-api.ts'
 import { isOidcUser, looksLikeJwt } from '../model/access/oidc.ts'
 import { UsageError } from './failure.ts'

@@ -64,7 +64,7 @@ async function main(): Promise<number> {
     words.some((word) => /^(--help|-h|--version|-V)$/.test(word))
   let env: Environment
   try {
-    env = isHelp ? process.env : withProfile(profile.flags['--profile'], process.env)
+    env = isHelp ? process.env : await withProfile(profile.flags['--profile'], process.env)
   } catch (error) {
     printFailure(terminalOutput(json || words.includes('--json')), error)
     return exitCodeOf(error)

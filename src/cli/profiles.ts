@@ -4,7 +4,7 @@ import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { Environment } from '../app/config/environment.ts'
-import { readConfigFile, readTextFile, shownKey } from '../app/config/file.ts'
+import { readTextFile } from '../app/config/text-file.ts'
 import { UsageError } from './failure.ts'
 import { addSessionFlags, type TakenFlags, takeSessionFlags } from './session-flags.ts'
 
@@ -41,15 +41,24 @@ export function takeProfileFlag(words: readonly string[]): TakenFlags<'--profile
  * Replaces all connection variables with those of the chosen profile, if any, so that the
  * credentials of one cluster are not sent to another.
  */
-export function withProfile(flag: string | undefined, env: Environment): Environment {
+export async function withProfile(
+  flag: string | undefined,
+  env: Environment,
+): Promise<Environment> {
   const name = flag ?? (env['EASTGUARD_PROFILE'] || undefined)
   if (name === undefined) return env
   const configHome = env['XDG_CONFIG_HOME'] || join(homedir(), '.config')
   const path = env['EASTGUARD_PROFILES_FILE'] || join(configHome, 'eastguard', 'profiles.yaml')
+  // Loaded here, so that a command without a profile starts without the YAML parser.
+  const { readConfigFile, shownKey } = await import('../app/config/file.ts')
+  const faults: string[] = []
+  const file = readConfigFile({ configPath: path, readFile: readTextFile }, faults, [])
+  const [fault] = faults
+  if (fault !== undefined) throw new UsageError(fault.replace('(--config)', '(--profile)'))
   const result: Record<string, string | undefined> = { ...env }
   for (const key of [...KEYS, 'password', 'token']) result[variableOf(key)] = undefined
   const where = `profile '${name}' in ${path}`
-  for (const [typed, value] of Object.entries(readProfile(path, name))) {
+  for (const [typed, value] of Object.entries(profileIn(file?.values ?? {}, path, name))) {
     const key = typed.replaceAll('-', '_')
     if (!KEYS.includes(key)) {
       throw new UsageError(`${where}: unknown key '${shownKey(typed)}'; use ${KEYS.join(', ')}`)
@@ -64,12 +73,11 @@ export function withProfile(flag: string | undefined, env: Environment): Environ
   return result
 }
 
-function readProfile(path: string, name: string): object {
-  const faults: string[] = []
-  const file = readConfigFile({ configPath: path, readFile: readTextFile }, faults, [])
-  const [fault] = faults
-  if (fault !== undefined) throw new UsageError(fault.replace('(--config)', '(--profile)'))
-  const profiles = file?.values ?? {}
+function profileIn(
+  profiles: Readonly<Record<string, unknown>>,
+  path: string,
+  name: string,
+): object {
   if (!Object.hasOwn(profiles, name)) {
     const names = Object.keys(profiles).join(', ') || 'none'
     throw new UsageError(`there is no profile '${name}' in ${path}; it has: ${names}`)

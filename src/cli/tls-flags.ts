@@ -3,7 +3,7 @@
 
 import type { Command } from 'commander'
 import { checkClientCredentials } from '../app/client-tls.ts'
-import { readTextFile } from '../app/config/file.ts'
+import { readTextFile } from '../app/config/text-file.ts'
 import type { TlsOptions } from '../client/tls-options.ts'
 import { UsageError } from './failure.ts'
 import { unreadableFile } from './secret-file.ts'

@@ -4,10 +4,10 @@ import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { nodeHashes } from '../../io/secrets/node-hashes.ts'
 import { passwordFault } from '../../model/access/validate.ts'
 import type { ServerOptions } from '../../server/types.ts'
-import { readTextFile } from './file.ts'
 import type { ResolvedConfig } from './key.ts'
 import { oidcFaults, oidcOptions } from './oidc.ts'
 import { secretFileName } from './paths.ts'
+import { readSecretFile } from './text-file.ts'
 
 /** `peersExposed`: the ports between brokers are unauthenticated and not on loopback. */
 export function authFaults(config: ResolvedConfig, peersExposed: boolean): string[] {
@@ -27,13 +27,6 @@ export function authFaults(config: ResolvedConfig, peersExposed: boolean): strin
     faults.push('admin_password_use is reset, but admin_password_file is not set')
   }
   return [...faults, ...oidcFaults(config)]
-}
-
-/** Drops the byte order mark and the final line breaks that editors add. */
-export function readSecretFile(path: string): string {
-  const text = readTextFile(path)
-  if (text === undefined) throw new Error('the file does not exist')
-  return text.replace(/[\r\n]+$/, '')
 }
 
 /** Throws INVALID_CONFIG. */

@@ -4,10 +4,10 @@ import { statSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import type { Log } from '../../ports/log.ts'
-import { decodeText } from './file.ts'
 import type { ResolvedConfig } from './key.ts'
 import { type KeyLine, mistakeIn, splitKeyFile } from './key-lines.ts'
 import { secretFileName } from './paths.ts'
+import { decodeText } from './text-file.ts'
 
 const CHARACTERS_MIN = 16
 /** Key rotation needs only two. */

@@ -1,6 +1,5 @@
-// Finds, decodes and parses the configuration file.
+// Finds and parses the configuration file.
 
-import { readFileSync } from 'node:fs'
 import { parseDocument, type YAMLError } from 'yaml'
 import { expandPath, type PathInputs } from './paths.ts'
 
@@ -17,24 +16,6 @@ export interface FileInputs extends PathInputs {
 interface ConfigFile {
   readonly path: string
   readonly values: Readonly<Record<string, unknown>>
-}
-
-/** Reads UTF-8, or UTF-16 with a byte order mark. Undefined if the file does not exist. */
-export function readTextFile(path: string): string | undefined {
-  let bytes: Buffer
-  try {
-    bytes = readFileSync(path)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw error
-  }
-  return decodeText(bytes)
-}
-
-export function decodeText(bytes: Buffer): string {
-  const mark = bytes.toString('hex', 0, 2)
-  const encoding = mark === 'fffe' ? 'utf-16le' : mark === 'feff' ? 'utf-16be' : 'utf-8'
-  return new TextDecoder(encoding).decode(bytes)
 }
 
 /** Undefined if there is no file. Problems are appended to `faults` and `warnings`. */

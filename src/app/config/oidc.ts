@@ -6,12 +6,12 @@ import { parseKeySet } from '../../io/oidc/key-set.ts'
 import { type KeySourceOptions, keySource, urlFault } from '../../io/oidc/key-source.ts'
 import { ISSUER_NAME } from '../../model/access/oidc.ts'
 import type { ServerOptions } from '../../server/types.ts'
-import { readTextFile } from './file.ts'
 import type { IssuerEntry, ResolvedConfig } from './key.ts'
 import { AUTH_KEYS } from './keys/auth.ts'
 import type { MapList } from './map-list.ts'
 import { secretFileName } from './paths.ts'
 import { hasCertificate } from './pem.ts'
+import { readTextFile } from './text-file.ts'
 
 const TEXT = { kind: 'text' } as const
 

@@ -1,7 +1,7 @@
 // Reads the file that a key or flag names. `name` is that key or flag, for errors.
 
-import { readTextFile } from './file.ts'
 import { hasCertificate } from './pem.ts'
+import { readTextFile } from './text-file.ts'
 
 /** Errors leave out the path, which may be a misplaced secret. */
 export function readSettingFile(name: string, path: string): string {

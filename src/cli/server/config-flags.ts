@@ -2,9 +2,9 @@
 
 import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
-import { readTextFile } from '../../app/config/file.ts'
 import { CONFIG_KEYS, camelKey, flagOf, keySpec } from '../../app/config/key.ts'
 import { type LoadedConfig, loadConfig } from '../../app/config/load.ts'
+import { readTextFile } from '../../app/config/text-file.ts'
 
 export function addConfigFlags(command: Command): Command {
   command.option(

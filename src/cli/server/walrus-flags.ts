@@ -4,8 +4,8 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Command, InvalidArgumentError } from 'commander'
 import type { Environment } from '../../app/config/environment.ts'
-import { readTextFile } from '../../app/config/file.ts'
 import { type LoadedConfig, loadConfig } from '../../app/config/load.ts'
+import { readTextFile } from '../../app/config/text-file.ts'
 import { EastGuardError } from '../../base/errors.ts'
 
 export interface WalrusFlags {

@@ -1,6 +1,6 @@
 // The HTTP port over node:http, with limits on connections, body sizes and slow clients.
 
-import { createServer, type IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { TransferProgress } from '../../base/limits/transfer-progress.ts'
 import type { Http, HttpRequest, HttpResponse } from '../../ports/http.ts'
@@ -10,6 +10,7 @@ import { sentBytesOf } from '../tcp/sent-bytes.ts'
 import type { ServerTls } from '../tls/acceptor.ts'
 import { requireHttps, tlsSessionOf } from '../tls/https.ts'
 import { HttpConnections } from './connections.ts'
+import { httpModule } from './modules.ts'
 import {
   HTTP_CLOSE_GRACE_MS,
   HTTP_IDLE_TIMEOUT_MS,
@@ -31,15 +32,16 @@ function serve(
   tls?: ServerTls,
 ): Promise<Listener> {
   return new Promise((resolve, reject) => {
+    const http = httpModule()
     const connections = new HttpConnections()
     // Unlike the 'request' event, this also sees the requests that Node refuses itself.
-    class TrackedResponse extends ServerResponse {
+    class TrackedResponse extends http.ServerResponse {
       constructor(...args: ConstructorParameters<typeof ServerResponse<IncomingMessage>>) {
         super(...args)
         connections.begin(this)
       }
     }
-    const server = createServer(
+    const server = http.createServer(
       {
         requestTimeout: HTTP_REQUEST_TIMEOUT_MS,
         headersTimeout: HTTP_STALL_MS,

@@ -2,12 +2,12 @@
 // statically, and only by the s3-*.ts files.
 
 import { createHash } from 'node:crypto'
-import http from 'node:http'
-import https from 'node:https'
+import type { AgentOptions } from 'node:https'
 import { createSecureContext, rootCertificates } from 'node:tls'
 import type * as S3 from '@aws-sdk/client-s3'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { errorCode } from '../disk/faults.ts'
+import { httpModule, httpsModule } from '../http/modules.ts'
 import type { ObjectStoreOptions } from './options.ts'
 import { REGION_NAME } from './s3-errors.ts'
 import { isGoogle } from './s3-google.ts'
@@ -38,8 +38,8 @@ export async function connectS3(options: ObjectStoreOptions): Promise<S3Connecti
   const sdk = await loadSdk()
   const pool = { keepAlive: true, timeout: IDLE_MS }
   const agents = {
-    httpAgent: new http.Agent(pool),
-    httpsAgent: new https.Agent({ ...pool, ...trustOf(options) }),
+    httpAgent: new (httpModule().Agent)(pool),
+    httpsAgent: new (httpsModule().Agent)({ ...pool, ...trustOf(options) }),
   }
   const config = {
     ...settings,
@@ -90,7 +90,7 @@ export async function connectS3(options: ObjectStoreOptions): Promise<S3Connecti
 }
 
 /** The public authorities stay, because the SDK may get its credentials from AWS through this agent. */
-function trustOf({ ca }: ObjectStoreOptions): https.AgentOptions {
+function trustOf({ ca }: ObjectStoreOptions): AgentOptions {
   return ca ? { secureContext: createSecureContext({ ca: [...rootCertificates, ca] }) } : {}
 }
 

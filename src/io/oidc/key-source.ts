@@ -2,11 +2,11 @@
 // Redirects are not followed. Files are read for each request, because Kubernetes replaces them.
 
 import { createReadStream } from 'node:fs'
-import { get as getHttp, type IncomingMessage } from 'node:http'
-import { get as getHttps } from 'node:https'
+import type { IncomingMessage } from 'node:http'
 import { messageOf } from '../../base/errors.ts'
 import { isLoopback } from '../../base/loopback.ts'
 import type { KeySource } from '../../ports/oidc.ts'
+import { getterFor } from '../http/modules.ts'
 import { parseKeySet } from './key-set.ts'
 
 const BYTES_MAX = 1024 * 1024
@@ -95,7 +95,7 @@ async function download(
   stopped.addEventListener('abort', abort)
   try {
     const target = new URL(url)
-    const get = target.protocol === 'https:' ? getHttps : getHttp
+    const get = getterFor(target)
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const options = { ca, headers, agent: false, signal: controller.signal }
       get(target, options, resolve).on('error', reject)

@@ -1,9 +1,9 @@
 // Fetches a schema and its references from a registry with Confluent's API. Redirects are not
 // followed. Readers of records see the errors, so those quote neither the URL nor a response.
 
-import { get as getHttp, type IncomingMessage } from 'node:http'
-import { get as getHttps } from 'node:https'
+import type { IncomingMessage } from 'node:http'
 import { SCHEMA_FORMATS, type SchemaId } from '../../base/schema-frame.ts'
+import { getterFor } from '../http/modules.ts'
 import { REFERENCES_MAX, SCHEMA_BYTES_MAX, tooLarge } from './limits.ts'
 import type { SchemaSource } from './messages.ts'
 import { REGISTRY_REQUEST_TIMEOUT_MS, SCHEMA_REFERENCES_MS } from './timings.ts'
@@ -104,7 +104,7 @@ async function download(
   let status: number
   try {
     const target = new URL(path, url.endsWith('/') ? url : `${url}/`)
-    const get = target.protocol === 'https:' ? getHttps : getHttp
+    const get = getterFor(target)
     const headers = {
       accept: 'application/vnd.schemaregistry.v1+json, application/json',
       'user-agent': 'eastguard',

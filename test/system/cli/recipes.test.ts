@@ -142,16 +142,16 @@ test('a connection profile overrides the connection environment variables', asyn
     writeFileSync(path, text)
     return withProfile('a', env)
   }
-  const found = profile('a:\n  seeds: [x:1, y:2]\n  tls-ca-file: ca.pem\n')
+  const found = await profile('a:\n  seeds: [x:1, y:2]\n  tls-ca-file: ca.pem\n')
   assert.equal(found['EASTGUARD_SEEDS'], 'x:1,y:2')
   assert.equal(found['EASTGUARD_CLIENT_TLS_CA_FILE'], join(directory, 'ca.pem'))
   assert.equal(found['EASTGUARD_TOKEN'], undefined)
-  assert.throws(() => profile('b:\n  seeds: x:1'), /no profile 'a'.*it has: b/)
-  assert.throws(() => profile('a:\n  password: p'), /unknown key 'password'/)
-  assert.throws(() => profile('a:\n  user: u'), /has no seeds/)
-  assert.throws(() => profile('a:\n  user: 007'), /put it in quotes/)
+  await assert.rejects(profile('b:\n  seeds: x:1'), /no profile 'a'.*it has: b/)
+  await assert.rejects(profile('a:\n  password: p'), /unknown key 'password'/)
+  await assert.rejects(profile('a:\n  user: u'), /has no seeds/)
+  await assert.rejects(profile('a:\n  user: 007'), /put it in quotes/)
 
-  profile(`a:\n  seeds: ${broker.address}`)
+  await profile(`a:\n  seeds: ${broker.address}`)
   const words = ['build/bin/eg-cli.js', 'create-topic', 'by-profile', '--profile', 'a']
   await promisify(execFile)(process.execPath, words, { env })
   assert.match(await cli('list-topics'), /by-profile/)

@@ -31,6 +31,27 @@ test('importing the SDK loads no code of the broker or the CLI', () => {
   assert.ok(sourcesOf('build/lib/testing.js').some((path) => others.test(path)))
 })
 
+test('a short command loads neither the YAML parser nor HTTP, and a broker no HTTP client', () => {
+  const outputs = JSON.parse(readFileSync('build/bundles.json', 'utf8')) as Metafile['outputs']
+  const files = new Set(Object.keys(outputs).filter((file) => /lib\/eg-cli-\w+\.js$/.test(file)))
+  assert.equal(files.size, 1)
+  for (const file of files)
+    for (const { path, kind } of outputs[file]?.imports ?? [])
+      if (kind === 'import-statement') files.add(path)
+  const sources = [...files].flatMap((file) => Object.keys(outputs[file]?.inputs ?? {}))
+  assert.deepEqual(
+    sources.filter((path) => /^node_modules\/(yaml|jose)\//.test(path)),
+    [],
+  )
+  const importers = Object.values(outputs).filter(({ imports }) =>
+    imports.some(({ path }) => /^node:https?$/.test(path)),
+  )
+  assert.deepEqual(
+    importers.map(({ entryPoint }) => entryPoint),
+    [],
+  )
+})
+
 test('the SDK loads each codec and addon only when it is used', async () => {
   await using broker = await startBroker()
   const program = `
