@@ -142,14 +142,16 @@ function base64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
 }
 
-/** `{name: text}`, or `{name_base64: ...}` for bytes that are not UTF-8. */
-export function jsonBytes(
-  name: string,
+/** Adds `name: text`, or `name_base64: ...` for bytes that are not UTF-8. Returns `fields`. */
+export function withBytes(
+  fields: Record<string, Json>,
+  name: 'key' | 'value',
   bytes: Uint8Array | null,
-): { readonly [key: string]: Json } {
-  if (bytes === null) return { [name]: null }
-  const text = textOf(bytes)
-  return text === undefined ? { [`${name}_base64`]: base64(bytes) } : { [name]: text }
+): Record<string, Json> {
+  const text = bytes && textOf(bytes)
+  if (text === undefined) fields[`${name}_base64`] = base64(bytes as Uint8Array)
+  else fields[name] = text
+  return fields
 }
 
 /** Formats bytes for display, escaping control characters to protect the terminal. */

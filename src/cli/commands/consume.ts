@@ -21,7 +21,7 @@ import { MIB } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { RawLines } from '../lines.ts'
-import { type Json, jsonBytes, type Output, showBytes } from '../output.ts'
+import { type Json, type Output, showBytes, withBytes } from '../output.ts'
 import { CONSUME_UNAVAILABLE_MS } from '../timings.ts'
 import { duration, wholeNumber } from './arguments.ts'
 import {
@@ -345,15 +345,12 @@ function recordLine(record: ConsumerRecord, { headers }: ConsumeOptions): string
 }
 
 export function recordJson(record: ConsumerRecord): Record<string, Json> {
-  return {
-    topic: record.topic,
-    partition: record.partition,
-    offset: record.offset,
-    timestamp_ms: record.timestamp,
-    ...jsonBytes('key', record.key),
-    ...jsonBytes('value', record.value),
-    headers: record.headers.map(({ key, value }) => ({ key, ...jsonBytes('value', value) })),
-  }
+  const { topic, partition, offset, timestamp } = record
+  const fields: Record<string, Json> = { topic, partition, offset, timestamp_ms: timestamp }
+  withBytes(fields, 'key', record.key)
+  withBytes(fields, 'value', record.value)
+  fields['headers'] = record.headers.map(({ key, value }) => withBytes({ key }, 'value', value))
+  return fields
 }
 
 /** Reports skipped records on standard error or, without the flag, fails and names it. */

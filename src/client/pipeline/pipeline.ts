@@ -315,7 +315,7 @@ export class ExactlyOncePipeline implements Pipeline {
       )
     if (!isOmitted(fields['deduplicationId'])) throw idNotAllowed('a pipeline')
     return capture(
-      serializedRecord({ ...copyOf(fields), topic }, this.output, this.cluster.ports.clock),
+      serializedRecord({ ...copyOf(fields), topic }, this.output, this.cluster.ports.clock.wall()),
     )
   }
 

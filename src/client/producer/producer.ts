@@ -125,7 +125,8 @@ export class BatchingProducer implements Producer {
 
   send(record: ProducerRecord, options?: SendOptions): Promise<RecordPlace> {
     return new Promise((resolve, reject) => {
-      this.accept(record, new SingleSend(this.signalOf('send', options), resolve, reject), 0)
+      const call = new SingleSend(this.signalOf('send', options), resolve, reject)
+      this.accept(record, call, 0, this.cluster.ports.clock.wall())
     })
   }
 
@@ -139,7 +140,8 @@ export class BatchingProducer implements Producer {
       if (list.length === 0) resolve([])
       const { length } = list
       const call = new PendingSendBatch(length, signal, resolve, reject)
-      for (let slot = 0; slot < length; slot++) this.accept(list[slot], call, slot)
+      const wallMs = this.cluster.ports.clock.wall()
+      for (let slot = 0; slot < length; slot++) this.accept(list[slot], call, slot, wallMs)
     })
   }
 
@@ -192,7 +194,7 @@ export class BatchingProducer implements Producer {
     return signalOption(this.cluster.callOptions.check(call, options, SEND_OPTIONS))
   }
 
-  private accept(record: unknown, call: SendCall, slot: number): void {
+  private accept(record: unknown, call: SendCall, slot: number, wallMs: number): void {
     const { signal } = call
     const { clock } = this.cluster.ports
     let bytes: SerializedRecord
@@ -201,7 +203,7 @@ export class BatchingProducer implements Producer {
       if (this.closing !== undefined || this.owner?.isClosed === true)
         throw new EastGuardError('CLOSED', 'the producer is closed')
       if (signal?.aborted === true) throw aborted(signal, 'send')
-      bytes = serializedRecord(record, this.settings, clock)
+      bytes = serializedRecord(record, this.settings, wallMs)
       sizeBytes = checkedSize(bytes, this.settings)
     } catch (error) {
       call.failed(slot, typed(error))

@@ -6,7 +6,6 @@ import { EastGuardError } from '../../base/errors.ts'
 import { RECORD_HEADERS_MAX } from '../../model/batch/decode.ts'
 import { withId } from '../../model/batch/deduplication.ts'
 import { type RecordHeaderBytes, recordBytesMax, TIMESTAMP_MAX } from '../../model/batch/encode.ts'
-import type { Clock } from '../../ports/clock.ts'
 import type { ProducerRecord } from '../api.ts'
 import {
   type Fields,
@@ -33,7 +32,7 @@ const FIELDS: readonly (keyof ProducerRecord)[] = [
 const NO_HEADERS: readonly RecordHeaderBytes[] = []
 
 /** The result may share memory with the caller: see `capture`. Throws INVALID_ARGUMENT. */
-export function encodeRecord(record: unknown, clock: Clock): RecordBytes {
+export function encodeRecord(record: unknown, nowMs: number): RecordBytes {
   if (!hasFields(record)) throw invalidType('a record', record, '{ topic, value } is needed')
   checkFields(record)
   const { topic = '', key = null, value, timestamp = null, partition = null, headers } = record
@@ -45,8 +44,7 @@ export function encodeRecord(record: unknown, clock: Clock): RecordBytes {
     key: dataBytes('key', key),
     value: dataBytes('value', value),
     headers: withinLimit(id === null ? given : withId(given, id)),
-    timestamp:
-      timestamp === null ? clock.wall() : timeArgument('timestamp', timestamp, TIMESTAMP_MAX),
+    timestamp: timestamp === null ? nowMs : timeArgument('timestamp', timestamp, TIMESTAMP_MAX),
     partition:
       partition === null
         ? undefined

@@ -1,7 +1,6 @@
 // Serializes and encodes a record. With an asynchronous serializer, the other fields are checked and
 // copied at once, so that the caller may reuse its buffers.
 
-import type { Clock } from '../../ports/clock.ts'
 import {
   type AnySerializers,
   isThenable,
@@ -23,14 +22,14 @@ export interface SerializedRecord extends RecordBytes {
 export function serializedRecord(
   input: unknown,
   serializers: AnySerializers,
-  clock: Clock,
+  nowMs: number,
 ): SerializedRecord {
   const record = serializeRecord(input, serializers)
-  if (record === input) return encodeRecord(input, clock)
+  if (record === input) return encodeRecord(input, nowMs)
   const { key, value } = record as Fields
   const awaitsKey = isThenable(key) && key !== (input as Fields)['key']
   const awaitsValue = isThenable(value) && value !== (input as Fields)['value']
-  if (!awaitsKey && !awaitsValue) return encodeRecord(record, clock)
+  if (!awaitsKey && !awaitsValue) return encodeRecord(record, nowMs)
   const results = Promise.all([key, value]).catch((cause: unknown) => {
     throw serializerError(cause)
   })
@@ -41,7 +40,7 @@ export function serializedRecord(
     ...(awaitsKey && { key: null }),
     ...(awaitsValue && { value: null }),
   }
-  const rest = capture(encodeRecord(fields, clock))
+  const rest = capture(encodeRecord(fields, nowMs))
   const pending = results.then(([key, value]) =>
     capture({
       ...rest,

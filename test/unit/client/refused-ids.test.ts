@@ -6,7 +6,6 @@ import { PartitionQueue } from '../../../src/client/producer/partition-queue.ts'
 import { encodeRecord } from '../../../src/client/producer/record.ts'
 import { BatchBuilder } from '../../../src/model/batch/encode.ts'
 import { baseSequence, producerEpoch } from '../../../src/model/batch/header.ts'
-import { manualClock } from '../../support/storage/ports.ts'
 
 /** A batch of a record with an id and one without is in flight, after an attempt that timed out. */
 function secondAttempt() {
@@ -20,7 +19,7 @@ function secondAttempt() {
   const batch = new ProducerBatch(new BatchBuilder(1024), 'none', 0, Infinity)
   const maybeStored: unknown[] = []
   for (const deduplicationId of ['a', undefined]) {
-    batch.append(encodeRecord({ topic: 't', value: 'v', deduplicationId }, manualClock()), 1024)
+    batch.append(encodeRecord({ topic: 't', value: 'v', deduplicationId }, 0), 1024)
     const failed = ({ detail }: EastGuardError) => maybeStored.push(detail?.['maybeStored'])
     batch.add({ timestamp: 0, round: { live: 1 }, stored: () => {}, failed }, undefined)
   }
@@ -45,7 +44,7 @@ test('the rest of such a batch keeps its epoch and first sequence, and only the 
   const numbersOf = (each: ProducerBatch | undefined): number[] =>
     [producerEpoch, baseSequence].map((read) => read(queue.bytesOf(each ?? assert.fail())))
   queue.open = new ProducerBatch(new BatchBuilder(), 'none', 0, Infinity)
-  queue.open.append(encodeRecord({ topic: 't', value: 'v' }, manualClock()), 1024)
+  queue.open.append(encodeRecord({ topic: 't', value: 'v' }, 0), 1024)
   queue.closeBatch()
   queue.onDuplicates(batch, [{ index: 0, offset: 0 }])
   const rest = queue.take() ?? assert.fail()

@@ -86,7 +86,11 @@ async function write(
     return { partition, hasId }
   })
   const outcomes = await writer.write()
-  return places.map((place, index) => ({ outcome: outcomes[index] as Outcome, ...place }))
+  return places.map((place, index) =>
+    'outcome' in place
+      ? place
+      : { partition: place.partition, hasId: place.hasId, outcome: outcomes[index] as Outcome },
+  )
 }
 
 /**
