@@ -21,7 +21,7 @@ const SECTIONS: Readonly<Record<string, readonly string[]>> = {
   kafka: besideKafka(ONE_BROKER),
   'kafka-sync': [`${PEERS} --secure --brokers 1 --workloads requests --systems kafka:go-sync`],
   replicas: besideKafka(THREE_BROKERS),
-  large: besideKafka(`${PEERS} --brokers 1 --workloads lz4,replay`),
+  large: besideKafka(`${PEERS} --brokers 1 --workloads large,lz4,replay`),
   platform: [`${PEERS} --secure --brokers 3 --workloads platform --systems eastguard`],
   faults: ['failover --rows crash freeze franz-go'],
   'many-topics': ['failover --rows idle-topics active-topics'],

@@ -269,6 +269,7 @@ const workloads: Record<Workload, () => Promise<Figures>> = {
   requests: () => smallClients(CLIENT_WORKLOADS.requests()),
   'requests-split': () => smallClients(CLIENT_WORKLOADS['requests-split']()),
   wide: () => smallClients(CLIENT_WORKLOADS.wide()),
+  large: () => smallClients(CLIENT_WORKLOADS.large()),
   lz4: () => smallClients(CLIENT_WORKLOADS.lz4()),
   replay: () => smallClients(CLIENT_WORKLOADS.replay()),
   crash: () => faults.pauses('crash'),

@@ -65,16 +65,9 @@ function wide(): ClientWorkload {
   return { topics, partitions: 64, clients, warmupSeconds: 60 }
 }
 
-function lz4(): ClientWorkload {
-  const topics = ['lz4']
-  const client = {
-    ...IDLE,
-    name: 'lz4',
-    writes: topics,
-    callers: 4096,
-    valueBytes: 1024,
-    lz4: true,
-  }
+function large(name: string, lz4: boolean): ClientWorkload {
+  const topics = [name]
+  const client = { ...IDLE, name, writes: topics, callers: 4096, valueBytes: 1024, lz4 }
   return { topics, partitions: 12, clients: [client], warmupSeconds: 20 }
 }
 
@@ -94,6 +87,7 @@ export const CLIENT_WORKLOADS = {
   requests,
   'requests-split': splitRequests,
   wide,
-  lz4,
+  large: (): ClientWorkload => large('large', false),
+  lz4: (): ClientWorkload => large('lz4', true),
   replay,
 }

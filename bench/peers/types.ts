@@ -24,6 +24,7 @@ export const WORKLOADS = [
   'requests',
   'requests-split',
   'wide',
+  'large',
   'lz4',
   'replay',
   'idle',
