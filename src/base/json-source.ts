@@ -5,14 +5,19 @@
 export interface Span {
   readonly start: number
   readonly end: number
+  /** It is known to have no white space between its tokens. */
+  readonly isCompact?: boolean
 }
 
-const codeOf = (character: string): number => character.charCodeAt(0)
-const [SPACE, QUOTE, BACKSLASH, COMMA, COLON] = [' ', '"', '\\', ',', ':'].map(codeOf) as [
-  number,
-  ...number[],
-]
-const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = ['[', ']', '{', '}'].map(codeOf)
+const SPACE = 0x20
+const QUOTE = 0x22
+const COMMA = 0x2c
+const COLON = 0x3a
+const OPEN_ARRAY = 0x5b
+const BACKSLASH = 0x5c
+const CLOSE_ARRAY = 0x5d
+const OPEN_OBJECT = 0x7b
+const CLOSE_OBJECT = 0x7d
 
 /** Outside its strings, valid JSON has no other control characters than white space. */
 function skipSpace(text: string, from: number): number {
@@ -33,14 +38,20 @@ function endOfString(text: string, start: number): number {
 export function valueAt(text: string, from: number): Span {
   const start = skipSpace(text, from)
   let at = start
+  let isCompact = true
   for (let depth = 0; at < text.length; ) {
     const code = text.charCodeAt(at)
+    if (code === QUOTE) {
+      at = endOfString(text, at)
+      continue
+    }
     if (code === OPEN_OBJECT || code === OPEN_ARRAY) depth++
     else if (code === CLOSE_OBJECT || code === CLOSE_ARRAY) depth--
     if (depth < 0 || (depth === 0 && (code === COMMA || code === COLON || code <= SPACE))) break
-    at = code === QUOTE ? endOfString(text, at) : at + 1
+    if (code <= SPACE) isCompact = false
+    at++
   }
-  return { start, end: at }
+  return { start, end: at, isCompact }
 }
 
 /**
@@ -85,7 +96,8 @@ export function parsed(text: string, { start, end }: Span): unknown {
 }
 
 /** The value's text without the white space between its tokens. */
-export function compacted(text: string, { start, end }: Span): string {
+export function compacted(text: string, { start, end, isCompact }: Span): string {
+  if (isCompact === true) return text.slice(start, end)
   let result = ''
   let runStart = start
   for (let at = start; at < end; ) {

@@ -87,12 +87,11 @@ const [OPEN_OBJECT, CLOSE_OBJECT] = [code('{'), code('}')]
 export function countValues(json: Uint8Array): number {
   let values = 1
   let depth = 0
-  let inString = false
   for (let at = 0; at < json.length; at++) {
     const byte = json[at]
-    if (byte === QUOTE) inString = !inString
-    else if (inString) at += byte === BACKSLASH ? 1 : 0
-    else if (byte === COMMA) values++
+    if (byte === QUOTE) {
+      while (++at < json.length && json[at] !== QUOTE) if (json[at] === BACKSLASH) at++
+    } else if (byte === COMMA) values++
     else if (byte === CLOSE_ARRAY || byte === CLOSE_OBJECT) depth--
     else if (byte === OPEN_ARRAY || byte === OPEN_OBJECT) {
       values++
