@@ -5,6 +5,7 @@
 // On the first violation, shortens the plan for a few minutes, prints its trace and a replay command, and exits 1.
 
 import { readFileSync, writeFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { wholeNumber } from '../../src/cli/commands/arguments.ts'
 import type { Plan } from '../../src/sim/scenarios/run.ts'
@@ -26,6 +27,11 @@ interface Options {
   readonly plan?: string
 }
 
+function cpuSeconds(): number {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1e6
+}
+
 async function simulate(options: Options): Promise<number> {
   const { seed, seconds = Infinity, keep, plan } = options
   const count = seconds === Infinity ? options.count : Infinity
@@ -38,7 +44,7 @@ async function simulate(options: Options): Promise<number> {
   const every = Math.max(100, Math.floor(count / 20))
   const result = await runSeeds(options.scenario, seed, count, {
     workers: options.workers,
-    isEnough: () => performance.now() - began >= seconds * 1000,
+    isEnough: () => cpuSeconds() >= seconds * (options.workers ?? availableParallelism()),
     onReport: (_, done) => {
       if (done % every === 0) console.log(`${done} of ${count} seeds, ${secondsSince(began)} s`)
     },
@@ -105,7 +111,7 @@ const command = new Command('sim')
   .option('--seed <number>', 'the first seed', wholeNumber(0), 1)
   .option('--count <number>', 'how many seeds', wholeNumber(0), 1)
   .addOption(
-    new Option('--seconds <number>', 'start seeds for this long')
+    new Option('--seconds <number>', 'start seeds until each worker has had this much CPU time')
       .argParser(wholeNumber(1))
       .conflicts('count'),
   )

@@ -36,6 +36,15 @@ test('a release check continues with the jobs that have not passed with their in
   assert.match(checkOf(dir, 'two', 'one').report(jobs), /│ one +│[^]*1 of 4 jobs .* commit two$/)
 })
 
+test('a job in virtual time runs only on idle cores', {
+  skip: process.platform !== 'linux',
+}, async () => {
+  const policy = `require('node:child_process').execSync('chrt -p ' + process.pid).toString()`
+  const idle = job('idle', `require('node:assert').match(${policy}, /SCHED_IDLE/)`)
+  const { status } = await checkOf(tempDir('release'), 'one').run({ ...idle, isVirtual: true })
+  assert.equal(status, 'passed')
+})
+
 test('a change to the manual, the console or one test voids few jobs, and one to the broker all', () => {
   const jobs = releaseJobs().map((each) => ({
     title: titleOf(each),

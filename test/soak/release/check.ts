@@ -10,6 +10,18 @@ import { freshSeed } from '../jobs.ts'
 import type { Entries } from './inputs.ts'
 
 const JOB_TIMEOUT_MS = 3_600_000
+/** Such a job can wait long for a core. */
+const VIRTUAL_JOB_TIMEOUT_MS = 3 * JOB_TIMEOUT_MS
+/**
+ * Runs a command only on idle cores. Linux first divides the cores among sessions, so the job's own
+ * session needs the lowest share too. It refuses such a change within 0.1 s of another.
+ */
+const WHEN_IDLE = [
+  'sh',
+  '-c',
+  'for _ in 1 2 3; do echo 19 2>/dev/null >/proc/self/autogroup && break; sleep 0.2; done; exec chrt --idle 0 "$@"',
+  'sh',
+]
 const STATUSES = ['passed', 'failed', 'flaky', 'skipped', 'not run'] as const
 
 type Status = (typeof STATUSES)[number]
@@ -19,7 +31,7 @@ export interface ReleaseJob {
   readonly group: string
   readonly name: string
   readonly entries: Entries
-  /** It judges nothing by the real clock, so another such job may run beside it. */
+  /** It judges nothing by the real clock, so it runs beside the others, on idle cores. */
   readonly isVirtual?: boolean
   command(seed: number): readonly string[]
 }
@@ -107,7 +119,9 @@ export class ReleaseCheck {
     const last = runs.findLast((run) => run.job === title)
     const seed = last === undefined || last.status === 'passed' ? freshSeed() : last.seed
     const command = job.command(seed)
-    const { failure, output, seconds } = await runProgram(command, JOB_TIMEOUT_MS)
+    const { failure, output, seconds } = job.isVirtual
+      ? await runProgram([...WHEN_IDLE, ...command], VIRTUAL_JOB_TIMEOUT_MS)
+      : await runProgram(command, JOB_TIMEOUT_MS)
     verify()
     const isSkipped = skippedIn(output).length > 0 || /^ℹ tests 0$/m.test(output)
     const status = failure !== undefined ? 'failed' : isSkipped ? 'skipped' : 'passed'

@@ -1,6 +1,6 @@
-// `make release-check`. Jobs in virtual time run two at a time. The others run alone, because many of
-// them judge the clients' pauses. A run exits with 0 only if every selected job has passed with its
-// present inputs.
+// `make release-check`. Jobs in real time run one after another, because many of them judge the clients'
+// pauses. They leave a third of the CPU time idle, which two jobs in virtual time use meanwhile. A run
+// exits with 0 only if every selected job has passed with its present inputs.
 
 import { execFileSync } from 'node:child_process'
 import { delimiter, resolve } from 'node:path'
@@ -100,11 +100,11 @@ if (list || cause !== undefined) {
     const remark = status === 'passed' ? '' : `: see ${log}`
     console.log(`${label} ${status} in ${seconds.toFixed(0)} s${remark}`)
   }
-  await forEachConcurrently(
-    remaining.filter(({ isVirtual }) => isVirtual),
-    VIRTUAL_JOBS_AT_ONCE,
-    run,
-  )
-  for (const job of remaining) if (!job.isVirtual) await run(job)
+  const virtual = remaining.filter(({ isVirtual }) => isVirtual)
+  const real = remaining.filter(({ isVirtual }) => !isVirtual)
+  await Promise.all([
+    forEachConcurrently(virtual, VIRTUAL_JOBS_AT_ONCE, run),
+    forEachConcurrently(real, 1, run),
+  ])
   if (selected.some((job) => check.statusOf(job) !== 'passed')) process.exitCode = 1
 }

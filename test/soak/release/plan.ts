@@ -123,7 +123,13 @@ function clientJobs(): ReleaseJob[] {
       group: 'client matrix',
       name,
       entries: [],
-      command: (seed: number) => ['env', `MATRIX_EVENTS=${events}`, ...matrix.command(seed)],
+      // The runs on Apache Kafka only keep the table up to date, and judge nothing.
+      command: (seed: number) => [
+        'env',
+        `MATRIX_EVENTS=${events}`,
+        'MATRIX_CLUSTERS=eastguard',
+        ...matrix.command(seed),
+      ],
     })),
   ]
 }
