@@ -31,7 +31,7 @@ test('importing the SDK loads no code of the broker or the CLI', () => {
   assert.ok(sourcesOf('build/lib/testing.js').some((path) => others.test(path)))
 })
 
-test('a short command loads neither the YAML parser nor HTTP, and a broker no HTTP client', () => {
+test('eg-cli starts without the YAML and JWT libraries, and no bundle imports node:http', () => {
   const outputs = JSON.parse(readFileSync('build/bundles.json', 'utf8')) as Metafile['outputs']
   const files = new Set(Object.keys(outputs).filter((file) => /lib\/eg-cli-\w+\.js$/.test(file)))
   assert.equal(files.size, 1)
