@@ -4,9 +4,10 @@
 import { unwatchAbort, watchAbort } from '../../base/aborts.ts'
 import { equalBytes, utf8 } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
+import { groupBy } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { aborted, deadlineIn } from '../../base/timing.ts'
-import { BatchBuilder } from '../../model/batch/encode.ts'
+import { BatchBuilder, recordBytesMax } from '../../model/batch/encode.ts'
 import { NO_PRODUCER } from '../../model/batch/header.ts'
 import {
   encodeSpan,
@@ -14,13 +15,11 @@ import {
   SOURCE_HEADER,
   type SourcePosition,
 } from '../../model/group/source-span.ts'
-import { groupBy } from '../group/owned-partition.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
 import { ProducerBatch } from '../producer/batch.ts'
 import { tooLarge } from '../producer/errors.ts'
 import type { RecordBytes } from '../producer/pending-send.ts'
-import { recordSize } from '../producer/record.ts'
 import { Sender } from '../producer/sender.ts'
 import { BATCH_OVERHEAD_BYTES, producerSettings } from '../producer/settings.ts'
 import { laneOf, type Topic, topicOf } from '../producer/topic.ts'
@@ -67,7 +66,7 @@ export class OutputWriter {
     const watcher = { onAbort: () => cancel(topic, aborted(signal, 'writing the output')) }
     watchAbort(signal, watcher)
     try {
-      const byPartition = groupBy(outputs, ({ partition }) => String(partition))
+      const byPartition = [...groupBy(outputs, ({ partition }) => partition).values()]
       await Promise.all(byPartition.map((batch) => this.writePartition(topic, source, batch)))
     } catch (error) {
       watcher.onAbort()
@@ -125,7 +124,7 @@ export class OutputWriter {
         )
         if (batch.count === 0)
           headers.push({ key: HEADER_KEY, value: encodeSpan({ source, first, last }) })
-        bytes += recordSize({ ...record, headers })
+        bytes += recordBytesMax(record.key, record.value, headers)
         if (
           bytes > max ||
           !batch.builder.append(

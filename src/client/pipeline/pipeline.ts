@@ -250,20 +250,21 @@ export class ExactlyOncePipeline implements Pipeline {
     if (isOmitted(result)) return []
     const { offset } = record
     const outputs: Output[] = []
-    const results =
-      telemetry === undefined ? [result].flat() : tracedOutputs([result].flat(), record, telemetry)
-    for (const [i, serialized] of results.map((each) => this.serialize(each)).entries()) {
+    const listed: readonly unknown[] = Array.isArray(result) ? result.flat(0) : [result]
+    const results = telemetry === undefined ? listed : tracedOutputs(listed, record, telemetry)
+    for (const serialized of results.map((each) => this.serialize(each))) {
+      const index = outputs.length
       const bytes =
         serialized.pending === undefined
           ? serialized
           : await serialized.pending.catch((error: unknown) =>
               retryConversion(attempts, record, error, () => {
-                const again = this.serialize(results[i])
+                const again = this.serialize(results[index])
                 return again.pending ?? again
               }),
             )
       const partition = this.place(bytes, record.partition, source)
-      outputs.push({ offset, index: outputs.length, record: bytes, partition })
+      outputs.push({ offset, index, record: bytes, partition })
     }
     return outputs
   }
@@ -275,7 +276,8 @@ export class ExactlyOncePipeline implements Pipeline {
     if (last === undefined) return
     const { limit } = writer
     try {
-      const outputs = inputs.flatMap((input) => input.outputs)
+      const outputs: Output[] = []
+      for (const input of inputs) for (const output of input.outputs) outputs.push(output)
       const write = (): Promise<void> => writer.write(source.name, outputs, deferred.signal)
       const { telemetry } = this.cluster.settings
       if (telemetry === undefined || outputs.length === 0) await write()
@@ -314,9 +316,10 @@ export class ExactlyOncePipeline implements Pipeline {
         'return { key, value } without a topic',
       )
     if (!isOmitted(fields['deduplicationId'])) throw idNotAllowed('a pipeline')
-    return capture(
-      serializedRecord({ ...copyOf(fields), topic }, this.output, this.cluster.ports.clock.wall()),
-    )
+    // V8 is slow to add a property after a spread.
+    const record = { topic, ...copyOf(fields) }
+    record.topic = topic
+    return capture(serializedRecord(record, this.output, this.cluster.ports.clock.wall()))
   }
 
   private place(record: RecordBytes, inputPartition: number, { outputPartitions }: Source): number {
