@@ -30,6 +30,18 @@ test('a table gives its keys and values as Buffers', async () => {
   assert.deepEqual(changes, ['k=3', 'gone=null'])
 })
 
+test('a table keeps every byte of a value of any length', async () => {
+  const topic = await topicWith('binary')
+  const pairs = Array.from({ length: 600 }, (_, length) => [
+    Buffer.from([length >> 8, length]),
+    Buffer.from(Array.from({ length }, (_, at) => 255 - at)),
+  ])
+  await producer.sendBatch(pairs.map(([key, value]) => ({ topic, key, value: value ?? null })))
+  await using table = client.table(topic)
+  await table.ready
+  assert.deepEqual([...table], pairs)
+})
+
 test('a consumer gives Buffers with every codec and size', async () => {
   const topic = await topicWith('codecs')
   for (const codec of ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const) {
