@@ -1,4 +1,4 @@
-// Sends the records of `produce` in chunks, with a bounded number in flight, so memory use does not
+// Sends the records of `produce` in chunks, with a bounded size in flight, so memory use does not
 // depend on the input size.
 //
 // A refused record fails its whole batch, while other batches are stored. A record that may be refused
@@ -7,9 +7,13 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { Producer, SendResult } from '../../client/api.ts'
 import { throwIfInterrupted } from '../failure.ts'
-import type { OutgoingRecord, RefusalCheck } from './produce-refusals.ts'
+import { type OutgoingRecord, type RefusalCheck, sizeBound } from './produce-refusals.ts'
 
-const CHUNKS_WAITING_MAX = 8
+/** Enough to keep reading while the brokers sync. */
+const WAITING_BYTES_MAX = 8 * 1024 * 1024
+/** The objects of a record that waits, and those of a call. */
+const RECORD_MEMORY_BYTES = 200
+const CALL_MEMORY_BYTES = 16 * 1024
 
 interface SendFailure {
   readonly error: unknown
@@ -32,6 +36,7 @@ export class Feeder {
   private readonly mayBeRefused: RefusalCheck
   private readonly signal: AbortSignal
   private readonly waiting = new Set<Promise<void>>()
+  private waitingBytes = 0
 
   constructor(producer: Producer, mayBeRefused: RefusalCheck, signal: AbortSignal) {
     this.producer = producer
@@ -42,19 +47,23 @@ export class Feeder {
   /** Each record ends up stored, or at or after `failure`. */
   async send(records: readonly OutgoingRecord[], positions: readonly number[]): Promise<void> {
     let from = 0
+    let bytes = 0
     const start = (to: number, isAlone: boolean): void => {
-      if (to > from) this.start(records.slice(from, to), positions.slice(from, to), isAlone)
+      if (to > from) this.start(records.slice(from, to), positions.slice(from, to), bytes, isAlone)
       from = to
+      bytes = 0
     }
     for (const [at, record] of records.entries()) {
-      if (!this.mayBeRefused(record)) continue
+      const size = sizeBound(record)
+      bytes += size
+      if (!this.mayBeRefused(record, size)) continue
       start(at, false)
       await this.drain()
       start(at + 1, true)
       await this.drain()
     }
     start(records.length, false)
-    while (this.waiting.size >= CHUNKS_WAITING_MAX) await Promise.race(this.waiting)
+    while (this.waitingBytes >= WAITING_BYTES_MAX) await Promise.race(this.waiting)
     this.check()
   }
 
@@ -71,6 +80,7 @@ export class Feeder {
   private start(
     records: readonly OutgoingRecord[],
     positions: readonly number[],
+    bytes: number,
     wasAlone: boolean,
   ): void {
     if (this.failure !== undefined) return
@@ -81,8 +91,13 @@ export class Feeder {
       },
       (error: unknown) => this.onFailure(error, positions, wasAlone),
     )
-    const tracked = sending.finally(() => this.waiting.delete(tracked))
+    const memory = CALL_MEMORY_BYTES + RECORD_MEMORY_BYTES * records.length + bytes
+    const tracked = sending.finally(() => {
+      this.waiting.delete(tracked)
+      this.waitingBytes -= memory
+    })
     this.waiting.add(tracked)
+    this.waitingBytes += memory
   }
 
   private onFailure(error: unknown, positions: readonly number[], wasAlone: boolean): void {

@@ -22,7 +22,8 @@ export interface OutgoingRecord {
   readonly partition: number | undefined
 }
 
-export type RefusalCheck = (record: OutgoingRecord) => boolean
+/** `bytes` is the record's `sizeBound`. */
+export type RefusalCheck = (record: OutgoingRecord, bytes: number) => boolean
 
 /** Upper bounds on what the encoding adds to a record, and to each of its headers. */
 const RECORD_OVERHEAD_BYTES = 36
@@ -31,13 +32,12 @@ const HEADER_OVERHEAD_BYTES = 10
 export function refusalCheck(name: string, policy: TopicPolicy, codec: Codec): RefusalCheck {
   const bytesMax = policy.maxMessageBytes - BATCH_HEADER_BYTES
   const hasRules = hasRecordRules(policy)
-  return (record) => {
+  return (record, bytes) => {
     const { key, headers, timestamp = -1 } = record
     const hasId = record.deduplicationId !== undefined
     if (hasId && (policy.deduplicationWindowMs ?? 0) === 0) return true
     if (timestamp > TIMESTAMP_MAX || (headers?.length ?? 0) + Number(hasId) > RECORD_HEADERS_MAX)
       return true
-    const bytes = sizeBound(record)
     if (bytes > bytesMax) return true
     if (!hasRules) return false
     const rule = recordRule({ name, policy }, codec !== 'none' && !hasId, Date.now())
@@ -45,7 +45,7 @@ export function refusalCheck(name: string, policy: TopicPolicy, codec: Codec): R
   }
 }
 
-function sizeBound({ key, value, headers, deduplicationId }: OutgoingRecord): number {
+export function sizeBound({ key, value, headers, deduplicationId }: OutgoingRecord): number {
   let bytes = RECORD_OVERHEAD_BYTES + sizeOf(key) + sizeOf(value)
   if (deduplicationId !== undefined)
     bytes += HEADER_OVERHEAD_BYTES + ID_HEADER.length + sizeOf(deduplicationId)

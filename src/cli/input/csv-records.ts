@@ -132,7 +132,7 @@ class CsvTable {
     }
     return {
       key: this.keyOf(cells, line),
-      value: `{${members}}`,
+      value: Buffer.from(`{${members}}`),
       deduplicationId: this.idOf(cells, line),
     }
   }

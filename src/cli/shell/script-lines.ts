@@ -5,6 +5,9 @@ import { TextDecoder } from 'node:util'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { linesOf, utf16Encoding } from '../lines.ts'
 
+const CR = 0x0d
+const LF = 0x0a
+
 type Chunks = AsyncIterable<Uint8Array | string>
 
 /** Large enough to publish the largest record. */
@@ -43,8 +46,10 @@ async function* withLineFeeds(input: AsyncIterable<Buffer>): AsyncGenerator<Buff
   let afterCr = false
   for await (const chunk of input) {
     if (chunk.length === 0) continue
-    const text: string = chunk.toString('latin1', afterCr && chunk[0] === 0x0a ? 1 : 0)
-    afterCr = text.endsWith('\r')
-    yield Buffer.from(text.replace(/\r\n?/g, '\n'), 'latin1')
+    const bytes: Buffer = chunk.subarray(afterCr && chunk[0] === LF ? 1 : 0)
+    afterCr = bytes.at(-1) === CR
+    yield bytes.includes(CR)
+      ? Buffer.from(bytes.toString('latin1').replace(/\r\n?/g, '\n'), 'latin1')
+      : bytes
   }
 }
