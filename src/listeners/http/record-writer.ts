@@ -5,6 +5,7 @@
 
 import { getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { allocBytes } from '../../base/slab.ts'
 import { type Deadline, remainingMs, sleep } from '../../base/timing.ts'
 import {
   ACKS_ALL,
@@ -42,9 +43,12 @@ export interface PlacedRecord {
 
 export type Outcome = { readonly offset: number; readonly duplicate: boolean } | EastGuardError
 
+/** Enough for the usual request, which has one small record. */
+const FIRST_BYTES = 512
+
 class Batch {
   readonly records: PlacedRecord[] = []
-  readonly builder = new BatchBuilder()
+  readonly builder = new BatchBuilder(FIRST_BYTES, allocBytes)
   hasIds = false
   /** A record without an id has copied the header of one, so the batch must not be marked. */
   private hasCopiedIds = false
