@@ -4,25 +4,11 @@
 import { Buffer } from 'node:buffer'
 import { types } from 'node:util'
 import { EastGuardError } from '../../base/errors.ts'
-import type { Bytes } from '../api.ts'
 import { isThenable } from '../record-conversion.ts'
 import { describeFailure } from '../schema-issues.ts'
 import type { Deserializer } from '../serialization.ts'
 import { invalidType } from '../validation/arguments.ts'
 import type { TableOptions } from './api.ts'
-
-/** Up to this size, a string takes less of the heap than the objects of a buffer alone. */
-const TEXT_BYTES_MAX = 192
-
-/** A short value is kept as Latin-1, because a buffer of its own takes six times as long to make. */
-export type KeptValue = Buffer | string
-
-/** A copy outside Node's pool, because a view would keep a response or a pool slab alive. */
-export function keptValue(value: Bytes): KeptValue {
-  return value.length <= TEXT_BYTES_MAX
-    ? value.toString('latin1')
-    : Buffer.from(new Uint8Array(value).buffer)
-}
 
 export class TableConversion<K, V> {
   private readonly topic: string
@@ -52,8 +38,7 @@ export class TableConversion<K, V> {
     return this.deserialize('key', this.options.keyDeserializer, bytes, bytes)
   }
 
-  value(kept: KeptValue, key: Buffer): V {
-    const bytes = typeof kept === 'string' ? Buffer.from(kept, 'latin1') : kept
+  value(bytes: Buffer, key: Buffer): V {
     return this.deserialize('value', this.options.valueDeserializer, bytes, key)
   }
 

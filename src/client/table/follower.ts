@@ -1,5 +1,6 @@
 // Follows a table's topic from where a load has ended, and shows its changes in whole transactions.
 
+import { Buffer } from 'node:buffer'
 import { Deque } from '../../base/collections/deque.ts'
 import { getOrAdd } from '../../base/collections/maps.ts'
 import { sleep } from '../../base/timing.ts'
@@ -8,7 +9,6 @@ import { LogConsumer } from '../consumer/consumer.ts'
 import type { ConsumerSettings } from '../consumer/settings.ts'
 import { reportWait, waitTimedOut } from '../consumer/transaction-wait.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { keptValue } from './conversion.ts'
 import type { Change, PendingChanges, TransactionBatch, Unit } from './pending-changes.ts'
 import { transactionBatch, WholeTransactions } from './whole-transactions.ts'
 
@@ -28,7 +28,11 @@ export interface FollowedTable {
 }
 
 export function changeOf(key: Bytes, value: Bytes | null): Change {
-  return { key: key.toString('latin1'), value: value === null ? null : keptValue(value) }
+  return {
+    key: key.toString('latin1'),
+    // A copy outside Node's pool, because a view would keep a response or a pool slab alive.
+    value: value === null ? null : Buffer.from(new Uint8Array(value).buffer),
+  }
 }
 
 export class Follower {

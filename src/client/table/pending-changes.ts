@@ -13,10 +13,10 @@
 // does not wait for one that appeared long after it was complete; it supersedes that one's earlier
 // changes of its keys instead.
 
+import type { Buffer } from 'node:buffer'
 import { assert } from '../../base/assert.ts'
 import { appendTo } from '../../base/collections/maps.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import type { KeptValue } from './conversion.ts'
 
 /** A transaction that another one builds on appears within one round of it. */
 const CHAIN_ROUNDS_MAX = 4
@@ -26,7 +26,7 @@ const CHANGE_OVERHEAD_BYTES = 200
 export interface Change {
   /** The key's bytes as Latin-1. */
   readonly key: string
-  readonly value: KeptValue | null
+  readonly value: Buffer | null
 }
 
 /** A batch of a committed transaction. */

@@ -18,7 +18,7 @@ import type { Cluster } from '../network/cluster.ts'
 import { DESERIALIZER_OPTIONS, SERIALIZER_OPTIONS } from '../record-conversion.ts'
 import { callback, checkOptions } from '../validation/options.ts'
 import type { Table, TableOptions } from './api.ts'
-import { type KeptValue, TableConversion } from './conversion.ts'
+import { TableConversion } from './conversion.ts'
 import { changeOf, type FollowedTable, Follower } from './follower.ts'
 import { type Change, PendingChanges, type Unit } from './pending-changes.ts'
 import { transactionBatch } from './whole-transactions.ts'
@@ -43,7 +43,7 @@ export class TopicTable<K, V> implements Table<K, V> {
   private readonly onChange: TableOptions<K, V>['onChange']
   private readonly onClosed: () => void
   /** Keyed by the key's bytes as Latin-1. */
-  private readonly values = new Map<string, KeptValue>()
+  private readonly values = new Map<string, Buffer>()
   private readonly pending = new PendingChanges()
   /** By partition, the next offset to read. */
   private readonly offsets: Record<number, number> = {}
@@ -111,14 +111,14 @@ export class TopicTable<K, V> implements Table<K, V> {
     await this.consumer?.close()
   }
 
-  private loaded(): Map<string, KeptValue> {
+  private loaded(): Map<string, Buffer> {
     const values = this.current()
     if (this.isReady || this.callbacks > 0) return values
     const message = `the table '${this.settings.topic}' is still loading: await table.ready first`
     throw new EastGuardError('NOT_READY', message, { hint: 'await table.ready before reading' })
   }
 
-  private current(): Map<string, KeptValue> {
+  private current(): Map<string, Buffer> {
     if (this.failure !== undefined) throw this.failure.error
     return this.values
   }

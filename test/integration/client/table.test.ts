@@ -30,7 +30,7 @@ test('a table gives its keys and values as Buffers', async () => {
   assert.deepEqual(changes, ['k=3', 'gone=null'])
 })
 
-test('a table keeps every byte of a value of any length', async () => {
+test('a table keeps each value whole, in a buffer of its own', async () => {
   const topic = await topicWith('binary')
   const pairs = Array.from({ length: 600 }, (_, length) => [
     Buffer.from([length >> 8, length]),
@@ -40,6 +40,7 @@ test('a table keeps every byte of a value of any length', async () => {
   await using table = client.table(topic)
   await table.ready
   assert.deepEqual([...table], pairs)
+  for (const [, value] of table) assert.equal(value.buffer.byteLength, value.length)
 })
 
 test('a consumer gives Buffers with every codec and size', async () => {
