@@ -12,6 +12,9 @@ export function inOwnScope<A extends unknown[], T>(call: (...args: A) => T, ...a
   return resource.runInAsyncScope(call as (...args: unknown[]) => T, undefined, ...args)
 }
 
+/** Unlike a private field, it can be read through a proxy or a prototype. */
+const CALL = Symbol('call')
+
 /**
  * `signal` is an own property, so that a spread copies it. All contexts share its getter: one per
  * call, as in an object literal, would give each a shape of its own.
@@ -20,18 +23,18 @@ class CallContext implements RunContext {
   private static readonly SIGNAL: PropertyDescriptor = {
     enumerable: true,
     get(this: CallContext) {
-      return this.#call.takeSignal()
+      return this[CALL].takeSignal()
     },
   }
   declare readonly signal: AbortSignal
   readonly attempt: number
   readonly crashes: number
-  readonly #call: HandlerCall
+  declare readonly [CALL]: HandlerCall
 
   constructor(call: HandlerCall, attempt: number, crashes: number) {
-    this.#call = call
     this.attempt = attempt
     this.crashes = crashes
+    Object.defineProperty(this, CALL, { value: call })
     Object.defineProperty(this, 'signal', CallContext.SIGNAL)
   }
 }

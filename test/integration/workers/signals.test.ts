@@ -182,13 +182,13 @@ test('closing the client while run() or a pipeline looks up its topics is no err
     assert.deepEqual(await Promise.all(runs), [undefined, undefined])
   }))
 
-test("a copy of a handler's context has its signal", () =>
+test("a copy, a proxy and an heir of a handler's context have its signal", () =>
   withTopic({ records: 1 }, async (c) => {
     const copies: HandlerContext[] = []
     const eachRecord = async (_: unknown, context: HandlerContext) =>
-      void copies.push({ ...context })
+      void copies.push({ ...context }, new Proxy(context, {}), Object.create(context))
     startWorker(c, { eachRecord })
     await c.until(() => copies.length > 0)
-    assert.deepEqual(Object.keys(copies[0] ?? {}), ['attempt', 'crashes', 'signal'])
-    assert.ok(copies[0]?.signal instanceof AbortSignal)
+    assert.deepEqual(Reflect.ownKeys(copies[0] ?? {}), ['attempt', 'crashes', 'signal'])
+    for (const { signal } of copies) assert.ok(signal instanceof AbortSignal)
   }))
