@@ -9,8 +9,12 @@ import type { Producer, SendResult } from '../../client/api.ts'
 import { throwIfInterrupted } from '../failure.ts'
 import { type OutgoingRecord, type RefusalCheck, sizeBound } from './produce-refusals.ts'
 
-/** Enough to keep reading while the brokers sync. */
-const WAITING_BYTES_MAX = 8 * 1024 * 1024
+/**
+ * The memory of the records in flight. The window grows while sends are quick, to keep reading while
+ * the brokers sync. It stays small under a quota or on a slow line, where its records would time out.
+ */
+const WINDOW_BYTES = { min: 512 * 1024, max: 8 * 1024 * 1024 }
+const QUICK_SEND_MS = 1000
 /** The objects of a record that waits, and those of a call. */
 const RECORD_MEMORY_BYTES = 200
 const CALL_MEMORY_BYTES = 16 * 1024
@@ -37,6 +41,7 @@ export class Feeder {
   private readonly signal: AbortSignal
   private readonly waiting = new Set<Promise<void>>()
   private waitingBytes = 0
+  private windowBytes = WINDOW_BYTES.min
 
   constructor(producer: Producer, mayBeRefused: RefusalCheck, signal: AbortSignal) {
     this.producer = producer
@@ -63,7 +68,7 @@ export class Feeder {
       await this.drain()
     }
     start(records.length, false)
-    while (this.waitingBytes >= WAITING_BYTES_MAX) await Promise.race(this.waiting)
+    while (this.waitingBytes >= this.windowBytes) await Promise.race(this.waiting)
     this.check()
   }
 
@@ -92,9 +97,14 @@ export class Feeder {
       (error: unknown) => this.onFailure(error, positions, wasAlone),
     )
     const memory = CALL_MEMORY_BYTES + RECORD_MEMORY_BYTES * records.length + bytes
+    const sentMs = performance.now()
     const tracked = sending.finally(() => {
       this.waiting.delete(tracked)
       this.waitingBytes -= memory
+      const isQuick = performance.now() - sentMs < QUICK_SEND_MS
+      this.windowBytes = isQuick
+        ? Math.min(WINDOW_BYTES.max, this.windowBytes + memory)
+        : WINDOW_BYTES.min
     })
     this.waiting.add(tracked)
     this.waitingBytes += memory
