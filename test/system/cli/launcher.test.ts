@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { chmodSync, readdirSync, writeFileSync } from 'node:fs'
+import module from 'node:module'
 import { delimiter, dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { tempDir } from '../../support/temp-dir.ts'
@@ -26,4 +27,15 @@ test('eastguard starts on a Node that refuses the flag', () => {
     execFileSync('build/bin/eastguard.js', ['--version'], { env, encoding: 'utf8' }),
     /\d+\.\d+\.\d+/,
   )
+})
+
+test('eg-cli keeps compiled code only in a home that others cannot write to', () => {
+  const filesAfterRun = (mode: number): string[] => {
+    const HOME = tempDir('launcher')
+    chmodSync(HOME, mode)
+    execFileSync(process.execPath, ['build/bin/eg-cli.js', '--version'], { env: { HOME } })
+    return readdirSync(HOME)
+  }
+  assert.deepEqual(filesAfterRun(0o700), 'enableCompileCache' in module ? ['.cache'] : [])
+  assert.deepEqual(filesAfterRun(0o1777), [])
 })
