@@ -58,10 +58,18 @@ test('a change to the manual, the console or one test voids few jobs, and one to
     [
       'docs/operate/oidc.md',
       'test-keycloak',
+      'test-chart',
       'test-clients: docs',
+      'test-clients: mirror',
       'soak files: system/docs/examples.soak',
     ],
-    ['src/console/main.tsx', 'test-install', 'soak files: system/console/many-topics.soak'],
+    ['bench/peers/install.ts', 'test-clients: differential'],
+    [
+      'src/console/main.tsx',
+      'test-clients: schemas',
+      'test-install',
+      'soak files: system/console/many-topics.soak',
+    ],
     ['test/unit/base/bytes.test.ts', 'lint', 'all tests: unit'],
   ] as const) {
     const voided = voidedBy(path)

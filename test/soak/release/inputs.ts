@@ -19,7 +19,7 @@ const AREAS = [
 ] as const
 /** These matter only to a job that runs or imports them. */
 const ON_DEMAND = /\.(test|soak)\.ts$|^test\/soak\/|^test\/durations\.json$/
-const IMPORT = /(?<=(?:from|import) ')\.[^']+\.ts(?=')/g
+const IMPORT = /(?<=(?:from |import |import\()')\.[^']+\.ts(?=')/g
 const COMMENT = /^\s*(\/\/|\/?\*).*/gm
 
 /** Files below test/ that a job runs, or `all` for a job that reads the whole repository. */

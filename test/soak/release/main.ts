@@ -16,7 +16,7 @@ import { fingerprinter } from './inputs.ts'
 import { releaseJobs } from './plan.ts'
 
 /** Variables that would narrow a suite, or configure its brokers and clients. */
-const CHANGES_TESTS = /^(EASTGUARD|MATRIX|DIFFERENTIAL|PROPERTY|UPDATE)_/
+const CHANGES_TESTS = /^(BENCH_BROKER|EASTGUARD|MATRIX|DIFFERENTIAL|PROPERTY|UPDATE)_/
 const VIRTUAL_JOBS_AT_ONCE = 2
 
 const command = new Command('release-check')

@@ -30,6 +30,13 @@ const SDK_TESTS = [
 const CONVENTIONS = /^(tidy|support|soak|mutations|system\/package)\//
 const IN_VIRTUAL_TIME = /^(sim|unit|integration)\//
 const MATRIX_EVENTS = { planned: '^(?!restart|kill)', restart: 'restart', kill: 'kill' }
+/** The suite's main file imports all parts, but only these use the manual, the console or bench/. */
+const CLIENT_PARTS_WITH_AREAS: Readonly<Record<string, string>> = {
+  docs: 'main.ts',
+  mirror: 'mirror.ts',
+  schemas: 'schemas/scenario.ts',
+  differential: 'differential/differential.ts',
+}
 const PLATFORM_MINUTES = 12
 /** For each scenario of whole brokers. */
 const FRESH_SECONDS = 60
@@ -106,9 +113,8 @@ function olderNodes(): ReleaseJob[] {
 function clientJobs(): ReleaseJob[] {
   const list = [compiled('system/clients/main.ts'), '--list']
   const parts = execFileSync(process.execPath, list, { encoding: 'utf8' }).trim().split('\n')
-  // The suite's main file imports all parts, but only these follow pages of the manual.
   const entriesOf = (part: string): Entries =>
-    /^(docs|mirror)$/.test(part) ? ['system/clients/main.ts'] : []
+    part in CLIENT_PARTS_WITH_AREAS ? [`system/clients/${CLIENT_PARTS_WITH_AREAS[part]}`] : []
   const matrix = suite('clients', ['matrix'])
   return [
     ...parts
