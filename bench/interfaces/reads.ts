@@ -2,6 +2,7 @@
 
 import type { RunOptions } from '../../src/client/run/api.ts'
 import type { ApiRecordPage } from '../../src/model/http-api.ts'
+import { eventsOf } from './events.ts'
 import { expectCount, type Rig } from './rig.ts'
 import type { Feature, Way } from './types.ts'
 
@@ -18,7 +19,7 @@ function reading(
   }
 }
 
-async function countOf(records: AsyncIterable<unknown>): Promise<number> {
+export async function countOf(records: AsyncIterable<unknown>): Promise<number> {
   let count = 0
   for await (const _ of records) count++
   return count
@@ -58,27 +59,26 @@ export const READS: Readonly<Record<string, Feature>> = {
       ),
       'SDK worker': worker({ concurrency: 64 }),
       'SDK worker with nonBlockingRetries': worker({ concurrency: 64, nonBlockingRetries: true }),
-      'SDK pipeline': reading(async (rig, topic) => {
-        let count = 0
-        await rig.client
-          .pipeline({
-            input: { group: topic, topic, stopAtEnd: true },
-            output: { topic: await rig.topic() },
-            transform: ({ key, value }) => (count++, { key, value }),
-          })
-          .run()
-        return count
-      }),
-      'SDK table': reading(
-        async ({ client }, topic, count) => {
-          const table = client.table(topic)
-          await table.ready
-          const isFilled = table.size > 0
-          await table.close()
-          return isFilled ? count : 0
-        },
-        { cleanupPolicy: 'compact' },
-      ),
+      'SDK pipeline': async (rig, count) => {
+        const [topic, output] = [await rig.filledTopic(count), await rig.topic()]
+        const pipeline = rig.client.pipeline({
+          input: { group: topic, topic, stopAtEnd: true },
+          output: { topic: output },
+          transform: ({ key, value }) => ({ key, value }),
+        })
+        return { run: () => pipeline.run(), check: () => rig.expectStored(output, count) }
+      },
+      'SDK table': async (rig, count) => {
+        const topic = await rig.filledTopic(count, { cleanupPolicy: 'compact' })
+        const keys = new Set(eventsOf(count).map(({ key }) => key)).size
+        return {
+          async run() {
+            await using table = rig.client.table(topic)
+            await table.ready
+            expectCount(table.size, keys)
+          },
+        }
+      },
       HTTP: pages('limit=10000'),
       'console search': pages('contains=nobody&ignoreCase=true&searchHeaders=true'),
     },

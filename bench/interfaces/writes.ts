@@ -1,7 +1,8 @@
 // Writing records, one at a time and in bulk.
 
 import { csvOf, eventsOf, linesOf, type OrderEvent } from './events.ts'
-import { batchesOf, type Rig } from './rig.ts'
+import { countOf } from './reads.ts'
+import { batchesOf, expectCount, type Rig } from './rig.ts'
 import type { Feature, Way } from './types.ts'
 
 const CALLERS = 64
@@ -65,11 +66,16 @@ function produce(contentOf: (count: number) => string, ...flags: string[]): Way 
 
 function inTransactions(connect: Caller<readonly OrderEvent[]>): Way {
   return async (rig, count) => {
-    const commit = await connect(rig, await rig.topic())
+    const topic = await rig.topic()
+    const commit = await connect(rig, topic)
     const batches = batchesOf(eventsOf(count * TRANSACTION_RECORDS), TRANSACTION_RECORDS)
     return {
       async run() {
         for (const batch of batches) await commit(batch)
+      },
+      async check() {
+        const records = await countOf(rig.client.consumer({ topic, stopAtEnd: true }))
+        expectCount(records, count * TRANSACTION_RECORDS)
       },
     }
   }
