@@ -1,4 +1,4 @@
-// deduplication: the rate with and without ids, the memory per id, and the pause of a roll and of a
+// deduplication: the rate in each mode, the memory per strict id, and the pause of a roll and of a
 // fail-over in a range that holds a million ids, beside one that holds none.
 
 import { EastGuard, type Producer, type ProducerRecord } from '../../src/index.ts'
@@ -15,15 +15,21 @@ const CALL_RECORDS = 1000
 const CALLERS = 8
 const ROUNDS = 3
 const PROBES_PER_SECOND = 100
+const MODES = ['none', 'id', 'strict'] as const
 const VALUE = new Uint8Array(100)
 
+type Mode = (typeof MODES)[number]
+
 export async function* deduplication(dir: string): AsyncGenerator<Result> {
-  const [plainRate, idRate] = await rates(dir)
-  const plain = { rate: plainRate, ...(await measure(dir, false)) }
-  const withIds = { rate: idRate, ...(await measure(dir, true)) }
   const name = 'deduplication'
+  const byMode = await rates(dir)
+  for (const mode of MODES) {
+    const value = median(byMode[mode])
+    const ratio = value / median(byMode.none)
+    yield { name, case: `100 B to 12 partitions, ids: ${mode}`, unit: 'records/s', value, ratio }
+  }
+  const [plain, withIds] = [await measure(dir, 'none'), await measure(dir, 'strict')]
   for (const [what, unit, key] of [
-    ['100 B to 12 partitions', 'records/s', 'rate'],
     ['pause of a roll', 'ms', 'rollMs'],
     ['pause of a fail-over', 'ms', 'failoverMs'],
   ] as const) {
@@ -40,34 +46,35 @@ export async function* deduplication(dir: string): AsyncGenerator<Result> {
   yield { name, case: "live memory per id on the range's leader", unit: 'bytes', value }
 }
 
-/** Without and with ids. The two take turns on one cluster, after a round of warm-up. */
-async function rates(dir: string): Promise<[number, number]> {
+/** The modes take turns on one cluster, after a round of warm-up. */
+async function rates(dir: string): Promise<Record<Mode, number[]>> {
   const cluster = await LocalCluster.form({ parent: dir, brokers: 3, flags: ['--log-level=warn'] })
   try {
     await using client = new EastGuard({ seeds: cluster.seeds })
     const producer = client.producer()
-    const [plain, withIds]: [number[], number[]] = [[], []]
+    const measured: Record<Mode, number[]> = { none: [], id: [], strict: [] }
     for (const round of numbers(1 + ROUNDS))
-      for (const measured of [plain, withIds]) {
-        const hasIds = measured === withIds
-        const topic = `t-${round}-${hasIds}`
-        await client.admin().createTopic(topic, { policy: policyOf(hasIds) })
-        measured.push(await write(producer, recordsOf(topic, hasIds), ROUND_RECORDS))
+      for (const mode of MODES) {
+        const topic = `t-${round}-${mode}`
+        await client.admin().createTopic(topic, { policy: policyOf(mode) })
+        const rate = await write(producer, recordsOf(topic, mode), ROUND_RECORDS)
+        if (round > 0) measured[mode].push(rate)
       }
-    return [median(plain.slice(1)), median(withIds.slice(1))]
+    return measured
   } finally {
     await cluster.close()
   }
 }
 
-function policyOf(hasIds: boolean): object {
-  return { partitions: 12, maxRanges: 1, deduplicationWindowMs: hasIds ? 86_400_000 : 0 }
+function policyOf(mode: Mode): object {
+  const ids = mode !== 'none' && { deduplicationWindowMs: 86_400_000, deduplicationMode: mode }
+  return { partitions: 12, maxRanges: 1, ...ids }
 }
 
-function recordsOf(topic: string, hasIds: boolean): () => ProducerRecord {
+function recordsOf(topic: string, mode: Mode): () => ProducerRecord {
   let sent = 0
   return () => {
-    const deduplicationId = hasIds ? String(sent).padStart(36, 'event-') : undefined
+    const deduplicationId = mode === 'none' ? undefined : String(sent).padStart(36, 'event-')
     return { topic, key: `key-${sent++ % 1000}`, value: VALUE, deduplicationId }
   }
 }
@@ -87,7 +94,7 @@ async function write(
   return (count * 1000) / (performance.now() - startMs)
 }
 
-async function measure(dir: string, hasIds: boolean) {
+async function measure(dir: string, mode: Mode) {
   const flags = ['--log-level=warn', '--auto-balance=false']
   const cluster = await LocalCluster.form({
     parent: dir,
@@ -98,9 +105,9 @@ async function measure(dir: string, hasIds: boolean) {
   try {
     await using client = new EastGuard({ seeds: cluster.seeds })
     const admin = client.admin()
-    await admin.createTopic('t', { policy: policyOf(hasIds) })
+    await admin.createTopic('t', { policy: policyOf(mode) })
     const producer = client.producer()
-    const record = recordsOf('t', hasIds)
+    const record = recordsOf('t', mode)
     const openSegment = async () => (await admin.describeTopic('t')).ranges[0]?.segments.at(-1)
     const leader = async (): Promise<LocalBroker> => {
       const [{ brokers }, segment] = await Promise.all([admin.describeCluster(), openSegment()])
