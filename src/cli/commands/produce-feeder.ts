@@ -39,7 +39,8 @@ export class Feeder {
   private readonly producer: Producer
   private readonly mayBeRefused: RefusalCheck
   private readonly signal: AbortSignal
-  private readonly waiting = new Set<Promise<void>>()
+  /** The calls in flight, oldest first, each with the position of its first record. */
+  private readonly waiting = new Map<Promise<void>, number>()
   private waitingBytes = 0
   private windowBytes = WINDOW_BYTES.min
 
@@ -68,8 +69,14 @@ export class Feeder {
       await this.drain()
     }
     start(records.length, false)
-    while (this.waitingBytes >= this.windowBytes) await Promise.race(this.waiting)
+    while (this.waitingBytes >= this.windowBytes) await Promise.race(this.waiting.keys())
     this.check()
+  }
+
+  /** While records are in flight, a position before which all are stored. */
+  get storedBefore(): number | undefined {
+    const [oldest] = this.waiting.values()
+    return oldest && Math.min(oldest, this.failure?.position ?? Infinity)
   }
 
   async settled(): Promise<void> {
@@ -78,10 +85,13 @@ export class Feeder {
   }
 
   private async drain(): Promise<void> {
-    await Promise.all([this.producer.flush(), ...this.waiting])
+    await Promise.all([this.producer.flush(), ...this.waiting.keys()])
   }
 
-  /** Sends nothing after a failure. After an interrupt, the producer fails the records unsent. */
+  /**
+   * Sends nothing after a failure. After an interrupt, the producer fails the records unsent. It does
+   * not abort earlier calls, whose records would still be stored, but not counted.
+   */
   private start(
     records: readonly OutgoingRecord[],
     positions: readonly number[],
@@ -89,7 +99,8 @@ export class Feeder {
     wasAlone: boolean,
   ): void {
     if (this.failure !== undefined) return
-    const sending = this.producer.sendBatch(records, { signal: this.signal }).then(
+    const { signal } = this
+    const sending = this.producer.sendBatch(records, signal.aborted ? { signal } : {}).then(
       (places) => {
         this.count(records.length, places.filter(({ duplicate }) => duplicate).length)
         this.lastMaybeStored = Math.max(this.lastMaybeStored, positions.at(-1) ?? 0)
@@ -106,7 +117,7 @@ export class Feeder {
         ? Math.min(WINDOW_BYTES.max, this.windowBytes + memory)
         : WINDOW_BYTES.min
     })
-    this.waiting.add(tracked)
+    this.waiting.set(tracked, positions[0] as number)
     this.waitingBytes += memory
   }
 

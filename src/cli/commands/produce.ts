@@ -109,6 +109,14 @@ async function produce(
   const totalBytes = inputBytes(file)
   const progress = out.progress(totalBytes, totalBytes > 0 ? 'bytes' : 'records')
   const feeder = new Feeder(producer, refusalCheck(topic, policy, options.codec), signal)
+  const onInterrupt = (): void => {
+    const { storedBefore } = feeder
+    if (storedBefore !== undefined)
+      out.note(
+        `waiting for the records in flight; to stop now, press Ctrl-C again, and resume with --start-at ${storedBefore}, which may repeat some`,
+      )
+  }
+  signal.addEventListener('abort', onInterrupt)
   let unit: PositionUnit = 'line'
   let next = 1
   let bytes = 0
@@ -139,6 +147,7 @@ async function produce(
     out.note(`${plural(feeder.stored, 'record')} stored before the failure${skipped(feeder)}`)
     throw resumable(signal.aborted ? interrupted() : error, feeder, unit, next, options)
   } finally {
+    signal.removeEventListener('abort', onInterrupt)
     progress.stop()
     await producer.close()
   }

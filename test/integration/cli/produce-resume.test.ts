@@ -104,3 +104,29 @@ test('a record that only seems to break a rule is stored in its place', async ()
     ['a', '', 'b'],
   )
 })
+
+test('an interrupted produce counts the records in flight, and resumes without a repeat', async (t) => {
+  const topic = await newTopic('tier=standard')
+  const [interrupt, { signal }] = [new AbortController(), rig]
+  rig.signal = interrupt.signal
+  rig.connect = () => {
+    const client = new EastGuard({ seeds: [broker.address] })
+    const producer = client.producer()
+    const sendBatch = producer.sendBatch.bind(producer)
+    t.mock.method(client, 'producer', () => producer)
+    t.mock.method(producer, 'sendBatch', (...call: Parameters<typeof sendBatch>) => {
+      setImmediate(() => interrupt.abort())
+      return sendBatch(...call)
+    })
+    return client
+  }
+  const input = new Readable({ read() {} })
+  input.push('a\nb\nc\n')
+  const { code, err } = await rig.run(['produce', topic], input)
+  rig.signal = signal
+  rig.connect = () => new EastGuard({ seeds: [broker.address] })
+  assert.equal(code, 130)
+  assert.match(err, /press Ctrl-C again, and resume with --start-at 1,[^]*3 records stored/)
+  assert.match(err, /before line 4 is stored, and nothing from there on/)
+  assert.deepEqual(await values(topic), ['a', 'b', 'c'])
+})

@@ -19,7 +19,7 @@ interface Ran {
 export class Rig {
   readonly client: FakeClient = new FakeClient()
   readonly seeds: (readonly string[])[] = []
-  readonly signal: AbortSignal = new AbortController().signal
+  signal: AbortSignal = new AbortController().signal
   terminal = false
   /** Set it to use a real cluster. */
   connect: Shell['connect'] = () => this.client
