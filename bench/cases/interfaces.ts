@@ -16,7 +16,21 @@ import { allThreadsSeconds } from '../process.ts'
 import { median, summary } from '../report.ts'
 
 const FEATURES = { ...WRITES, ...READS, ...OPERATIONS }
+const ROWS = Object.entries(FEATURES).flatMap(([name, feature]) =>
+  Object.entries(feature.ways).map(([via, way]) => ({
+    title: `${name}: ${via}`,
+    name,
+    feature,
+    way,
+  })),
+)
 const THIS_BUILD = 'this build'
+const HELP = `
+The table shows the time of a small input, the rate of a large one, and that rate's ratio to the
+feature's first interface, each as a median with its range. Each run is also printed when it ends.
+
+Rows:
+${ROWS.map(({ title }) => `  ${title}`).join('\n')}`
 
 interface Options {
   readonly only: readonly string[]
@@ -36,6 +50,7 @@ interface Timing {
 
 export async function interfaces(args: readonly string[]): Promise<void> {
   const command = new Command('bench interfaces')
+    .addHelpText('after', HELP)
     .option('--only <text...>', 'the rows whose "feature: interface" contains one of these', [''])
     .option('--rounds <n>', 'runs of each row', wholeNumber(1), 3)
     .option('--against <commit>', "take turns with that commit's broker, SDK and CLI")
@@ -43,17 +58,8 @@ export async function interfaces(args: readonly string[]): Promise<void> {
     .option('--dir <path>', 'a directory on the disk to measure', '.')
     .option('--json', 'one JSON object per run')
   const options = command.parse(args, { from: 'user' }).opts<Options>()
-  const rows = Object.entries(FEATURES)
-    .flatMap(([name, feature]) =>
-      Object.entries(feature.ways).map(([via, way]) => ({
-        title: `${name}: ${via}`,
-        name,
-        feature,
-        way,
-      })),
-    )
-    .filter(({ title }) => options.only.some((text) => title.includes(text)))
-  if (rows.length === 0) command.error('no row matches --only')
+  const rows = ROWS.filter(({ title }) => options.only.some((text) => title.includes(text)))
+  if (rows.length === 0) command.error('no row matches --only; --help lists the rows')
   const builds = new Map([[THIS_BUILD, fileURLToPath(new URL('../../..', import.meta.url))]])
   if (options.against !== undefined) builds.set(options.against, buildCommit(options.against))
   const timings = new Map<string, Timing[]>()
@@ -70,14 +76,7 @@ export async function interfaces(args: readonly string[]): Promise<void> {
   if (options.json) return
   const valuesOf = (title: string, build: string, figure: keyof Timing): number[] =>
     (timings.get(`${title} ${build}`) ?? []).map((timing) => timing[figure])
-  const head = [
-    'row',
-    'build',
-    'small: ms',
-    'large: per second',
-    'of the first',
-    'broker CPU: µs each',
-  ]
+  const head = ['row', 'build', 'small: ms', 'large: per second', 'ratio', 'broker CPU: µs each']
   const table = new Table({ head, style: { head: [], border: [], compact: true } })
   for (const { title, name, feature } of rows) {
     for (const build of builds.keys()) {
