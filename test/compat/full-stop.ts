@@ -3,8 +3,9 @@
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import type { EastGuard } from '../../src/index.ts'
-import type { BrokerProcess } from '../support/broker-process.ts'
+import { type BrokerProcess, httpGet } from '../support/broker-process.ts'
 import { within } from '../support/time.ts'
 import { forceSnapshots, kafkaAt } from './metadata-snapshots.ts'
 import { POLICY, verify, write } from './records.ts'
@@ -71,7 +72,10 @@ export async function verifyFullStop(client: EastGuard, release: string): Promis
 }
 
 /** Resolves when the log and the readiness probe of each broker name just one that it waits for. */
-export async function untilWaitingForOne(brokers: readonly BrokerProcess[]): Promise<void> {
+export async function untilWaitingForOne(
+  brokers: readonly BrokerProcess[],
+  ca?: string,
+): Promise<void> {
   const reason = /needs level 5; waiting for these brokers to start with this release: \d+("|$)/m
   for (const broker of brokers) {
     await within(
@@ -79,8 +83,8 @@ export async function untilWaitingForOne(brokers: readonly BrokerProcess[]): Pro
       () => broker.log(),
       () => reason.test(broker.log()),
     )
-    const response = await fetch(`http://127.0.0.1:${broker.httpPort}/readyz`)
-    assert.equal(response.status, 503)
-    assert.match(await response.text(), reason)
+    const response = await httpGet('127.0.0.1', broker.httpPort, '/readyz', ca)
+    assert.equal(response.statusCode, 503)
+    assert.match(await text(response), reason)
   }
 }

@@ -34,11 +34,16 @@ export async function write(
   }
 }
 
-/** Asserts that the topic holds exactly the first `count` records. */
-export async function verify(client: EastGuard, topic: string, count: number): Promise<void> {
+/** Asserts that the topic, or its copy `storedAs`, holds exactly the first `count` records. */
+export async function verify(
+  client: EastGuard,
+  topic: string,
+  count: number,
+  storedAs: string = topic,
+): Promise<void> {
   // A small prefetch makes the consumer send flow-control credit.
   await using consumer = client.consumer({
-    topic,
+    topic: storedAs,
     from: 'earliest',
     stopAtEnd: true,
     prefetchBytes: 1024,

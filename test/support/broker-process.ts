@@ -101,17 +101,22 @@ export function statusOf(
   path: string,
   ca?: string,
 ): Promise<number | undefined> {
-  return get(host, port, path, ca).then(
+  return httpGet(host, port, path, ca).then(
     (answer) => answer.resume().statusCode,
     () => undefined,
   )
 }
 
 export async function metricsOf(host: string, port: number, ca?: string): Promise<string> {
-  return await textOf(await get(host, port, '/metrics', ca))
+  return await textOf(await httpGet(host, port, '/metrics', ca))
 }
 
-function get(host: string, port: number, path: string, ca?: string): Promise<http.IncomingMessage> {
+export function httpGet(
+  host: string,
+  port: number,
+  path: string,
+  ca?: string,
+): Promise<http.IncomingMessage> {
   return new Promise((resolve, reject) => {
     const request =
       ca === undefined ? http.get({ host, port, path }) : https.get({ host, port, path, ca })

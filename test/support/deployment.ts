@@ -50,10 +50,12 @@ export interface Needs {
   readonly transactionalIds?: readonly string[]
 }
 
+/** `Client` is the class of an older SDK, for brokers that this one refuses. */
 export async function addService(
   seeds: readonly string[],
   user: string,
   needs: Needs,
+  Client: typeof EastGuard = EastGuard,
 ): Promise<void> {
   const on = (
     resource: GrantSpec['resource'],
@@ -63,7 +65,7 @@ export async function addService(
     names.flatMap((name) =>
       operations.map((operation) => ({ ...topicGrant(operation, name), resource })),
     )
-  await using client = new EastGuard({ ...ADMIN, seeds })
+  await using client = new Client({ ...ADMIN, seeds })
   await client.access().createUser(user, PASSWORD)
   const grants = [
     ...on('topic', needs.topics, 'produce', 'consume'),
