@@ -15,6 +15,12 @@ export type { ConfigChanges } from './client/admin/config-api.ts'
 export type * from './client/admin/groups-api.ts'
 export type * from './client/admin/preview-api.ts'
 export type { OrphanedRecords } from './client/admin/recovery-api.ts'
+export type {
+  DescribeSchedulesOptions,
+  ListSchedulesOptions,
+  ScheduleSummary,
+  WaitingSchedule,
+} from './client/admin/schedules-api.ts'
 export type { BrokerScrub, ScrubOptions, ScrubReport } from './client/admin/scrub-api.ts'
 export type { TransactionInfo } from './client/admin/transactions-api.ts'
 export type {
@@ -61,6 +67,11 @@ export type * from './client/group/api.ts'
 export { headerValue } from './client/headers.ts'
 export { keyHash as xxh32 } from './client/key-hash.ts'
 export type * from './client/pipeline/api.ts'
+export type {
+  CancelOutcome,
+  ScheduledRecord,
+  ScheduleResult,
+} from './client/producer/schedule-api.ts'
 export type * from './client/run/api.ts'
 export { RetryAfter, type RetryAfterOptions } from './client/run/retry-after.ts'
 export * from './client/serialization.ts'

@@ -625,6 +625,21 @@ export const ERRORS = {
     meaning: 'a native addon is not installed, or was built for another platform',
     hint: 'install the package that the message names, with optional dependencies, and restart; see docs/reference/sdk.md#bundles-and-native-addons',
   },
+
+  // Scheduled delivery.
+  INVALID_SCHEDULE: {
+    number: 140,
+    retriable: false,
+    meaning: 'the record cannot be scheduled as it asks, or was sent to the topic itself',
+    hint: 'correct the record; see docs/reference/schedules.md',
+  },
+  SCHEDULES_FULL: {
+    number: 141,
+    retriable: false,
+    meaning:
+      'the topic, or a broker that holds its schedule log, has no room for more scheduled records',
+    hint: 'cancel some, or use another topic; see docs/operate/alerts.md#schedulesfilling',
+  },
 } as const
 
 export type ErrorCode = keyof typeof ERRORS

@@ -15,6 +15,7 @@ import type { KafkaGroupsApi } from './api/kafka-groups.ts'
 import type { LoginApi } from './api/login.ts'
 import type { OffsetsApi } from './api/offsets.ts'
 import type { RecordsApi } from './api/records.ts'
+import type { SchedulesApi } from './api/schedules.ts'
 import type { TopicsApi } from './api/topics.ts'
 import type { TransactionsApi } from './api/transactions.ts'
 import type { MemoryBudget } from './memory/budget.ts'
@@ -30,6 +31,7 @@ export interface BrokerApi {
   }
   readonly memory: MemoryBudget
   readonly records: RecordsApi
+  readonly schedules: SchedulesApi
   readonly topics: TopicsApi
   readonly offsets: OffsetsApi
   readonly groups: GroupsApi

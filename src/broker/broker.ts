@@ -57,6 +57,7 @@ import { Recovery } from './recovery/recovery.ts'
 import { Scrubber } from './repair/scrubber.ts'
 import { SegmentRepairer } from './repair/segment-repairer.ts'
 import { Channels } from './replication/channels.ts'
+import { Schedules } from './schedules/schedules.ts'
 import { type Services, secureApi } from './secure-api.ts'
 import { clusterApi } from './service/cluster-service.ts'
 import type { ServiceDeps } from './service/dependencies.ts'
@@ -87,6 +88,7 @@ export class Broker {
   readonly replicas: Replicas
   readonly data: DataPlane
   readonly margins: Margins
+  readonly schedules: Schedules
   private readonly control: CoordinatorClient
   private readonly context: RangeContext
   private readonly kafkaGroups: KafkaGroupCoordinator
@@ -147,7 +149,7 @@ export class Broker {
     this.topicList = topicList
     const objectStorage = new ObjectStorage(scope, options, parts, context, calls)
     this.objectStorage = objectStorage
-    const { reader: offloaded, connection: storeConnection } = objectStorage
+    const { connection: storeConnection } = objectStorage
     const creator = new TopicCreator(options, { ...parts, storeConnection, calls }, this.control)
     const leaders = new LeaderWatch(scope, { metadata, control: this.control })
     const systemTopics = new SystemTopics(context, runtimes, creator, leaders)
@@ -160,8 +162,9 @@ export class Broker {
     this.lifecycle.start()
     const router = new Router(calls, clock, leaders, options.contact)
     const outcomes = new TransactionOutcomes(router, runtimes)
-    const compaction = { ...parts, scope, control: this.control, outcomes, offloaded }
-    this.compactor = new Compactor(options, compaction, context, runtimes, calls)
+    this.compactor = this.makeCompactor(outcomes)
+    const { sealedReads } = this.compactor
+    this.schedules = new Schedules({ ...base, runtimes, calls, router, creator, sealedReads })
     scope.onStop(metadata.onChange((changed) => this.onTopicsChanged(changed)))
     this.scrubber = this.makeScrubber()
     const pauses = new TopicPauses(clock)
@@ -179,7 +182,7 @@ export class Broker {
     const shared = { ...base, context, control: this.control, records, totals, removals }
     serveShardTotals(shared)
     const cluster = () => this.monitor.cluster()
-    this.margins = startMargins({ ...shared, calls, repairs, cluster })
+    this.margins = startMargins({ ...shared, calls, repairs, cluster, schedules: this.schedules })
     this.monitor = new Monitor({
       ...shared,
       margin: this.margins.meter,
@@ -265,6 +268,14 @@ export class Broker {
     )
   }
 
+  private makeCompactor(outcomes: TransactionOutcomes): Compactor {
+    const { options, scope, control, context, runtimes } = this
+    const parts = { ...this.parts, scope, control, outcomes, offloaded: this.objectStorage.reader }
+    return new Compactor(options, parts, context, runtimes, this.data.calls, (topicId) =>
+      this.schedules.indexOf(topicId),
+    )
+  }
+
   private makeScrubber(): Scrubber {
     return new Scrubber(
       this.scope,
@@ -307,6 +318,7 @@ export class Broker {
       context: Object.assign(context, { offloaded }),
       outcomes,
       verifier,
+      schedules: this.schedules,
     })
     const { produceBudget, work } = context
     const records = recordsApi({
@@ -341,6 +353,7 @@ export class Broker {
       leaders: systemTopics.leaders,
       creator,
       topicList,
+      scheduleLogs: this.schedules.topics,
       topicUsage,
       clusterUsage: clusterUsage(listing, (topicIds, total) => topicUsage.usage(topicIds, total)),
       scrubber: this.scrubber,
@@ -364,6 +377,7 @@ export class Broker {
       },
       memory: parts.memory,
       records,
+      schedules: this.schedules.api(records),
       topics: topicsApi(deps),
       offsets: offsetsService,
       backups: objectStorage.start({
@@ -434,6 +448,7 @@ export class Broker {
     for (const topicId of changed) {
       this.lifecycle.onTopicChanged(topicId)
       this.compactor.onTopicChanged(topicId)
+      this.schedules.onTopicChanged(topicId)
       this.objectStorage.onTopicChanged(topicId)
     }
   }

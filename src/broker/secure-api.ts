@@ -15,7 +15,13 @@ import { Guard } from './auth/guard.ts'
 import { loginApi } from './auth/login.ts'
 import type { JwtVerifier } from './auth/oidc/jwt-verifier.ts'
 import type { Rules } from './auth/rule.ts'
-import { BACKUP_RULES, CLUSTER_RULES, RECORD_RULES, TOPIC_RULES } from './auth/rules.ts'
+import {
+  BACKUP_RULES,
+  CLUSTER_RULES,
+  RECORD_RULES,
+  SCHEDULE_RULES,
+  TOPIC_RULES,
+} from './auth/rules.ts'
 import { TRANSACTION_RULES } from './auth/transaction-rules.ts'
 import type { DynamicConfig } from './metadata/dynamic-config.ts'
 import type { BrokerParts } from './parts.ts'
@@ -36,6 +42,7 @@ const RULES: { readonly [Area in keyof Guarded]-?: Rules<Guarded[Area]> } = {
   kafkaGroups: KAFKA_GROUP_RULES,
   offsets: OFFSET_RULES,
   records: RECORD_RULES,
+  schedules: SCHEDULE_RULES,
   topics: TOPIC_RULES,
   transactions: TRANSACTION_RULES,
 }

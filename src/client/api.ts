@@ -9,6 +9,7 @@ import type { Admin } from './admin/api.ts'
 import type { Consumer, ConsumerOptions } from './consumer/api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
 import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
+import type { Scheduler } from './producer/schedule-api.ts'
 import type { AsyncDeserializers, AsyncSerializers } from './serialization.ts'
 import type { Table, TableOptions } from './table/api.ts'
 import type { TlsOptions } from './tls-options.ts'
@@ -116,6 +117,7 @@ export interface Client extends AsyncDisposable {
 
 export interface Producer<K = Data, V = Data>
   extends RecordSender<K, V>,
+    Scheduler<K, V>,
     Transactional<K, V>,
     AsyncDisposable {
   /** Sends all buffered records now. Resolves when each has succeeded or failed. */

@@ -54,6 +54,8 @@ export interface MemoryLimits {
   readonly indexCacheBytes: number
   /** The deduplication ids of all replicas. It overlaps the other budgets, which are seldom full. */
   readonly idBytes: number
+  /** The indexes of all schedule logs here. It overlaps the other budgets too. */
+  readonly scheduleBytes: number
   /** The defaults of cache_bytes and compaction_memory_bytes. */
   readonly cacheBytes: number
   readonly compactionBytes: number
@@ -84,6 +86,7 @@ export function memoryLimits(memoryBytes: number): MemoryLimits {
     idBytes:
       Math.floor(ID_SHARE * Math.max(memoryBytes - RUNTIME_BYTES, memoryBytes / 2)) -
       ID_RESERVE_BYTES,
+    scheduleBytes: units(5 / 2),
     cacheBytes: units(1),
     compactionBytes: units(1 / 4),
   }

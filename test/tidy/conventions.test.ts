@@ -72,6 +72,9 @@ const WORLD: readonly RegExp[] = [
   /\b(gzip|gunzip|deflate|inflate|brotliCompress|zstdCompress|zstdDecompress|pbkdf2|scrypt)\(/,
 ]
 
+/** The cron library takes a time as a Date, which reads no clock. */
+const GIVEN_DATE = 'nextRun(new Date(timeMs))'
+
 test('only io, app, cli and console use clocks, randomness, processes, disk and network directly', () => {
   const faults: string[] = []
   for (const path of filesUnder('src', /\.ts$/)) {
@@ -80,7 +83,7 @@ test('only io, app, cli and console use clocks, randomness, processes, disk and 
     const lines = readFileSync(path, 'utf8').split('\n')
     lines.forEach((line, i) => {
       const code = line.replace(/^\s*(\/\/|\*|\/\*).*|\/\/ .*$/, '')
-      if (WORLD.some((pattern) => pattern.test(code)))
+      if (WORLD.some((pattern) => pattern.test(code.replace(GIVEN_DATE, ''))))
         faults.push(`${path}:${i + 1}: ${line.trim()}`)
     })
   }

@@ -9,6 +9,7 @@ import { type BackupsApi } from '../api/backups.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { RequestContext } from '../api/request-context.ts'
+import type { SchedulesApi } from '../api/schedules.ts'
 import type { TopicsApi } from '../api/topics.ts'
 import { audited, logged, loggedOnce } from './change-rules.ts'
 import type { Guard } from './guard.ts'
@@ -129,6 +130,14 @@ async function describable<T extends NamedTopic>(
   // A login that has ended meanwhile would otherwise get a part of the list.
   guard.check(context, call, [])
   return visible
+}
+
+export const SCHEDULE_RULES: Rules<SchedulesApi> = {
+  describe: requires(([{ topic, upcoming }]) => [
+    onTopic(upcoming > 0 ? 'consume' : 'describe', topic),
+  ]),
+  list: requires(([{ topic }]) => [onTopic('consume', topic)]),
+  findCancelOutcomes: requires(([{ topic }]) => [onTopic('produce', topic)]),
 }
 
 /** A backup holds every topic and the users' keys, and a restore creates both. */

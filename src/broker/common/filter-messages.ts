@@ -12,6 +12,8 @@ export interface FilterOptions {
   /** The keys at the offsets [dirtyFrom, dirtyEnd) are mapped, or as many as fit. */
   readonly dirtyFrom: number
   readonly dirtyEnd: number
+  /** For a schedule log: exactly the records at these offsets survive. They are in no order. */
+  readonly keptOffsets?: Float64Array | undefined
   readonly logStart: number
   /** Tombstones below this offset have expired. */
   readonly tombstoneHorizon: number

@@ -41,6 +41,8 @@ export interface ProduceRequest {
   readonly transaction?: TransactionalWrite | undefined
   /** Set by the broker for a marker: the serial of the transaction that it ends. */
   readonly markerSerial?: number
+  /** Set by the broker for a batch that it has built, to which the topic's limits do not apply. */
+  readonly isBrokersOwn?: true
 }
 
 export interface TransactionalWrite {

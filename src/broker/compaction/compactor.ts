@@ -7,6 +7,7 @@ import { firstDirtyOffset } from '../../core/metadata/compaction.ts'
 import { policyInEffect } from '../../core/metadata/pending-removals.ts'
 import { lastSegment } from '../../core/metadata/topic.ts'
 import type { Topic } from '../../core/metadata/types.ts'
+import type { ScheduleIndex } from '../../core/schedules/schedule-index.ts'
 import type { TopicId } from '../../model/ids.ts'
 import {
   type CompactionProgress,
@@ -14,6 +15,7 @@ import {
   type PartitionSpan,
   partitionsOf,
 } from '../../model/topic/compaction.ts'
+import { isScheduleLog } from '../../model/topic/name.ts'
 import { compactionLagLimit, isCompacted, MIB } from '../../model/topic/policy.ts'
 import { TRANSACTIONS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { Timer } from '../../ports/clock.ts'
@@ -44,6 +46,8 @@ import {
   totalBytes,
 } from './plan.ts'
 import { CompactionReplica } from './replica.ts'
+import { planScheduleLog } from './schedule-logs.ts'
+import { SealedReads } from './sealed-reads.ts'
 import {
   COMPACTION_RETRY_AFTER_ALERT_MS,
   COMPACTION_RETRY_MS,
@@ -76,6 +80,8 @@ interface Tracked {
 }
 
 export class Compactor {
+  readonly sealedReads: SealedReads
+  private readonly scheduleIndexOf: (topicId: TopicId) => ScheduleIndex | undefined
   private readonly deps: JobDeps
   private readonly options: BrokerOptions
   private readonly runtimes: TopicRuntimes
@@ -103,6 +109,7 @@ export class Compactor {
     context: RangeContext,
     runtimes: TopicRuntimes,
     calls: PeerCalls,
+    scheduleIndexOf: (topicId: TopicId) => ScheduleIndex | undefined,
   ) {
     const { memoryBytes } = options.compaction ?? DEFAULTS
     const { clock, metrics } = parts.ports
@@ -121,6 +128,8 @@ export class Compactor {
     }
     this.options = options
     this.runtimes = runtimes
+    this.scheduleIndexOf = scheduleIndexOf
+    this.sealedReads = new SealedReads(this.deps)
     const schedule = {
       intervalMs: options.retentionCheckMs,
       repeatWhile: () => this.topics.size > 0,
@@ -247,7 +256,10 @@ export class Compactor {
       this.leads(plan.topic, plan) &&
       (hasWork(plan) || lagDeadline(plan.topic, plan.ranges, plan.now).dueInMs <= 0)
     let due = (isLeader ? this.plans(topic) : []).filter(isDue)
-    if (due.length > 0 && this.deps.metadata.topicNamed(TRANSACTIONS_TOPIC) !== 'absent') {
+    if (topic !== undefined && isScheduleLog(topic.name)) {
+      const index = isLeader ? this.scheduleIndexOf(topicId) : undefined
+      due = planScheduleLog(topic, index, this.now(), requested, isPaused)
+    } else if (due.length > 0 && this.deps.metadata.topicNamed(TRANSACTIONS_TOPIC) !== 'absent') {
       const stableOffsets = await this.stableOffsets(due)
       const stable = this.plans(topic, { stableOffsets }).filter(isDue)
       due = stable.filter((plan) => partitionsOf(plan).every((each) => stableOffsets.has(each)))

@@ -1,5 +1,6 @@
 // Decodes one partition's records, maps their keys and re-encodes the survivors. Runs in the worker.
 
+import { countWhere } from '../../base/collections/binary-search.ts'
 import { DECOMPRESSED_BYTES_MAX } from '../../base/compression/budget.ts'
 import type { Codec } from '../../base/compression/codecs.ts'
 import { exceedsLimit } from '../../base/compression/refusal.ts'
@@ -55,6 +56,7 @@ export class RecordFilter implements FilterState {
     this.compute = compute
     this.cleanOffset = options.dirtyEnd
     this.firstLiveOffset = options.dirtyEnd
+    options.keptOffsets?.sort()
     keys.reset(options.dirtyEnd - options.dirtyFrom)
   }
 
@@ -131,7 +133,9 @@ export class RecordFilter implements FilterState {
   }
 
   private survives({ key, value, offset }: StoredRecord): boolean {
-    const { logStart, tombstoneHorizon, dirtyEnd } = this.options
+    const { logStart, tombstoneHorizon, dirtyEnd, keptOffsets: kept } = this.options
+    if (kept !== undefined)
+      return kept[countWhere(kept.length, (at) => (kept[at] as number) < offset)] === offset
     if (offset < logStart) return false
     // A record without a key is kept, because it was written before the topic became compacted.
     if (key === null || offset >= this.cleanOffset) return true

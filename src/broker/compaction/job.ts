@@ -3,6 +3,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Scope } from '../../base/scope.ts'
+import { runStepsYielding } from '../../base/steps.ts'
 import type { CompactedSegment, Replacement } from '../../core/metadata/commands.ts'
 import {
   checkpointOf,
@@ -10,7 +11,7 @@ import {
   firstDirtyOffset,
   replicasNeeded,
 } from '../../core/metadata/compaction.ts'
-import { isOffloaded, type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
+import { type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
 import { policyInEffect } from '../../core/metadata/pending-removals.ts'
 import { serverOf } from '../../core/metadata/servers.ts'
 import type { Range, Topic } from '../../core/metadata/types.ts'
@@ -35,7 +36,6 @@ import type { OffloadedReads } from '../read/offloaded.ts'
 import type { Uses } from '../rpc/service-parts.ts'
 import type { ChunkBuffer } from './chunk-buffer.ts'
 import { type FilterWorker, PartitionCleaner } from './cleaner.ts'
-import { CHUNK_BYTES, type InputPosition, READ_INPUT } from './methods.ts'
 import type { OnDemandWorker } from './on-demand-worker.ts'
 import { OutputWriter } from './output.ts'
 import {
@@ -50,7 +50,7 @@ import {
   totalBytes,
 } from './plan.ts'
 import type { CompactionReplica } from './replica.ts'
-import { COMPACTION_CALL_MS } from './timings.ts'
+import { missingOffset, SealedReads } from './sealed-reads.ts'
 
 const BATCH_BYTES = 64 * 1024
 
@@ -91,7 +91,7 @@ export class Job {
   bytesWritten = 0
   private readonly deps: JobDeps
   private readonly cleaned = new Map<number, FilterState>()
-  private readonly failedSources = new Set<NodeId>()
+  private readonly inputs: SealedReads
   /** The degraded brokers when the job began, without draining ones. */
   private readonly degraded: readonly NodeId[]
   /** The outputs' replicas that were not draining when the job began. */
@@ -102,6 +102,7 @@ export class Job {
   constructor(deps: JobDeps, plan: Plan) {
     this.deps = deps
     this.plan = plan
+    this.inputs = new SealedReads(deps)
     this.degraded = [...deps.control.degradedBrokers().keys()].filter((node) => this.isMember(node))
     const replicas = new Set(plan.ranges.flatMap(({ range }) => this.replicasOf(range)))
     this.members = [...replicas].filter((node) => this.isMember(node))
@@ -200,7 +201,9 @@ export class Job {
     await this.pause(0)
     const chain = segmentsOf(this.plan.topic, partition)
     const dirtyEnd = firstFrom(chain, last.belowSegment).firstOffset
-    const cleaner = this.cleaner(worker, partition, chain, dirtyEnd)
+    const { index } = this.plan
+    const held = index && (await runStepsYielding(index.heldBelow(dirtyEnd), this.deps.ports.clock))
+    const cleaner = this.cleaner(worker, partition, chain, dirtyEnd, held)
     this.addProgress(await cleaner.mapKeys())
     for (const target of targets) {
       const { fields, belowSegment, writer } = target
@@ -230,6 +233,7 @@ export class Job {
     partition: number,
     chain: Chain,
     dirtyEnd: number,
+    keptOffsets: Float64Array | undefined,
   ): PartitionCleaner {
     const { topic } = this.plan
     const { memoryBytes, memory, ports, buffer } = this.deps
@@ -238,7 +242,8 @@ export class Job {
       memoryBytes,
       decompressedBytesMax: memory.limits.decompressedBytes,
       hashSeed: Math.floor(ports.random.float() * 2 ** 31),
-      dirtyFrom: firstDirtyOffset(topic, partition),
+      dirtyFrom: keptOffsets === undefined ? firstDirtyOffset(topic, partition) : dirtyEnd,
+      keptOffsets,
       dirtyEnd,
       logStart: topic.logStartOffsets[partition] ?? 0,
       tombstoneHorizon: tombstoneHorizon(this.plan, checkpointOf(topic, partition)),
@@ -266,25 +271,22 @@ export class Job {
 
   private async batches(partition: number, chain: Chain, from: number): Promise<Uint8Array[]> {
     const source = chain.find(({ endOffset = 0 }) => from < endOffset)
-    if (source === undefined) throw missing(partition, from)
-    const { range, segment, endOffset = from } = source
+    if (source === undefined) throw missingOffset(partition, from)
+    const { segment, endOffset = from } = source
     if (isLost(segment)) {
       const hole = holeBatch(Math.min(endOffset - from, OFFSET_GAP))
       placeBatch(hole, from, segment.segment)
       return [hole]
     }
-    const { topicId } = this.plan.topic
-    const key = { topicId, range: range.range, segment: storageNumber(segment) }
-    const read = isOffloaded(segment)
-      ? await this.deps.offloaded.open(this.plan.topic, source).read(partition, from, CHUNK_BYTES)
-      : await this.read({ key, partition, offset: from }, segment.replicas)
+    const at = { partition, offset: from, joinsBatches: true }
+    const read = await this.inputs.read(this.plan.topic, source, at)
     await this.pause(entriesBytes(read))
     const entries = read.filter(({ recordCount }) => recordCount > 0)
     let offset = from
     for (const { baseOffset, recordCount, batch } of entries) {
-      if (baseOffset > offset) throw missing(partition, offset)
+      if (baseOffset > offset) throw missingOffset(partition, offset)
       offset = baseOffset + recordCount
-      if (isRun(batch) && runEndOffset(batch) !== offset) throw missing(partition, baseOffset)
+      if (isRun(batch) && runEndOffset(batch) !== offset) throw missingOffset(partition, baseOffset)
     }
     return (await this.withoutAborted(partition, entries)).map(({ batch }) => batch)
   }
@@ -305,26 +307,6 @@ export class Job {
       'NOT_READY',
       `partition ${partition} has an open transaction, which must end before its records are compacted`,
     )
-  }
-
-  private async read(at: InputPosition, replicas: readonly NodeId[]): Promise<readonly Entry[]> {
-    const { calls, replica } = this.deps
-    const rank = (node: NodeId): number =>
-      node === calls.nodeId ? -1 : Number(this.failedSources.has(node))
-    let failure: unknown = missing(at.partition, at.offset)
-    for (const node of replicas.toSorted((a, b) => rank(a) - rank(b))) {
-      try {
-        const entries =
-          node === calls.nodeId
-            ? await replica.read(at, true)
-            : (await calls.call(node, READ_INPUT, at, COMPACTION_CALL_MS)).entries
-        if (entries.some(({ recordCount }) => recordCount > 0)) return entries
-      } catch (error) {
-        failure = error
-        this.failedSources.add(node)
-      }
-    }
-    throw failure
   }
 
   private addProgress(bytes: number): void {
@@ -372,12 +354,5 @@ function replicaLeft(): EastGuardError {
   return new EastGuardError(
     'METADATA_CONFLICT',
     'a broker that was to store the compacted segments is being drained or was replaced; the compaction will be planned again',
-  )
-}
-
-function missing(partition: number, offset: number): EastGuardError {
-  return new EastGuardError(
-    'DAMAGED',
-    `offset ${offset} of partition ${partition} is missing from the segments that are being compacted`,
   )
 }

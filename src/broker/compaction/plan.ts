@@ -16,6 +16,7 @@ import {
   segmentsOf,
 } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
+import type { ScheduleIndex } from '../../core/schedules/schedule-index.ts'
 import { onePerServer, type ServerOf } from '../../model/cluster/servers.ts'
 import type { NodeId } from '../../model/ids.ts'
 import {
@@ -60,6 +61,8 @@ export interface Plan extends PartitionSpan {
   readonly topic: Topic
   readonly now: ClusterTime
   readonly ranges: readonly RangePlan[]
+  /** For a schedule log: it names the records that survive. */
+  readonly index?: ScheduleIndex
 }
 
 /** The replicas of the open segment of the span's first partition, leader first. */
@@ -262,12 +265,16 @@ export function tombstoneHorizon(plan: Plan, checkpoint: CleanerCheckpoint): num
 export function isDirty(plan: Plan): boolean {
   const inputs = inputsOf(plan)
   const dirty = inputs.filter(({ generation }) => generation === undefined)
-  if (inputs.length - outputCount(plan) >= OUTPUTS_TARGET) return true
+  if (hasManySegments(plan)) return true
   const { minCleanableRatio } = compactionPolicy(plan.topic.policy)
   return (
     dirty.some(({ endEntry }) => endEntry !== 0) &&
     totalBytes(dirty) >= minCleanableRatio * totalBytes(inputs)
   )
+}
+
+export function hasManySegments(plan: Plan): boolean {
+  return inputsOf(plan).length - outputCount(plan) >= OUTPUTS_TARGET
 }
 
 export function outputCount({ ranges }: Plan): number {

@@ -44,6 +44,7 @@ export class CompactionReplica {
 
   async read(
     { key, partition, offset }: InputPosition,
+    maxBytes: number = CHUNK_BYTES,
     joinsBatches: boolean = false,
   ): Promise<readonly Entry[]> {
     const { store, metadata } = this.context
@@ -54,7 +55,7 @@ export class CompactionReplica {
     if (log === undefined || log.highWatermark !== end || isPastForcedEnd(log, end))
       throw notStored(key)
     try {
-      return await log.read(partition, offset, CHUNK_BYTES, joinsBatches)
+      return await log.read(partition, offset, maxBytes, joinsBatches)
     } catch (error) {
       if (store.find(key) !== log) throw notStored(key)
       if (log.damage !== undefined) this.context.damaged(key)

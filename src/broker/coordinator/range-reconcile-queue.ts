@@ -22,6 +22,7 @@ import type { RollReason } from '../../core/segment/roll-requester.ts'
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
+import { isScheduleLog } from '../../model/topic/name.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Random } from '../../ports/random.ts'
 import { changedRangeNumbers } from '../metadata/changed-segments.ts'
@@ -305,6 +306,7 @@ export class RangeReconcileQueue {
       segment,
       policy: { replicationFactor, minInsyncReplicas },
       trustsLease,
+      keepsReplicas: isScheduleLog(topic.name),
     }
   }
 

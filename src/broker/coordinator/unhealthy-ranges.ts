@@ -8,7 +8,7 @@ import type { Brokers } from '../../model/cluster/condition.ts'
 import { countServers } from '../../model/cluster/servers.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type SegmentKey, storageNumber } from '../../model/segment/key.ts'
-import { isSystemTopic } from '../../model/topic/name.ts'
+import { isInternalTopic } from '../../model/topic/name.ts'
 import { changedSegments, rangeChanges } from '../metadata/changed-segments.ts'
 import type { Priority } from './waiting-ranges.ts'
 import type { UnhealthySegment } from './waiting-segments.ts'
@@ -59,7 +59,7 @@ export function findUnhealthyRanges(
       const isWritten = status.written({ topicId: topic.topicId, range })
       // No broker asks for the fail-over of a leader that has only lost its lease.
       const isAskedFor = leaderFails ? status.conditionOf(leader).isAbsent : isFailover
-      const mayWait = status.isLazy && isAskedFor && !isSystemTopic(topic.name)
+      const mayWait = status.isLazy && isAskedFor && !isInternalTopic(topic.name)
       const lazily = leaderFails || status.healthy >= replicas.length ? 'idle' : 'dormant'
       unhealthy.push({
         range,

@@ -64,10 +64,11 @@ export class Forwarder {
 
   /** `connection` is any object that identifies the client connection. */
   produce(connection: object, ref: PartitionRef, request: ProduceRequest): void {
+    const { name, policy } = ref.runtime.topic
     const fault =
       this.bytes >= QUEUED_BYTES_MAX
         ? new EastGuardError('TOO_MANY_REQUESTS', 'too many batches are waiting to be forwarded')
-        : validateProducedBatch(request.batch, batchBytesMax(ref.runtime.topic.policy))
+        : validateProducedBatch(request.batch, batchBytesMax(policy), name)
     if (fault !== undefined) {
       request.sink.refused(request.slot, fault.code, fault.message)
       return

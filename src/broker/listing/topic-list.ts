@@ -5,6 +5,7 @@ import type { Scope } from '../../base/scope.ts'
 import { pendingRemovalOf } from '../../core/metadata/pending-removals.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { SCHEDULE_LOG_PREFIX } from '../../model/topic/name.ts'
 import {
   type HeldTopic,
   heldBy,
@@ -74,11 +75,16 @@ export class TopicList {
 
   /** Sorted by name. Rejects with METADATA_UNAVAILABLE. */
   async read({ after = '', limit = Infinity }: TopicPage = {}): Promise<readonly TopicSummary[]> {
-    const all = await this.index.read((sorted) =>
-      this.shards().every((shard) => this.isLocal(shard)) ? sorted : this.shared(),
-    )
+    const all = withoutScheduleLogs(await this.withScheduleLogs())
     const start = indexAfter(all, after)
     return start === 0 && limit >= all.length ? all : all.slice(start, start + limit)
+  }
+
+  /** Like `read`. Clients do not get these, because a pattern would read their records early. */
+  withScheduleLogs(): Promise<readonly TopicSummary[]> {
+    return this.index.read((sorted) =>
+      this.shards().every((shard) => this.isLocal(shard)) ? sorted : this.shared(),
+    )
   }
 
   /**
@@ -212,6 +218,13 @@ export class TopicList {
     })
     return this.last
   }
+}
+
+function withoutScheduleLogs(sorted: readonly TopicSummary[]): readonly TopicSummary[] {
+  const from = indexAfter(sorted, SCHEDULE_LOG_PREFIX)
+  // No character of a name sorts after the tilde.
+  const count = indexAfter(sorted, `${SCHEDULE_LOG_PREFIX}~`) - from
+  return count === 0 ? sorted : sorted.toSpliced(from, count)
 }
 
 function isCurrent({ index, atMs }: ShardCopy, applied: number, nowMs: number): boolean {

@@ -35,6 +35,7 @@ interface Dependencies extends Uses<'scope' | 'options' | 'ports' | 'metadata' |
   readonly placement: VoterPlacement
   readonly surveyor: Surveyor
   readonly control: Pick<CoordinatorClient, 'moves'>
+  readonly schedules: { readonly loading: number }
   cluster(): ClusterState
 }
 
@@ -96,7 +97,7 @@ export class Arrival {
     try {
       await this.recordProfile()
       if (this.obstacle !== undefined) {
-        this.obstacle = await this.askLeader()
+        this.obstacle = (await this.askLeader()) ?? this.loadingSchedules()
         if (this.obstacle === undefined) this.deps.ports.log.debug('this broker has caught up')
         await this.recordProfile()
       }
@@ -155,6 +156,13 @@ export class Arrival {
     )
     for (const node of live) this.contemporaries.add(node)
     return obstacle === undefined ? undefined : [obstacle, ...this.degradations()].join('; ')
+  }
+
+  /** A rolling restart must leave a replica that can deliver. One that cannot load does not stop it. */
+  private loadingSchedules(): string | undefined {
+    const { loading } = this.deps.schedules
+    if (loading === 0 || this.hasWaitedForShards) return undefined
+    return `it is still loading the scheduled records of ${loading} ${loading === 1 ? 'topic' : 'topics'}`
   }
 
   /**

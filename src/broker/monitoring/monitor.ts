@@ -160,6 +160,11 @@ export class Monitor {
         compactionDelaySeconds: ports.metrics.readGauge('eastguard_compaction_delay_seconds') ?? 0,
         idFillRatio: ports.metrics.readGauge('eastguard_deduplication_fill_ratio') ?? 0,
         idMemoryRatio: ports.metrics.readGauge('eastguard_deduplication_memory_ratio') ?? 0,
+        schedules: {
+          lateSeconds: ports.metrics.readGauge('eastguard_schedule_lateness_seconds') ?? 0,
+          loadingSeconds: ports.metrics.readGauge('eastguard_schedule_loading_seconds') ?? 0,
+          memoryRatio: ports.metrics.readGauge('eastguard_schedule_memory_ratio') ?? 0,
+        },
         stalledPartitions: ports.metrics.readGauge('eastguard_transaction_stalled_partitions') ?? 0,
       }),
       ...objectStorageConditions(number, this.deps.objectStorage()),

@@ -29,6 +29,9 @@ export const LAG_MIN = 1000
 const QUEUE_RISES = 3
 const LAG_RISES = 5
 export const REPAIR_STALLED_SECONDS = 300
+export const SCHEDULE_LATE_SECONDS = 60
+export const SCHEDULE_LOADING_SECONDS = 600
+export const SCHEDULE_FILL_ALERT_RATIO = 0.8
 
 const LACKS_ROOM = 'copies are waiting for disk space, so enlarge the disks or add a broker'
 
@@ -55,6 +58,8 @@ export type AlertName =
   | 'RepairStalled'
   | 'CompactionFailing'
   | 'CompactionOverdue'
+  | 'SchedulesLate'
+  | 'SchedulesFilling'
   | 'TransactionStalled'
   | 'ObjectStoreFailing'
   | 'ObjectDamaged'
@@ -203,6 +208,18 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     forMs: 15_000,
     hint: 'start any broker that is down; if the jobs are too slow, raise compaction_bytes_per_second',
   },
+  SchedulesLate: {
+    severity: 'critical',
+    scope: 'broker',
+    forMs: 15_000,
+    hint: "search the broker's log for 'scheduled records failed'; usually a range of the topic is unavailable, or a disk is full",
+  },
+  SchedulesFilling: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: 'raise memory_bytes, or cancel the scheduled records that are not needed',
+  },
   TransactionStalled: {
     severity: 'critical',
     scope: 'broker',
@@ -295,6 +312,11 @@ export interface BrokerState {
   readonly idFillRatio: number
   /** Of the budget for the ids of all replicas. */
   readonly idMemoryRatio: number
+  readonly schedules: {
+    readonly lateSeconds: number
+    readonly loadingSeconds: number
+    readonly memoryRatio: number
+  }
 }
 
 export function* clusterConditions(cluster: ClusterState): Generator<Condition> {
@@ -437,9 +459,27 @@ export function* brokerConditions(broker: BrokerState): Generator<Condition> {
     const message = `a segment on broker ${subject} is ${Math.ceil(compactionDelaySeconds)} s past max_compaction_lag_ms`
     yield { name: 'CompactionOverdue', subject, message }
   }
+  yield* scheduleConditions(subject, broker.schedules)
   if (broker.stalledPartitions > 0) {
     const message = `partitions on broker ${subject} whose last stable offset is stalled: ${broker.stalledPartitions}`
     yield { name: 'TransactionStalled', subject, message }
+  }
+}
+
+function* scheduleConditions(
+  subject: string,
+  { lateSeconds, loadingSeconds, memoryRatio }: BrokerState['schedules'],
+): Generator<Condition> {
+  if (lateSeconds >= SCHEDULE_LATE_SECONDS) {
+    const message = `a scheduled record on broker ${subject} is ${Math.floor(lateSeconds)} s late`
+    yield { name: 'SchedulesLate', subject, message }
+  } else if (loadingSeconds >= SCHEDULE_LOADING_SECONDS) {
+    const message = `broker ${subject} has been loading scheduled records for ${Math.floor(loadingSeconds)} s`
+    yield { name: 'SchedulesLate', subject, message }
+  }
+  if (memoryRatio >= SCHEDULE_FILL_ALERT_RATIO) {
+    const message = `scheduled records take ${Math.round(100 * memoryRatio)} % of their memory budget on broker ${subject}`
+    yield { name: 'SchedulesFilling', subject, message }
   }
 }
 

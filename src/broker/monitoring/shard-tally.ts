@@ -5,7 +5,7 @@ import type { Topic } from '../../core/metadata/types.ts'
 import { segmentsHeld } from '../../model/cluster/segments-held.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { RangeIssue } from '../../model/topic/metadata.ts'
-import { isSystemTopic } from '../../model/topic/name.ts'
+import { isInternalTopic } from '../../model/topic/name.ts'
 import type { ShardTotals } from '../../wire/peer/shards.ts'
 
 export const ISSUES_MAX = 20
@@ -63,7 +63,7 @@ export class ShardTally {
     for (const [node, count] of this.segmentsByNode) {
       this.segmentsByNode.set(node, count + sign * segmentsHeld([topic], node))
     }
-    if (isSystemTopic(topic.name)) return
+    if (isInternalTopic(topic.name)) return
     const { minInsyncReplicas: minInsync } = topic.policy
     this.topicsByMinInsync[minInsync] = (this.topicsByMinInsync[minInsync] ?? 0) + sign
     this.topics += sign

@@ -199,8 +199,8 @@ export class RangeLeader implements RangeRole {
   produce(request: ProduceRequest): void {
     const { batch, sink, slot } = request
     const { policy } = this.replica.topic
-    const fault =
-      request.markerSerial === undefined ? producedBatchFault(policy, request) : undefined
+    const isChecked = request.markerSerial === undefined && request.isBrokersOwn !== true
+    const fault = isChecked ? producedBatchFault(this.replica.topic, request) : undefined
     if (fault !== undefined) {
       sink.refused(slot, fault.code, fault.message)
       return

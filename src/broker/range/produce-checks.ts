@@ -7,19 +7,19 @@ import { type BatchFault, producerId, recordCount } from '../../model/batch/head
 import { validateProducedBatch } from '../../model/batch/validate.ts'
 import { isPipelineBatch } from '../../model/group/source-span.ts'
 import { PRODUCED_OFFSET_MAX } from '../../model/limits.ts'
-import type { TopicPolicy } from '../../model/topic/policy.ts'
+import type { TopicView } from '../../model/topic/metadata.ts'
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import { ACKS_ALL, type ProduceRequest } from '../common/sinks.ts'
 import { deduplicatedBatchFault } from './deduplication.ts'
 import type { RangeReplica } from './range-replica.ts'
 
 export function producedBatchFault(
-  policy: TopicPolicy,
+  { name, policy }: Pick<TopicView, 'name' | 'policy'>,
   request: ProduceRequest,
 ): BatchFault | undefined {
   const { batch, acks } = request
   const fault =
-    validateProducedBatch(batch, batchBytesMax(policy)) ??
+    validateProducedBatch(batch, batchBytesMax(policy), name) ??
     (isDeduplicated(batch) ? deduplicatedBatchFault(request) : undefined)
   if (fault !== undefined || policy.idempotence !== 'required') return fault
   if (acks === ACKS_ALL && (producerId(batch) >= 0 || isPipelineBatch(batch))) return undefined

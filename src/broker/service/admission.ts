@@ -13,6 +13,7 @@ import {
   producerEpoch,
   producerId,
 } from '../../model/batch/header.ts'
+import { isScheduleLog } from '../../model/topic/name.ts'
 import { hasRecordRules } from '../../model/topic/record-rules.ts'
 import { redirectIn } from '../../model/topic/redirect.ts'
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
@@ -20,6 +21,7 @@ import { toEastGuardError } from '../common/errors.ts'
 import { ACKS_ALL, type ProduceRequest } from '../common/sinks.ts'
 import type { RangeLeader } from '../range/leader.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
+import type { Schedules } from '../schedules/schedules.ts'
 import type { BatchVerifier } from '../transactions/batch-verifier.ts'
 import { AdmissionQueue, type Refusal } from './admission-queue.ts'
 import {
@@ -31,6 +33,7 @@ import {
 
 interface Dependencies extends RecordCheckDeps {
   readonly verifier: Pick<BatchVerifier, 'verify'>
+  readonly schedules: Pick<Schedules, 'admit'>
   /** The partition's leader on this broker, or the error that redirects the producer. */
   leaderOf(runtime: TopicRuntime, partition: number): RangeLeader | EastGuardError
   /** Starts a group commit. */
@@ -49,6 +52,9 @@ export class Admission {
   /** Hands the batch to its leader or refuses it, now or later. */
   admit(runtime: TopicRuntime, leader: RangeLeader, request: ProduceRequest): void {
     const { topic } = runtime
+    // Replicas index only committed records, so a schedule is acknowledged only as one.
+    if (isScheduleLog(topic.name))
+      return this.awaitRecordCheck(runtime, { ...request, acks: ACKS_ALL })
     const hasRules = request.meetsRulesOf !== topic.policy && hasRecordRules(topic.policy)
     // Checks that began before the topic's rules were removed may still be in the queue.
     const isBehind = !this.queue.isEmpty && this.queue.lastOf(keyOf(runtime, request)) !== undefined
@@ -64,7 +70,10 @@ export class Admission {
     const overflow =
       request.sink.isOrderedByArrival === true ? undefined : this.queue.overflowOf('records')
     if (overflow !== undefined) return refuse(request, overflow)
-    const check = checkRecords(this.deps, runtime.topic, request.batch)
+    const { topic } = runtime
+    const check = isScheduleLog(topic.name)
+      ? this.deps.schedules.admit(topic, request.batch)
+      : checkRecords(this.deps, topic, request.batch)
     this.queue.add('records', keyOf(runtime, request), request.batch, check, (refusal) => {
       const leader = this.leaderAfterCheck(runtime, request, refusal)
       if (leader !== undefined) this.append(runtime, leader, request)

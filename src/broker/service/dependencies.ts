@@ -19,6 +19,7 @@ import type { CoordinatorClient } from '../range/types.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { Scrubber } from '../repair/scrubber.ts'
 import type { Uses } from '../rpc/service-parts.ts'
+import type { LogTopics } from '../schedules/log-topics.ts'
 import type { ClusterKeys } from '../transport/encryption/cluster-keys.ts'
 import type { KeyReloader } from '../transport/encryption/key-reloader.ts'
 import type { TopicCreator } from './topic-creator.ts'
@@ -42,6 +43,7 @@ export interface ServiceDeps
   readonly records: RecordsApi
   readonly creator: TopicCreator
   readonly topicList: TopicList
+  readonly scheduleLogs: LogTopics
   readonly topicUsage: TopicUsageMeter
   readonly clusterUsage: ClusterUsage
   readonly totals: TopicTotals

@@ -23,6 +23,7 @@ import { IsolatedCursor } from '../read/isolated-cursor.ts'
 import { earliestOffset, latestOffset, offsetByTime } from '../read/offsets.ts'
 import { type FoundOffset, TimeSearch } from '../read/time-search.ts'
 import type { Uses } from '../rpc/service-parts.ts'
+import type { Schedules } from '../schedules/schedules.ts'
 import type { BatchVerifier } from '../transactions/batch-verifier.ts'
 import { Admission } from './admission.ts'
 
@@ -32,6 +33,7 @@ interface Dependencies extends Uses<'options' | 'ports' | 'metadata' | 'runtimes
   readonly memory: MemoryBudget
   readonly outcomes: OutcomeSource
   readonly verifier: Pick<BatchVerifier, 'verify'>
+  readonly schedules: Pick<Schedules, 'admit'>
   readonly scope: Scope
 }
 
@@ -51,6 +53,7 @@ export class LocalPartitions {
       ports: deps.ports,
       decompression: deps.memory.decompression,
       verifier: deps.verifier,
+      schedules: deps.schedules,
       leaderOf: (runtime, partition) => {
         const isServed = !(runtime.deleted || deps.scope.stopped)
         return (

@@ -7,6 +7,7 @@ import { unitOf } from '../../core/metadata/servers.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { serverId } from '../../model/cluster/servers.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/cluster/shards.ts'
+import type { TopicId } from '../../model/ids.ts'
 import { defaultMode } from '../../model/topic/deduplication-mode.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import {
@@ -126,6 +127,32 @@ export class TopicCreator {
       if (!(error instanceof EastGuardError) || error.code !== 'TOPIC_EXISTS') throw error
     }
     return findFresh(this.parts.metadata, { name })
+  }
+
+  /** Succeeds also if another broker has created it first. */
+  async createScheduleLog(
+    name: string,
+    topicId: TopicId,
+    overrides: Partial<TopicPolicy>,
+  ): Promise<void> {
+    const { metadata, wallClocks, ports } = this.parts
+    this.checkSpace()
+    const policy = this.policyOf(overrides)
+    const wanted = { topicId, ranges: 1, policy, beganMs: ports.clock.monotonic() }
+    const result = await this.placer.place({ ...wanted, requested: undefined }, (placement) =>
+      metadata.propose({
+        kind: 'CreateTopic',
+        name,
+        topicId,
+        policy,
+        placement,
+        creationToken: '',
+        ifNotExists: false,
+        system: true,
+        timeMs: wallClocks.latest(),
+      }),
+    )
+    if (!result.ok && result.code !== 'TOPIC_EXISTS') throw refused(result)
   }
 
   policyOf(overrides: Partial<StoredPolicy>): StoredPolicy {

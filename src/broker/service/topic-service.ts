@@ -10,11 +10,12 @@ import { offsetAboveGaps } from '../../core/metadata/recovery/gaps.ts'
 import { alterTopic, policyConflict } from '../../core/metadata/topics.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { checkIsNoScheduleLog, checkScheduleLogChanges } from '../../model/schedule/log.ts'
 import { storageNumber } from '../../model/segment/key.ts'
 import { checkLimitStaysPerPartition } from '../../model/topic/added-partitions.ts'
 import { COMPACTION_PHASES } from '../../model/topic/compaction.ts'
 import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
-import { isSystemTopic } from '../../model/topic/name.ts'
+import { isScheduleLog, isSystemTopic } from '../../model/topic/name.ts'
 import { isCompacted, RANGES_MAX } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
 import { checkAlterable } from '../../model/topic/policy-keys.ts'
@@ -62,9 +63,11 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
     },
     ...removalCalls(deps),
     async delete(_context, ref) {
-      const topicId = (await metadata.readBarrier(ref))?.topicId
-      if (topicId === undefined) return await giveUpRestore(metadata, ref)
-      const undoWindow = await openWindow(deps)
+      const topic = await metadata.readBarrier(ref)
+      if (topic === undefined) return await giveUpRestore(metadata, ref)
+      const { topicId, name } = topic
+      if (isScheduleLog(name)) await deps.scheduleLogs.checkDeletable(topic)
+      const undoWindow = isScheduleLog(name) ? undefined : await openWindow(deps)
       const result = await metadata.propose({
         kind: 'DeleteTopic',
         topicId,
@@ -96,6 +99,8 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
     async route(_context, ref, failoverMs) {
       const { clock } = deps.ports
       const startMs = clock.monotonic()
+      if (ref.name !== undefined && isScheduleLog(ref.name))
+        await deps.scheduleLogs.ensure(ref.name)
       const topic = await findRoute(metadata, clock, ref)
       if (failoverMs === undefined) return topic
       return await findWithLeaders(deps, topic, startMs + failoverMs - clock.monotonic())
@@ -169,6 +174,7 @@ function alterCommand(
   changes: StoredChanges,
 ): CommandOf<'AlterTopic'> {
   checkAlterable(changes)
+  checkScheduleLogChanges(name, changes)
   const { replicationFactor = 0 } = changes
   if (replicationFactor > policy.replicationFactor) creator.checkBrokers(replicationFactor)
   checkPolicy(alteredPolicy(policy, changes))
@@ -188,6 +194,7 @@ async function addPartitions(
   const beganMs = ports.clock.monotonic()
   const topic = await findFresh(metadata, ref)
   const { topicId, policy } = topic
+  checkIsNoScheduleLog(topic.name, 'given more partitions')
   creator.checkSpace()
   if (partitions > policy.partitions && topic.active.length >= RANGES_MAX) {
     const message = `added partitions form a new range, but '${topic.name}' has ${topic.active.length}, and at most ${RANGES_MAX} are allowed`
@@ -226,6 +233,7 @@ async function deleteRecords(
   ...[context, ref, before, onFailed]: Parameters<TopicsApi['deleteRecords']>
 ): ReturnType<TopicsApi['deleteRecords']> {
   const { topicId, name } = await findFresh(metadata, ref)
+  checkIsNoScheduleLog(name, 'trimmed by offset')
   const ends = await records.findOffsets(
     { ...context, routing: 'remote-reads' },
     before.map(({ partition }) => ({ topicId, partition, at: 'latest', isolation: 'uncommitted' })),

@@ -82,6 +82,13 @@ import { previewDeletion, previewPolicy, previewTrim } from './preview/previews.
 import type { ChangeOptions, DryRunOptions, PolicyPreview, RemovalPreview } from './preview-api.ts'
 import { endRemoval, listRemovals } from './removals.ts'
 import { queryReplicas } from './replicas.ts'
+import { describeSchedules, listSchedules } from './schedules.ts'
+import type {
+  DescribeSchedulesOptions,
+  ListSchedulesOptions,
+  ScheduleSummary,
+  WaitingSchedule,
+} from './schedules-api.ts'
 import { scrubCluster } from './scrub.ts'
 import type { ScrubOptions, ScrubReport } from './scrub-api.ts'
 import type { TransactionInfo } from './transactions-api.ts'
@@ -154,6 +161,28 @@ export class ClusterAdmin extends ClusterBrokers implements Admin {
     checkNames('listRemovals', input, [...CALL_OPTIONS, 'topic'])
     const topic = input['topic'] === undefined ? undefined : topicArgument(input['topic'])
     return listRemovals(this.cluster, topic, this.deadlineOf(input))
+  }
+
+  async describeSchedules(
+    topic: string,
+    options: DescribeSchedulesOptions = {},
+  ): Promise<ScheduleSummary> {
+    const input = this.cluster.callOptions.check('describeSchedules', options, [
+      ...CALL_OPTIONS,
+      'upcoming',
+    ])
+    return describeSchedules(this.cluster, topic, input['upcoming'], this.deadlineOf(input))
+  }
+
+  async *listSchedules(
+    topic: string,
+    options: ListSchedulesOptions = {},
+  ): AsyncGenerator<WaitingSchedule> {
+    const input = this.cluster.callOptions.check('listSchedules', options, [
+      ...CALL_OPTIONS,
+      'idPrefix',
+    ])
+    yield* listSchedules(this.cluster, topic, input['idPrefix'], () => this.deadlineOf(input))
   }
 
   async undoRemoval(topic: string, options: CallOptions = {}): Promise<PendingRemoval> {

@@ -34,6 +34,7 @@ import type {
 } from './groups-api.ts'
 import type { ChangeOptions, DryRunOptions, PolicyPreview, RemovalPreview } from './preview-api.ts'
 import type { RecoveryAdmin } from './recovery-api.ts'
+import type { ScheduleAdmin } from './schedules-api.ts'
 import type { ScrubOptions, ScrubReport } from './scrub-api.ts'
 import type { TransactionInfo } from './transactions-api.ts'
 
@@ -134,7 +135,7 @@ export interface ForceableEnd extends Forceable {
   readonly segment: number
 }
 
-export interface Admin extends BackupAdmin, ConfigAdmin, RecoveryAdmin {
+export interface Admin extends BackupAdmin, ConfigAdmin, RecoveryAdmin, ScheduleAdmin {
   /**
    * Creates a topic; internal retries are idempotent. Rejects with TOPIC_EXISTS,
    * INVALID_TOPIC_NAME, INVALID_POLICY, NOT_ENOUGH_BROKERS, or NOT_ENOUGH_REPLICAS if too few

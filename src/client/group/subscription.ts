@@ -3,7 +3,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/timing.ts'
 import { MEMBER_TOPICS_MAX, type SubscribedTopic } from '../../model/group/membership.ts'
-import { isSystemTopic } from '../../model/topic/name.ts'
+import { isInternalTopic } from '../../model/topic/name.ts'
 import { describeTopics } from '../../wire/native/describe-topics.ts'
 import { LIST_TOPICS_MAX, listTopics } from '../../wire/native/topics.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -44,7 +44,7 @@ async function matchTopics(
     const page = await cluster.call(WHAT, listTopics, { after, limit: LIST_TOPICS_MAX }, deadline)
     for (const { name, topicId, partitions } of page.topics) {
       // Unlike `test`, `search` keeps no state in a pattern with the g flag.
-      if (!isSystemTopic(name) && name.search(pattern) >= 0)
+      if (!isInternalTopic(name) && name.search(pattern) >= 0)
         found.push({ name, topicId, partitions })
       after = name
     }

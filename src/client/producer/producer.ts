@@ -13,6 +13,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { allocTransient } from '../../base/slab.ts'
 import { aborted, deadlineIn } from '../../base/timing.ts'
 import { BatchBuilder } from '../../model/batch/encode.ts'
+import { idOfOffset } from '../../model/schedule/headers.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { CloseOptions, Producer, ProducerRecord, RecordPlace, SendOptions } from '../api.ts'
 import { closeWithin } from '../closing.ts'
@@ -21,6 +22,7 @@ import { addressName, type TopicRoute } from '../network/route.ts'
 import { STALL_WARNING_MS } from '../network/timings.ts'
 import { signalOption } from '../validation/call-options.ts'
 import { ProducerBatch } from './batch.ts'
+import { CancelOutcomes } from './cancel-outcomes.ts'
 import {
   abandoned,
   deliveryTimeout,
@@ -43,6 +45,8 @@ import {
 } from './pending-send.ts'
 import { ProducerName } from './producer-name.ts'
 import { capture, recordsArgument } from './record.ts'
+import type { CancelOutcome, ScheduledRecord, ScheduleResult } from './schedule-api.ts'
+import { cancelRecord, scheduleBatchBytes, scheduleRecord } from './schedule-record.ts'
 import { type FencedIdentity, Sender } from './sender.ts'
 import {
   checkedSize,
@@ -94,6 +98,7 @@ export class BatchingProducer implements Producer {
   private readonly flushes = new FlushTracker()
   private readonly linger: Linger
   private readonly lookupWarning: LookupWarning
+  private outcomes: CancelOutcomes | undefined
   private sweepTimer: Timer | undefined
   private reservedBytes = 0
   private unsettled = 0
@@ -143,6 +148,19 @@ export class BatchingProducer implements Producer {
       const wallMs = this.cluster.ports.clock.wall()
       for (let slot = 0; slot < length; slot++) this.accept(list[slot], call, slot, wallMs)
     })
+  }
+
+  async schedule(record: ScheduledRecord, options?: SendOptions): Promise<ScheduleResult> {
+    const toSend = scheduleRecord(record, this.settings, this.cluster.ports.clock.wall())
+    const { scheduleId } = record
+    const { offset, duplicate } = await this.send(toSend, options)
+    return { scheduleId: scheduleId ?? idOfOffset(offset), ...(duplicate && { duplicate }) }
+  }
+
+  async cancel(topic: string, scheduleId: string, options?: SendOptions): Promise<CancelOutcome> {
+    const { offset } = await this.send(cancelRecord(topic, scheduleId, this.settings), options)
+    this.outcomes ??= new CancelOutcomes(this.cluster, this.settings.deliveryTimeoutMs)
+    return await this.outcomes.of(topic, offset, this.signalOf('cancel', options))
   }
 
   init(): Promise<never> {
@@ -337,9 +355,9 @@ export class BatchingProducer implements Producer {
       this.fail(outgoing, sizeBytes, new EastGuardError('UNKNOWN_PARTITION', message))
       return
     }
-    const sizeMax = Math.min(this.settings.maxBatchBytes, policy.maxMessageBytes)
-    if (sizeBytes > sizeMax - BATCH_OVERHEAD_BYTES) {
-      const max = sizeMax - BATCH_OVERHEAD_BYTES
+    const batchBytesMax = Math.min(this.settings.maxBatchBytes, policy.maxMessageBytes)
+    if (sizeBytes > batchBytesMax - BATCH_OVERHEAD_BYTES) {
+      const max = batchBytesMax - BATCH_OVERHEAD_BYTES
       this.fail(outgoing, sizeBytes, tooLarge(sizeBytes, max, `topic '${name}' takes`))
       return
     }
@@ -352,6 +370,7 @@ export class BatchingProducer implements Producer {
       return
     }
     const lane = laneOf(topic, partition, this.cluster, this.onSettled)
+    const sizeMax = topic.isScheduleLog ? scheduleBatchBytes(record, batchBytesMax) : batchBytesMax
     let batch = lane.queue.open ?? this.openBatch(lane)
     if (!batch.append(record, sizeMax)) {
       this.closeBatch(lane)

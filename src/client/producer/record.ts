@@ -6,6 +6,8 @@ import { EastGuardError } from '../../base/errors.ts'
 import { RECORD_HEADERS_MAX } from '../../model/batch/decode.ts'
 import { withId } from '../../model/batch/deduplication.ts'
 import { type RecordHeaderBytes, recordBytesMax, TIMESTAMP_MAX } from '../../model/batch/encode.ts'
+import { isActionKey, misplacedHeader } from '../../model/schedule/headers.ts'
+import { isScheduleLog } from '../../model/topic/name.ts'
 import type { ProducerRecord } from '../api.ts'
 import {
   type Fields,
@@ -38,9 +40,10 @@ export function encodeRecord(record: unknown, nowMs: number): RecordBytes {
   const { topic = '', key = null, value, timestamp = null, partition = null, headers } = record
   if (topic === '') throw new EastGuardError('INVALID_ARGUMENT', 'a record names no topic')
   const id = idBytes(record['deduplicationId'])
-  const given = isOmitted(headers) ? NO_HEADERS : headerList(headers, utf8)
+  const name = topicArgument(topic)
+  const given = isOmitted(headers) ? NO_HEADERS : headersFor(name, headers)
   return {
-    topic: topicArgument(topic),
+    topic: name,
     key: dataBytes('key', key),
     value: dataBytes('value', value),
     headers: withinLimit(id === null ? given : withId(given, id)),
@@ -56,6 +59,14 @@ export function encodeRecord(record: unknown, nowMs: number): RecordBytes {
       (key !== null && typeof key !== 'string') ||
       !isOmitted(headers),
   }
+}
+
+/** A broker does not look into compressed batches, and would deliver such a record at once. */
+function headersFor(topic: string, headers: unknown): readonly RecordHeaderBytes[] {
+  const list = headerList(headers, utf8)
+  for (const { key } of list)
+    if (isActionKey(key, 0, key.length) && !isScheduleLog(topic)) throw misplacedHeader(key, topic)
+  return list
 }
 
 function idBytes(id: unknown): Uint8Array | null {

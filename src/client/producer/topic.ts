@@ -3,6 +3,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { Backoff } from '../../base/timing.ts'
 import { PRODUCER_WINDOW } from '../../model/limits.ts'
+import { isScheduleLog } from '../../model/topic/name.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
 import { StallReporter } from '../network/stall-reporter.ts'
@@ -19,6 +20,7 @@ const TOPIC_EVICTION_THRESHOLD = 256
 export interface Topic extends ProducerTopic {
   readonly idempotent: boolean
   readonly named: boolean
+  readonly isScheduleLog: boolean
   /** Indexed by partition and created on first use. */
   readonly lanes: (Lane | undefined)[]
   /** The sticky partition for records without a key. Advances when its batch is closed. */
@@ -33,6 +35,7 @@ export function topicOf(route: TopicRoute, settings: ProducerSettings, cluster: 
     acks,
     idempotent: acks === 'all' && settings.idempotent !== false,
     named: (settings.name ?? settings.transactionalId) !== undefined,
+    isScheduleLog: isScheduleLog(name),
     refreshing: undefined,
     watch: 'none',
     deleted: false,

@@ -80,6 +80,14 @@ export class TransactionalProducer implements Producer {
     return Promise.reject(outsideTransaction())
   }
 
+  schedule(): Promise<never> {
+    return Promise.reject(cannotSchedule())
+  }
+
+  cancel(): Promise<never> {
+    return Promise.reject(cannotSchedule())
+  }
+
   async flush(): Promise<void> {
     await this.writer?.flush()
   }
@@ -274,6 +282,11 @@ function unknownOutcome(cause: EastGuardError): EastGuardError {
     retriable: false,
     detail: { maybeCommitted: true },
   })
+}
+
+function cannotSchedule(): EastGuardError {
+  const message = 'a producer with a transactionalId cannot schedule or cancel records'
+  return new EastGuardError('INVALID_ARGUMENT', message, { hint: 'use another producer' })
 }
 
 function outsideTransaction(): EastGuardError {

@@ -17,6 +17,7 @@ export const WORK_KINDS = [
   'compaction_replica',
   'scrub',
   'object_scrub',
+  'schedules',
 ] as const
 export type WorkKind = (typeof WORK_KINDS)[number]
 
@@ -34,6 +35,7 @@ export const GUARANTEED_BYTES_PER_SECOND: Readonly<Record<WorkKind, number>> = {
   compaction_replica: 8 * MIB,
   scrub: 2 * MIB,
   object_scrub: 2 * MIB,
+  schedules: 16 * MIB,
 }
 
 /** Work that must keep up with the producers is also guaranteed a multiple of their rate. */
@@ -41,6 +43,7 @@ export const APPEND_RATE_FACTORS: Readonly<Partial<Record<WorkKind, number>>> = 
   flush: 2,
   upload: 1,
   upload_check: 1,
+  schedules: 1,
 }
 
 /** Bytes per second. An absent kind has no cap. A cap takes precedence over the guarantee. */

@@ -30,6 +30,11 @@ export function checkpointOf(topic: Topic, partition: number): CleanerCheckpoint
   return topic.compaction?.checkpoints[partition] ?? NEVER_COMPACTED
 }
 
+/** For a topic with one range. It changes with each compaction. */
+export function compactionGeneration({ ranges }: Topic): number {
+  return ranges[0]?.segments[0]?.generation ?? 0
+}
+
 /** The partition's first offset that is neither compacted nor deleted. */
 export function firstDirtyOffset(topic: Topic, partition: number): number {
   return Math.max(checkpointOf(topic, partition).cleanOffset, topic.logStartOffsets[partition] ?? 0)

@@ -5,7 +5,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { fixedKeyFault, protectedFault, protectionFault } from '../../model/topic/change-faults.ts'
-import { isSystemTopic, topicNameFault } from '../../model/topic/name.ts'
+import { isInternalTopic, topicNameFault } from '../../model/topic/name.ts'
 import {
   OWN_RANGE_PARTITIONS_MAX,
   PARTITIONS_MAX,
@@ -88,7 +88,7 @@ export function newTopicFault(
   const { name, policy } = command
   const nameFault = topicNameFault(name)
   if (nameFault !== undefined) return refuse('INVALID_TOPIC_NAME', nameFault, { name })
-  if (isSystemTopic(name) && !command.system) {
+  if (isInternalTopic(name) && !command.system) {
     return refuse('TOPIC_PROTECTED', `names like '${name}' are reserved for system topics`, {
       name,
     })

@@ -4,7 +4,7 @@
 //           <─ForgetUploads─
 
 import { storageNumber } from '../../model/segment/key.ts'
-import { isSystemTopic } from '../../model/topic/name.ts'
+import { isScheduleLog, isSystemTopic } from '../../model/topic/name.ts'
 import { hasRemoteStorage, isCompacted } from '../../model/topic/policy.ts'
 import type { CommandOf, ResultOf, Step } from './commands.ts'
 import { withEpochBase } from './epoch-base.ts'
@@ -106,7 +106,7 @@ export function restoreTopic(
   if (invalid !== undefined) return { result: refuse('INTERNAL', `invalid restore: ${invalid}`) }
   const fault =
     reservationFault(state, { ...command, name }) ??
-    newTopicFault(state, { ...topic, system: false }) ??
+    newTopicFault(state, { ...topic, system: isScheduleLog(name) }) ??
     topic.active
       .map((range) => placementFault(openOf(range) as Segment, policy))
       .find((refusal) => refusal !== undefined)

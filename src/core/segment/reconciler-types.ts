@@ -21,6 +21,8 @@ export interface ReconcilerView {
   readonly policy: ReplicaPolicy
   /** False if the leader gives no answer that rests on its lease. Default: true. */
   readonly trustsLease?: boolean
+  /** True if its replicas keep an index in memory, which another broker would have to load. */
+  readonly keepsReplicas?: boolean
 }
 
 export interface ReplicaPolicy {

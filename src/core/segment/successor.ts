@@ -137,6 +137,7 @@ function withBalancedLeader(
 function striped(input: SuccessorInput): readonly NodeId[] | undefined {
   const { view, candidates, why, without, distrusted } = input
   if (!STRIPED.has(why) || distrusted) return undefined
+  if (view.keepsReplicas === true && why !== 'rebalance') return undefined
   const replicas = candidates.stripe(view, without, why)
   // A set that is no smaller will do, so that leadership still rotates while a broker is down.
   const { replicationFactor } = view.policy

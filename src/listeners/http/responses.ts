@@ -38,6 +38,7 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
   DECODE_FAILED: 500,
   DISK_FAILED: 500,
   DEDUPLICATION_FULL: 507,
+  SCHEDULES_FULL: 507,
 }
 
 /** Replaces hints that name options of the command line. */

@@ -106,7 +106,10 @@ export async function validateCompressed(
         Math.min(limit, BATCH_BYTES_MAX),
       )
       request.decompressedBytes += records.length
-      const invalid = await runStepsYielding(validateRecords(batch, records), ports.clock)
+      const invalid = await runStepsYielding(
+        validateRecords(batch, records, topic.name),
+        ports.clock,
+      )
       if (invalid !== undefined || !hasRecordRules(topic.policy)) return invalid
       const broken = await runStepsYielding(
         recordFault(topic, batch, arrivedMs, records),

@@ -6,6 +6,7 @@ import { GRANTS_PER_USER_MAX } from '../../model/access/types.ts'
 import { CONFIG_ENTRIES_MAX } from '../../model/cluster/config.ts'
 import { GROUP_PARTITIONS_MAX } from '../../model/group/membership.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
+import { CANCEL_OUTCOMES_MAX } from '../../model/schedule/limits.ts'
 import { MIB, PARTITIONS_MAX } from '../../model/topic/policy.ts'
 import { RESTORED_NAMES_MAX } from '../../wire/native/backups.ts'
 import { STOPPING_MAX } from '../../wire/native/cluster.ts'
@@ -124,6 +125,9 @@ export const NATIVE_COSTS: Readonly<Record<Decoded, NativeCost>> = {
   DESCRIBE_CONFIG: STATUS,
   ALTER_CONFIG: list(CONFIG_ENTRIES_MAX, 3, 256),
   FINALIZE_UPGRADE: STATUS,
+  DESCRIBE_SCHEDULES: QUERY,
+  LIST_SCHEDULES: QUERY,
+  FIND_CANCEL_OUTCOMES: list(CANCEL_OUTCOMES_MAX, 8, 64),
 }
 
 const BY_CODE: ReadonlyMap<number, NativeCost> = new Map(

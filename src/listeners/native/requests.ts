@@ -7,6 +7,7 @@ import { CLUSTER_HANDLERS } from './handlers/cluster.ts'
 import { GROUP_HANDLERS } from './handlers/groups.ts'
 import type { Handler } from './handlers/handler.ts'
 import { RECORD_HANDLERS } from './handlers/records.ts'
+import { SCHEDULE_HANDLERS } from './handlers/schedules.ts'
 import { TOPIC_HANDLERS } from './handlers/topics.ts'
 import { TRANSACTION_HANDLERS } from './handlers/transactions.ts'
 
@@ -16,6 +17,7 @@ const HANDLERS: ReadonlyMap<number, Handler> = new Map([
   ...CLUSTER_HANDLERS,
   ...GROUP_HANDLERS,
   ...RECORD_HANDLERS,
+  ...SCHEDULE_HANDLERS,
   ...TOPIC_HANDLERS,
   ...TRANSACTION_HANDLERS,
 ])

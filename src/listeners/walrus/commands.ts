@@ -9,7 +9,7 @@ import { BatchBuilder, recordBytesMax } from '../../model/batch/encode.ts'
 import { BATCH_HEADER_BYTES } from '../../model/batch/header.ts'
 import { PRODUCER_WINDOW } from '../../model/limits.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
-import { isSystemTopic, topicNameFault } from '../../model/topic/name.ts'
+import { isInternalTopic, topicNameFault } from '../../model/topic/name.ts'
 import { MIB, type TopicPolicy } from '../../model/topic/policy.ts'
 import type { WalrusRequest } from '../../wire/walrus/request.ts'
 import type { Cursors } from './cursors.ts'
@@ -82,7 +82,7 @@ export async function register(
   deadline: Deadline,
 ): Promise<void> {
   const { broker, context, settings } = session
-  if (topicNameFault(name) !== undefined || isSystemTopic(name)) {
+  if (topicNameFault(name) !== undefined || isInternalTopic(name)) {
     throw new EastGuardError('INVALID_TOPIC_NAME', 'invalid topic name')
   }
   const existing = await findTopic(session, name, deadline)

@@ -1,6 +1,7 @@
 // The authorisation decision. Everything is denied unless a grant allows it.
 
-import { isSystemTopic } from '../topic/name.ts'
+import { targetName } from '../schedule/log.ts'
+import { isScheduleLog, isSystemTopic } from '../topic/name.ts'
 import type { Tier } from '../topic/policy.ts'
 import { isRole } from './oidc.ts'
 import type { AccessOperation, Action, Grant, User, Verdict } from './types.ts'
@@ -33,8 +34,15 @@ function anyGrant(user: User, action: Action, named: boolean): Grant | undefined
   return grant
 }
 
+/** A schedule log has the grants of its target. */
+function onTarget(action: Action): Action {
+  const isOnLog = action.resource === 'topic' && isScheduleLog(action.name)
+  return isOnLog ? { ...action, name: targetName(action.name) } : action
+}
+
 /** The grant that allows the action, if any. `tier` is that of the topic, if it exists. */
-export function findGrant(user: User, action: Action, tier?: Tier): Grant | undefined {
+export function findGrant(user: User, asked: Action, tier?: Tier): Grant | undefined {
+  const action = onTarget(asked)
   return anyGrant(user, action, mustBeNamed(action, tier))
 }
 
@@ -44,7 +52,8 @@ export function showApplied(user: User, grant: Grant): string {
   return showGrant(grant) + (role === undefined ? '' : ` through '${role.name}'`)
 }
 
-export function explain(user: User, action: Action, tier?: Tier): Verdict {
+export function explain(user: User, asked: Action, tier?: Tier): Verdict {
+  const action = onTarget(asked)
   if (user.isLocked) return { allowed: false, reason: `user '${user.name}' is locked` }
   const subject = `${isRole(user.name) ? 'role' : 'user'} '${user.name}'`
   const grant = findGrant(user, action, tier)

@@ -5,6 +5,8 @@
 import { putI64, putU16, toSafeInteger } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
+import { isActionKey, misplacedHeader } from '../schedule/headers.ts'
+import { isScheduleLog } from '../topic/name.ts'
 import { headerKey, LOG_APPEND_TIME, RECORD_HEADERS_MAX, tooManyHeaders } from './decode.ts'
 import {
   attributes,
@@ -27,10 +29,14 @@ const STEP_BYTES = 1024 * 1024
  * Returns why the batch must be refused, or undefined. Corrects a wrong max timestamp in place,
  * with the CRC, because a seek by time relies on it. Compressed records are not examined.
  */
-export function validateProducedBatch(batch: Uint8Array, maxBytes: number): BatchFault | undefined {
+export function validateProducedBatch(
+  batch: Uint8Array,
+  maxBytes: number,
+  topic: string,
+): BatchFault | undefined {
   const fault = batchFault(batch, maxBytes)
   if (fault !== undefined || batchCodec(batch) !== 'none') return fault
-  const check = new RecordCheck(batch, batch, BATCH_HEADER_BYTES)
+  const check = new RecordCheck(batch, batch, BATCH_HEADER_BYTES, topic)
   return check.advance(Infinity) ?? check.finish()
 }
 
@@ -45,8 +51,9 @@ export function setLogAppendTime(batch: Uint8Array, timeMs: number): void {
 export function* validateRecords(
   batch: Uint8Array,
   records: Uint8Array,
+  topic: string,
 ): Steps<BatchFault | undefined> {
-  const check = new RecordCheck(batch, records, 0)
+  const check = new RecordCheck(batch, records, 0, topic)
   for (let end = STEP_BYTES; ; end += STEP_BYTES) {
     const fault = check.advance(end)
     if (fault !== undefined || check.isDone) return fault ?? check.finish()
@@ -58,10 +65,12 @@ class RecordCheck {
   private readonly batch: Uint8Array
   private readonly input: VarintReader
   private readonly count: number
+  private readonly topic: string
   private index = 0
   private maxDelta = -Infinity
 
-  constructor(batch: Uint8Array, records: Uint8Array, from: number) {
+  constructor(batch: Uint8Array, records: Uint8Array, from: number, topic: string) {
+    this.topic = topic
     this.batch = batch
     this.input = new VarintReader(records, from, records.length)
     this.count = recordCount(batch)
@@ -76,12 +85,12 @@ class RecordCheck {
     const { input, count } = this
     try {
       for (; this.index < count && input.at < end; this.index++)
-        this.maxDelta = Math.max(this.maxDelta, checkRecord(input, this.index))
+        this.maxDelta = Math.max(this.maxDelta, checkRecord(input, this.index, this.topic))
       return undefined
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error
       const message = `${error.message} (record ${this.index + 1} of ${count})`
-      return { code: 'CORRUPT_BATCH', message }
+      return { code: error.code === 'INVALID_SCHEDULE' ? error.code : 'CORRUPT_BATCH', message }
     }
   }
 
@@ -103,7 +112,7 @@ function correctMaxTimestamp(batch: Uint8Array, actual: number): void {
 }
 
 /** Advances over one record and returns its timestamp delta. */
-function checkRecord(input: VarintReader, index: number): number {
+function checkRecord(input: VarintReader, index: number, topic: string): number {
   const length = input.varint()
   const start = input.at
   input.at++ // The attributes byte is unused.
@@ -116,7 +125,7 @@ function checkRecord(input: VarintReader, index: number): number {
   if (headers < 0) throw decodeFailed(`the header count is ${headers}`)
   if (headers > RECORD_HEADERS_MAX) throw tooManyHeaders(headers)
   for (let i = 0; i < headers; i++) {
-    checkHeaderKey(input)
+    checkHeaderKey(input, topic)
     skipField(input)
   }
   if (input.at - start !== length) {
@@ -137,10 +146,12 @@ export function skipField(input: VarintReader): number {
   return length
 }
 
-function checkHeaderKey(input: VarintReader): void {
+function checkHeaderKey(input: VarintReader, topic: string): void {
   const length = skipField(input)
   if (length < 0) throw decodeFailed('a header has no key')
   const { bytes, at: end } = input
+  if (isActionKey(bytes, end - length, length) && !isScheduleLog(topic))
+    throw misplacedHeader(bytes.subarray(end - length, end), topic)
   let bits = 0
   for (let at = end - length; at < end; at++) bits |= bytes[at] as number
   if (bits >= 0x80) headerKey(bytes.subarray(end - length, end))

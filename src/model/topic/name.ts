@@ -1,6 +1,8 @@
 import { EastGuardError } from '../../base/errors.ts'
 
-const TOPIC_NAME_MAX = 249
+export const TOPIC_NAME_MAX = 249
+const INTERNAL_PREFIX = '__eastguard_'
+export const SCHEDULE_LOG_PREFIX: string = `${INTERNAL_PREFIX}schedule.`
 const ALLOWED = /^[A-Za-z0-9._-]+$/
 
 /** Why a topic name is not allowed; undefined when it is. The rules are Kafka's. */
@@ -20,7 +22,17 @@ export function checkTopicName(name: string): void {
   if (fault !== undefined) throw new EastGuardError('INVALID_TOPIC_NAME', fault)
 }
 
-/** Clients cannot delete system topics or produce to them. */
+/** Brokers create these topics. Listings and subscription patterns leave them out. */
+export function isInternalTopic(name: string): boolean {
+  return name.startsWith(INTERNAL_PREFIX)
+}
+
+/** The internal topic that holds the scheduled records of another (model/schedule/log.ts). */
+export function isScheduleLog(name: string): boolean {
+  return name.startsWith(SCHEDULE_LOG_PREFIX)
+}
+
+/** The other internal topics. Clients cannot delete them or produce to them. */
 export function isSystemTopic(name: string): boolean {
-  return name.startsWith('__eastguard_')
+  return isInternalTopic(name) && !isScheduleLog(name)
 }

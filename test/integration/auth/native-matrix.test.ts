@@ -71,6 +71,11 @@ import {
   resumeCollection,
 } from '../../../src/wire/native/recovery.ts'
 import {
+  describeSchedules,
+  findCancelOutcomes,
+  listSchedules,
+} from '../../../src/wire/native/schedules.ts'
+import {
   addPartitions,
   alterTopic,
   createTopic,
@@ -187,6 +192,20 @@ const CASES: Partial<Record<OperationName, Case>> = {
     })),
     allowed: 'TOPIC_EXISTS',
   },
+  DESCRIBE_SCHEDULES: needing(['consume topic'], describeSchedules, () => ({
+    topic: name,
+    upcoming: 1,
+  })),
+  LIST_SCHEDULES: needing(['consume topic'], listSchedules, () => ({
+    topic: name,
+    idPrefix: '',
+    from: 0,
+    limit: 1,
+  })),
+  FIND_CANCEL_OUTCOMES: needing(['produce topic'], findCancelOutcomes, () => ({
+    topic: name,
+    offsets: [0],
+  })),
   LIST_REMOVALS: needing(['describe topic'], listRemovals, () => ({ topic: name, after: '' })),
   END_REMOVAL: {
     ...needing(['delete topic'], endRemoval, ({ topicId }) => ({

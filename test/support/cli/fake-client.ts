@@ -93,6 +93,8 @@ export class FakeClient implements Client {
       sendBatch: async (records) => records.map(store),
       init: () => Promise.reject(new Error('the CLI runs no transactions')),
       transaction: () => Promise.reject(new Error('the CLI runs no transactions')),
+      schedule: () => Promise.reject(new Error('the fake client has no schedules')),
+      cancel: () => Promise.reject(new Error('the fake client has no schedules')),
       flush: async () => {},
       close: async () => {},
       [Symbol.asyncDispose]: async () => {},
@@ -173,6 +175,10 @@ export class FakeClient implements Client {
         this.topics.set(name, topic)
         this.records.set(name, [])
         return { ...topic, created: true }
+      },
+      describeSchedules: () => Promise.reject(new Error('the fake client has no schedules')),
+      listSchedules: () => {
+        throw new Error('the fake client has no schedules')
       },
       listRemovals: async () => ({ windowMs: 0, removals: [] }),
       undoRemoval: (topic) => Promise.reject(new EastGuardError('NO_PENDING_REMOVAL', topic)),

@@ -8,6 +8,7 @@ import { GROUP_PARTITIONS_MAX } from '../../../src/model/group/membership.ts'
 import { encodeProgress } from '../../../src/model/group/progress-codec.ts'
 import { nodeId, topicId as toTopicId } from '../../../src/model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../../src/model/limits.ts'
+import { CANCEL_OUTCOMES_MAX } from '../../../src/model/schedule/limits.ts'
 import { PARTITIONS_MAX } from '../../../src/model/topic/policy.ts'
 import * as access from '../../../src/wire/native/access.ts'
 import * as backups from '../../../src/wire/native/backups.ts'
@@ -34,6 +35,7 @@ import {
   recoverAndReport,
   resumeCollection,
 } from '../../../src/wire/native/recovery.ts'
+import * as schedules from '../../../src/wire/native/schedules.ts'
 import * as topics from '../../../src/wire/native/topics.ts'
 import * as transactions from '../../../src/wire/native/transactions.ts'
 import { batchOf, slotOf } from '../../support/broker/raw-client.ts'
@@ -147,6 +149,17 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
       token: '0'.repeat(32),
       ifNotExists: true,
       policy: {},
+    })),
+    DESCRIBE_SCHEDULES: one(schedules.describeSchedules, () => ({ topic: TEXT, upcoming: 1000 })),
+    LIST_SCHEDULES: one(schedules.listSchedules, () => ({
+      topic: TEXT,
+      idPrefix: TEXT,
+      from: 0,
+      limit: 1000,
+    })),
+    FIND_CANCEL_OUTCOMES: one(schedules.findCancelOutcomes, () => ({
+      topic: TEXT,
+      offsets: times(CANCEL_OUTCOMES_MAX, () => 2 ** 40),
     })),
     LIST_REMOVALS: one(topics.listRemovals, () => ({ topic: '', after: TEXT })),
     END_REMOVAL: one(topics.endRemoval, () => ({

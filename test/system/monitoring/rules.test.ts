@@ -64,6 +64,7 @@ test('the metadata queue alert needs three rising windows and a deep queue', () 
       idFillRatio: 0,
       idMemoryRatio: 0,
       stalledPartitions: 0,
+      schedules: { lateSeconds: 0, loadingSeconds: 0, memoryRatio: 0 },
     }
     return [...brokerConditions(broker)].length > 0
   }

@@ -19,7 +19,7 @@ import type { StripeBroker } from '../../../core/placement/striping.ts'
 import { shardOfTopic } from '../../../model/cluster/shards.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import { SATURATED } from '../../../model/limits.ts'
-import { isSystemTopic } from '../../../model/topic/name.ts'
+import { isInternalTopic } from '../../../model/topic/name.ts'
 import { scalesByLoad, scalingPolicy } from '../../../model/topic/policy.ts'
 import type { SegmentMessage, WorkOffer } from '../../../wire/peer/segments.ts'
 import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
@@ -115,7 +115,7 @@ export class WorkBalancer {
     return ranges.flatMap(({ key, topic: { name, policy, active }, partitions }) => {
       const id = rangeId(key)
       const replicas = this.segments.openSegment(id)?.replicas
-      if (replicas?.[0] !== this.options.nodeId || isSystemTopic(name)) return []
+      if (replicas?.[0] !== this.options.nodeId || isInternalTopic(name)) return []
       const { maxRanges, splitWindowMs } = scalingPolicy(policy)
       return {
         id,

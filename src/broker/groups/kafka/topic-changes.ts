@@ -9,7 +9,7 @@ import { unlessDeleted } from '../../../core/metadata/pending-removals.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
 import type { SubscribedTopic } from '../../../model/group/consumer-group.ts'
 import type { TopicId } from '../../../model/ids.ts'
-import { isSystemTopic } from '../../../model/topic/name.ts'
+import { isInternalTopic } from '../../../model/topic/name.ts'
 import type { TopicSummary } from '../../../model/topic/summary.ts'
 import { Pacer } from '../../listing/sorted.ts'
 import type { TopicList } from '../../listing/topic-list.ts'
@@ -102,7 +102,7 @@ export class TopicChanges {
     if (this.metadata.topicNamed(name) !== 'unknown') return true
     const last = this.observed.get(name)
     if (last !== undefined) return this.isValid(last.atMs)
-    return this.isValid(this.listedAtMs) && !isSystemTopic(name)
+    return this.isValid(this.listedAtMs) && !isInternalTopic(name)
   }
 
   isLocal(name: string): boolean {
@@ -172,7 +172,7 @@ export class TopicChanges {
       if (pacer.isDue(STEPS_PER_LISTED_TOPIC)) await pacer.pause()
     }
     for (const name of this.observed.keys()) {
-      if (isOlder(name) && !isSystemTopic(name)) {
+      if (isOlder(name) && !isInternalTopic(name)) {
         this.observe(name, undefined)
         if (this.observed.get(name)?.topic === undefined) this.observed.delete(name)
       }

@@ -3,7 +3,7 @@
 
 import { RE2JS, RE2JSException } from 're2js'
 import { nextTurn } from '../../../base/timing.ts'
-import { isSystemTopic } from '../../../model/topic/name.ts'
+import { isInternalTopic } from '../../../model/topic/name.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import { PATTERN_GRANTS_CHECK_MS } from '../timings.ts'
 import { compileCost } from './pattern-cost.ts'
@@ -94,7 +94,7 @@ export class TopicPattern {
     for (const name of names) {
       const { size } = matches
       if (changes.lookUp(name) === undefined) matches.delete(name)
-      else if (!isSystemTopic(name) && expression.matcher(name).matches()) matches.add(name)
+      else if (!isInternalTopic(name) && expression.matcher(name).matches()) matches.add(name)
       if (matches.size !== size) this.byUser.clear()
       steps += name.length * expression.programSize()
       if (steps < STEPS_PER_TURN) continue

@@ -9,11 +9,13 @@ import { assert } from '../../../base/assert.ts'
 import { forEachConcurrently } from '../../../base/concurrently.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { backoffMs } from '../../../base/timing.ts'
+import { compactionGeneration } from '../../../core/metadata/compaction.ts'
 import { listGroupConfigs } from '../../../core/metadata/group-configs.ts'
 import { emptyState, putTopic } from '../../../core/metadata/machine.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
 import type { BackupGap } from '../../../model/cluster/backup.ts'
 import type { TopicId } from '../../../model/ids.ts'
+import { isScheduleLog } from '../../../model/topic/name.ts'
 import { isCompacted } from '../../../model/topic/policy.ts'
 import type { TopicSummary } from '../../../model/topic/summary.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
@@ -48,7 +50,7 @@ import {
 import type { Job } from '../jobs/job.ts'
 import { JobPin } from '../jobs/job-pins.ts'
 import type { StoreConnection } from '../store/store-connection.ts'
-import { type Cut, CutChooser, type CutDeps, FailedCut } from './cut.ts'
+import { type Cut, CutChooser, type CutDeps, FailedCut, savedPositions } from './cut.ts'
 import { offsetsByTopic, pagesOfGroups } from './groups.ts'
 import { Pauses } from './pauses.ts'
 import { type StoredBackup, storeOnce } from './rivals.ts'
@@ -289,8 +291,12 @@ class Backup {
       )
     let topic = cutTopic(current)
     if (cut.isConsistent) {
+      const { name, topicId } = topic
+      const { generation = 0 } = cut.cursors.get(topicId) ?? {}
+      if (isScheduleLog(name) && compactionGeneration(topic) !== generation)
+        throw new FailedCut(`the schedule log ${name} was compacted during the upload`)
       topic = trimTopic(topic, found)
-      const crossing = crossingOf(topic, found.stable, unread.get(topic.topicId) ?? [])
+      const crossing = crossingOf(topic, found.stable, unread.get(topicId) ?? [])
       if (crossing !== undefined) throw new FailedCut(crossing)
     }
     const ended = withLostEnds(topic, found)
@@ -305,13 +311,10 @@ class Backup {
     for (const topic of topics) putTopic(state, topic)
     await this.write(pinsPage(page), topics.flatMap(dirsOf))
     await this.write(topicsPage(page), state)
-    if (cut.isConsistent)
+    if (cut.isConsistent || topics.some(({ name }) => isScheduleLog(name)))
       await this.write(
         positionsPage(page),
-        topics.map(({ topicId }) => ({
-          topicId,
-          positions: cut.topics.get(topicId)?.positions ?? [],
-        })),
+        topics.map((topic) => ({ topicId: topic.topicId, positions: savedPositions(cut, topic) })),
       )
     return page
   }

@@ -3,23 +3,27 @@
 //   hold the commits ──> committed offsets ──> topics ──> their ends ──> pipelines' inputs ──> release
 //
 // Under the hold, a transaction has all its commit markers below the ends, or none. The offsets and
-// the progress come before the ends, so that no group is ahead of its input or its output.
+// the progress come before the ends, so that no group is ahead of its input or its output. The cursors of
+// the schedule logs do too, so that none is ahead of its target.
 
 import { toHex } from '../../../base/bytes.ts'
 import { forEachConcurrently } from '../../../base/concurrently.ts'
 import { EastGuardError, messageOf } from '../../../base/errors.ts'
+import { compactionGeneration } from '../../../core/metadata/compaction.ts'
 import { unlessDeleted } from '../../../core/metadata/pending-removals.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
 import type { ResetRequest } from '../../../model/group/offsets.ts'
 import type { ProgressPage } from '../../../model/group/progress-messages.ts'
 import type { TopicId } from '../../../model/ids.ts'
-import { isSystemTopic } from '../../../model/topic/name.ts'
+import { CURSOR_SOURCE } from '../../../model/schedule/commands.ts'
+import { isScheduleLog, isSystemTopic } from '../../../model/topic/name.ts'
 import type { TopicSummary } from '../../../model/topic/summary.ts'
 import type { OffsetsApi } from '../../api/offsets.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import type { TopicList } from '../../listing/topic-list.ts'
 import type { MetadataLog } from '../../metadata/types.ts'
 import { COMMIT_HOLD_MS } from '../../transactions/timings.ts'
+import type { PipelinePosition } from '../format/manifest.ts'
 import { sealedEnd } from '../format/topic-cut.ts'
 import type { Coordinators } from '../jobs/coordinators.ts'
 import type { Job } from '../jobs/job.ts'
@@ -40,7 +44,7 @@ export interface CutDeps {
   readonly metadata: MetadataLog
   readonly rangeEnds: RangeEnds
   readonly coordinators: Coordinators
-  readonly topicList: Pick<TopicList, 'read'>
+  readonly topicList: Pick<TopicList, 'withScheduleLogs'>
   readonly offsets: OffsetsApi
 }
 
@@ -52,7 +56,16 @@ export interface Cut {
   readonly isConsistent: boolean
   readonly groups: readonly ResetRequest[]
   readonly progress: readonly ProgressPage[]
+  readonly cursors: ReadonlyMap<TopicId, SavedCursor>
   readonly topics: ReadonlyMap<TopicId, TopicEnds>
+}
+
+/** A schedule log, before the ends were read. */
+interface SavedCursor {
+  /** Empty if nothing was delivered yet. */
+  readonly positions: readonly PipelinePosition[]
+  /** A later compaction may have removed records that were delivered only after the cut. */
+  readonly generation: number
 }
 
 type Ends = Map<TopicId, TopicEnds>
@@ -77,7 +90,7 @@ export class CutChooser {
   async list(): Promise<readonly TopicSummary[]> {
     const { metadata, topicList } = this.deps
     await metadata.readBarrierOnAll()
-    return (await topicList.read()).filter(({ name }) => !isSystemTopic(name))
+    return await topicList.withScheduleLogs()
   }
 
   /** Rejects with FailedCut. */
@@ -97,9 +110,12 @@ export class CutChooser {
     const read = async (): Promise<Cut> => {
       const groups = await coordinators.readOffsets()
       const progress = await coordinators.readProgress()
-      const ends = await this.endsInHold(await this.list())
+      const listed = await this.list()
+      const logs = await this.fresh(listed.filter(({ name }) => isScheduleLog(name)))
+      const cursors = cursorsOf(logs, await this.endsInHold(logs))
+      const ends = await this.endsInHold(listed)
       await this.extendInputs(ends)
-      return { isConsistent: true, groups, progress, topics: ends }
+      return { isConsistent: true, groups, progress, cursors, topics: ends }
     }
     const token = toHex(ports.random.bytes(8))
     const cut = await coordinators.withoutCommits(token, read).catch((error: unknown) => {
@@ -123,6 +139,8 @@ export class CutChooser {
     const groups = await readGroups(this.deps.offsets, job)
     const progress = await job.retry(() => this.deps.coordinators.readProgress())
     let left = await this.fresh(await job.retry(() => this.list()))
+    const logs = left.filter(({ name }) => isScheduleLog(name))
+    const cursors = cursorsOf(logs, await this.availableEnds(logs))
     const first = await this.availableEnds(left)
     const topics = new Map(first)
     const isOpen = ({ topicId }: Topic): boolean => {
@@ -136,7 +154,7 @@ export class CutChooser {
       if (open !== undefined)
         throw new EastGuardError('NOT_READY', `topic ${open.name} has an open transaction`)
     }, BACKUP_WAIT_MS)
-    return { isConsistent: false, groups, progress, topics }
+    return { isConsistent: false, groups, progress, cursors, topics }
   }
 
   /**
@@ -220,6 +238,23 @@ export class CutChooser {
     })
     return topics
   }
+}
+
+function cursorsOf(logs: readonly Topic[], ends: Ends): Cut['cursors'] {
+  const cursors = logs.map((log) => {
+    const all = ends.get(log.topicId)?.positions ?? []
+    const positions = all.filter(({ source }) => source === CURSOR_SOURCE)
+    return [log.topicId, { positions, generation: compactionGeneration(log) }] as const
+  })
+  return new Map(cursors)
+}
+
+/** The pipeline positions that the backup stores with a topic. */
+export function savedPositions(cut: Cut, { name, topicId }: Topic): readonly PipelinePosition[] {
+  const positions = cut.isConsistent ? (cut.topics.get(topicId)?.positions ?? []) : []
+  if (!isScheduleLog(name)) return positions
+  const others = positions.filter(({ source }) => source !== CURSOR_SOURCE)
+  return [...others, ...(cut.cursors.get(topicId)?.positions ?? [])]
 }
 
 function withSealedEnds(found: TopicEnds, topic: Topic): TopicEnds {

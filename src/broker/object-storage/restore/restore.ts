@@ -13,10 +13,11 @@ import { PrioritySemaphore } from '../../../base/limits/priority-semaphore.ts'
 import { featureLevel } from '../../../core/metadata/features.ts'
 import type { Placement, Segment, Topic } from '../../../core/metadata/types.ts'
 import { type BackupGap, type RestoreJobRequest, UPLOADS } from '../../../model/cluster/backup.ts'
+import { FEATURE_LEVEL_6 } from '../../../model/cluster/versions.ts'
 import type { TopicId } from '../../../model/ids.ts'
 import { transfersAtOnce } from '../../../model/memory-limits.ts'
 import { defaultMode } from '../../../model/topic/deduplication-mode.ts'
-import { checkTopicName, isSystemTopic } from '../../../model/topic/name.ts'
+import { checkTopicName, isInternalTopic } from '../../../model/topic/name.ts'
 import { minInsyncDefault, type TopicPolicy } from '../../../model/topic/policy.ts'
 import { checkPolicy } from '../../../model/topic/policy-check.ts'
 import { alteredPolicy, type StoredPolicy } from '../../../model/topic/stored-policy.ts'
@@ -24,6 +25,7 @@ import type { ObjectStore } from '../../../ports/object-store.ts'
 import type { ObjectReader } from '../../../storage/remote/remote-segment.ts'
 import type { OffsetsApi } from '../../api/offsets.ts'
 import type { WallClocks } from '../../common/wall-clocks.ts'
+import { requireFeatureLevel } from '../../metadata/feature-level.ts'
 import { refused } from '../../metadata/refused.ts'
 import type { PeerCalls } from '../../rpc/peer-calls.ts'
 import {
@@ -48,7 +50,14 @@ import { SavedProgress } from './progress.ts'
 import { checkRestorable, planRestore, type RestorePlan, restoredTopic } from './restore-plan.ts'
 import { listOf, matches, openBackup, type SavedBackup, selectEntries } from './saved-backup.ts'
 import { COPY_BYTES, type CopyJob, TopicCopy, type TopicCopyDeps } from './topic-copy.ts'
-import { TopicNames, type TopicNamesDeps, type Wanted, WITH_GAPS } from './topic-names.ts'
+import {
+  TopicNames,
+  type TopicNamesDeps,
+  targetsFirst,
+  type Wanted,
+  WITH_GAPS,
+  withNames,
+} from './topic-names.ts'
 import { restoreUsers } from './users.ts'
 
 const TOPICS_AT_ONCE = 8
@@ -132,10 +141,9 @@ export class Restore {
     const others = await this.otherRestores()
     if (request.backupId === '') await this.checkNoOtherIsMeant(others)
     await warnOfEarlierTopics(this.copyJob.source, job, backup.entries, request.topics)
-    const wanted = selectEntries(backup, request.topics, job.backupId).map((entry) => ({
-      entry,
-      name: request.newName || entry.name,
-    }))
+    const wanted = withNames(selectEntries(backup, request.topics, job.backupId), request.newName)
+    if (wanted.some(({ target }) => target !== undefined))
+      requireFeatureLevel(deps.metadata, { feature: 'scheduling', level: FEATURE_LEVEL_6 })
     job.topicsTotal = wanted.length
     const left = new Set(await names.acquire(wanted))
     this.newIdOf = (topicId) => names.newIdOf(topicId, backup.entries)
@@ -154,9 +162,11 @@ export class Restore {
       job.bytesTotal += saved === undefined ? 0 : bytesOf(saved)
     }
     job.step = 'copying'
-    await forEachConcurrently(wanted, TOPICS_AT_ONCE, (topic) =>
-      this.unlessDamaged(topic.name, () => this.restoreOne(topic, left.has(topic))),
-    )
+    for (const step of targetsFirst(wanted))
+      await forEachConcurrently(step, TOPICS_AT_ONCE, async (topic) => {
+        if (topic.target === undefined || !this.failures.has(topic.target.name))
+          await this.unlessDamaged(topic.name, () => this.restoreOne(topic, left.has(topic)))
+      })
     const { topics } = request
     if (topics.length === 0 || topics.some((name) => name.includes('*')))
       for (const why of backup.damage) this.failures.set('a topic', new Error(why))
@@ -438,7 +448,7 @@ export function checkRestoreRequest({ topics, newName }: RestoreJobRequest): voi
       'a restore under a new name needs exactly one topic; name that topic without a wildcard',
     )
   checkTopicName(newName)
-  if (isSystemTopic(newName))
+  if (isInternalTopic(newName))
     throw new EastGuardError(
       'TOPIC_PROTECTED',
       `names like '${newName}' are reserved for system topics`,

@@ -8,6 +8,8 @@ import type { Topic } from '../../../core/metadata/types.ts'
 import type { User } from '../../../model/access/types.ts'
 import { type BackupGap, type RestoreJobRequest, UPLOADS } from '../../../model/cluster/backup.ts'
 import type { NamedGroupConfig } from '../../../model/group/config.ts'
+import { isLogOf } from '../../../model/schedule/log.ts'
+import { isScheduleLog, SCHEDULE_LOG_PREFIX } from '../../../model/topic/name.ts'
 import type { NamedTopic } from '../../../model/topic/summary.ts'
 import { OWNER_KEY } from '../../../storage/remote/keys.ts'
 import { isNotFound, type ObjectReader } from '../../../storage/remote/remote-segment.ts'
@@ -139,10 +141,12 @@ function ofManifest(source: ObjectReader, manifest: Manifest, job: Job): SavedBa
     job.warn(
       'the backup is inconsistent, so it can have parts of transactions, and pipelines can repeat outputs',
     )
+  const logs = manifest.topics.filter(({ name }) => isScheduleLog(name))
+  const pagesWithLogs = new Set(logs.map(({ page }) => page))
   const readPage = (page: number) =>
     Promise.all([
       readObject(source, id, topicsPage(page)),
-      isConsistent ? readObject(source, id, positionsPage(page)) : [],
+      isConsistent || pagesWithLogs.has(page) ? readObject(source, id, positionsPage(page)) : [],
     ])
   const pages = new Map<number, ReturnType<typeof readPage>>()
   const entryOf = ({ name, topicId, page }: Manifest['topics'][number]): SavedEntry => ({
@@ -186,10 +190,24 @@ function ofManifest(source: ObjectReader, manifest: Manifest, job: Job): SavedBa
 
 /**
  * The entries that match `names`, or all entries if the list is empty. A `*` in a name matches any
- * characters.
+ * characters. Each is followed by its schedule log, if it has one.
  */
 export function selectEntries(
-  { entries, damage }: SavedBackup,
+  backup: SavedBackup,
+  names: readonly string[],
+  backupId: string,
+): readonly SavedEntry[] {
+  const byName = new Map(backup.entries.map((entry) => [entry.name, entry]))
+  const entries = backup.entries.filter(({ name }) => !isScheduleLog(name))
+  return selectNamed(entries, backup.damage, names, backupId).flatMap((entry) => {
+    const log = byName.get(SCHEDULE_LOG_PREFIX + entry.name)
+    return log !== undefined && isLogOf(log, entry) ? [entry, log] : entry
+  })
+}
+
+function selectNamed(
+  entries: readonly SavedEntry[],
+  damage: readonly string[],
   names: readonly string[],
   backupId: string,
 ): readonly SavedEntry[] {

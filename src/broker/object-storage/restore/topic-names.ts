@@ -7,6 +7,9 @@ import { deletionFault } from '../../../core/metadata/pending-removals.ts'
 import type { BackupJobRef } from '../../../model/cluster/backup.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../../model/cluster/shards.ts'
 import type { TopicId } from '../../../model/ids.ts'
+import { isLogOf, scheduleLogId, scheduleLogName } from '../../../model/schedule/log.ts'
+import { isScheduleLog } from '../../../model/topic/name.ts'
+import type { NamedTopic } from '../../../model/topic/summary.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import { refused } from '../../metadata/refused.ts'
 import type { MetadataLog } from '../../metadata/types.ts'
@@ -29,6 +32,27 @@ export interface Wanted {
   readonly entry: SavedEntry
   /** The name that the topic gets in this cluster. */
   readonly name: string
+  /** Set for a schedule log. */
+  readonly target?: Wanted
+}
+
+/** For the result of `selectEntries`. `newName` is empty, or there is only one topic. */
+export function withNames(entries: readonly SavedEntry[], newName: string): readonly Wanted[] {
+  const wanted: Wanted[] = []
+  for (const entry of entries) {
+    const target = isScheduleLog(entry.name) ? wanted.at(-1) : undefined
+    if (target === undefined) wanted.push({ entry, name: newName || entry.name })
+    else wanted.push({ entry, name: scheduleLogName(target.name), target })
+  }
+  return wanted
+}
+
+/** A schedule log's id derives from its target's, and a log without a target is deleted. */
+export function targetsFirst(wanted: readonly Wanted[]): readonly [Wanted[], Wanted[]] {
+  return [
+    wanted.filter(({ target }) => target === undefined),
+    wanted.filter(({ target }) => target !== undefined),
+  ]
 }
 
 export class TopicNames {
@@ -104,7 +128,7 @@ export class TopicNames {
     if (wanted !== undefined) return Promise.resolve(wanted)
     const entry = this.others.has(savedId)
       ? undefined
-      : entries.find(({ topicId }) => topicId === savedId)
+      : entries.find(({ topicId, name }) => topicId === savedId && !isScheduleLog(name))
     if (entry !== undefined)
       this.others.set(
         savedId,
@@ -182,8 +206,8 @@ export class TopicNames {
   ): Promise<boolean> {
     const { job, deps } = this
     let isComplete = true
-    const reserve = async ({ name, entry }: Wanted): Promise<void> => {
-      const topicId = this.randomId(name)
+    const reserve = async ({ name, entry, target }: Wanted): Promise<void> => {
+      const topicId = target === undefined ? this.randomId(name) : this.logIdOf(target)
       this.ids.set(entry.topicId, topicId)
       if (!isComplete) return
       const { creationToken } = entry
@@ -202,12 +226,30 @@ export class TopicNames {
       else if (result.code === 'TOPIC_EXISTS' || result.code === 'METADATA_CONFLICT')
         isComplete = false
       else throw refused(result)
+      if (result.ok && target !== undefined) this.checkBound(result.answer.topicId, name, target)
     }
     // The first name is reserved alone, so that only one of two restores of the same topics goes on
     // to the others.
-    await forEachConcurrently(left.slice(0, 1), 1, reserve)
-    await forEachConcurrently(left.slice(1), TOPICS_AT_ONCE, reserve)
+    const [targets, logs] = targetsFirst(left)
+    for (const step of [targets.slice(0, 1), targets.slice(1), logs])
+      await forEachConcurrently(step, TOPICS_AT_ONCE, reserve)
     return isComplete
+  }
+
+  private logIdOf(target: Wanted): TopicId {
+    const random = this.deps.ports.random.bytes(TOPIC_ID_RANDOM_BYTES)
+    return scheduleLogId(this.restored(target), random)
+  }
+
+  /** An earlier attempt may have reserved the id for a target that has been purged since. */
+  private checkBound(topicId: TopicId, name: string, target: Wanted): void {
+    if (isLogOf({ name, topicId }, this.restored(target))) return
+    const message = `an unfinished restore of this backup has reserved ${name} for an earlier topic`
+    throw new EastGuardError('TOPIC_EXISTS', message, { hint: 'restore it with --as' })
+  }
+
+  private restored({ name, entry }: Wanted): NamedTopic {
+    return { name, topicId: this.ids.get(entry.topicId) as TopicId }
   }
 
   private randomId(name: string): TopicId {

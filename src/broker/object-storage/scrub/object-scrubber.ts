@@ -77,7 +77,7 @@ interface Dependencies extends Uses<'options' | 'ports' | 'wallClocks' | 'metada
   readonly scope: Scope
   readonly settings: NonNullable<ObjectStoreSettings['scrub']>
   readonly budget: BackgroundBudget
-  readonly topicList: Pick<TopicList, 'read'>
+  readonly topicList: Pick<TopicList, 'withScheduleLogs'>
   readonly connection: StoreConnection
   readonly checker: UploadChecker
   readonly damaged: DamagedUploads
@@ -185,7 +185,7 @@ export class ObjectScrubber {
   private async scrubTopics(after: string): Promise<void> {
     const { topicList, damaged } = this.deps
     const first = after.slice(SEGMENTS_DIR.length).split('/')[0] ?? ''
-    const topicIds = (await topicList.read()).map(({ topicId }) => topicId)
+    const topicIds = (await topicList.withScheduleLogs()).map(({ topicId }) => topicId)
     for (const topicId of topicIds.filter((id) => id >= first).sort()) {
       const topic = await this.fresh(topicId)
       const uploads = (topic === undefined ? [] : recordedUploads(topic))

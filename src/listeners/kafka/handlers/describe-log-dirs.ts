@@ -1,6 +1,6 @@
 import type { NodeId } from '../../../model/ids.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
-import { isSystemTopic } from '../../../model/topic/name.ts'
+import { isInternalTopic } from '../../../model/topic/name.ts'
 import { heldBy } from '../../../model/topic/summary.ts'
 import { DESCRIBE_LOG_DIRS } from '../../../wire/kafka/messages/describe-log-dirs.ts'
 import { failureOf } from '../errors.ts'
@@ -16,7 +16,7 @@ export const describeLogDirs: Handler = handler(DESCRIBE_LOG_DIRS, async (reques
   const logDir = 'data_dir'
   try {
     const listed = (await broker.topics.listLocal(context)).filter(
-      ({ name }) => requested?.has(name) ?? !isSystemTopic(name),
+      ({ name }) => requested?.has(name) ?? !isInternalTopic(name),
     )
     const topics = await mapInChunks(session, listed, async (topic) => {
       const { name } = topic

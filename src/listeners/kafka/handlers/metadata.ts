@@ -2,7 +2,7 @@ import { EastGuardError } from '../../../base/errors.ts'
 import { hasCode } from '../../../base/has-code.ts'
 import { topicId } from '../../../model/ids.ts'
 import { leaderEpochOf, type TopicView } from '../../../model/topic/metadata.ts'
-import { checkTopicName, isSystemTopic } from '../../../model/topic/name.ts'
+import { checkTopicName, isInternalTopic, isScheduleLog } from '../../../model/topic/name.ts'
 import type { Tier } from '../../../model/topic/policy.ts'
 import { summarize, type TopicSummary } from '../../../model/topic/summary.ts'
 import { encodeElement } from '../../../wire/kafka/codec.ts'
@@ -150,7 +150,7 @@ async function findOrCreate(
     return await topics.route(context, ref, failoverMs)
   } catch (error) {
     if (!mayCreate || name === undefined || !hasCode(error, 'UNKNOWN_TOPIC')) throw error
-    if (KAFKA_INTERNAL_TOPICS.has(name)) throw error
+    if (KAFKA_INTERNAL_TOPICS.has(name) || isScheduleLog(name)) throw error
   }
   if (--creations.left < 0)
     throw new EastGuardError('TOO_MANY_REQUESTS', 'the request has created too many topics')
@@ -201,7 +201,7 @@ export function describe(
   return {
     name: topic.name,
     topicId: topic.topicId,
-    isInternal: isSystemTopic(topic.name),
+    isInternal: isInternalTopic(topic.name),
     partitions,
   }
 }

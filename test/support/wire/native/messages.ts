@@ -65,6 +65,7 @@ import { GROUP_LOG_MESSAGES } from './group-log-messages.ts'
 import { margin } from './margin-messages.ts'
 import { OFFSET_MESSAGES } from './offset-messages.ts'
 import { RECOVERY_MESSAGES } from './recovery-messages.ts'
+import { SCHEDULE_MESSAGES } from './schedule-messages.ts'
 import { TRANSACTION_MESSAGES } from './transaction-messages.ts'
 
 export interface MessageCase<M = object> {
@@ -190,6 +191,7 @@ const removal = {
 export const MESSAGES = [
   ...ACCESS_MESSAGES,
   ...OFFSET_MESSAGES,
+  ...SCHEDULE_MESSAGES,
   ...TRANSACTION_MESSAGES,
   ...BACKUP_MESSAGES,
   ...RECOVERY_MESSAGES,

@@ -58,7 +58,7 @@ function checkDecoders(batch: Uint8Array, section: Uint8Array): boolean {
   assert.deepEqual(inTwoSteps, whole)
   const skimmed = readAll(batch, section, (reader) => reader.skim())
   if (whole !== undefined) assert.equal(skimmed?.length, whole.length)
-  const { done, value: fault } = validateRecords(batch, section).next()
+  const { done, value: fault } = validateRecords(batch, section, 't').next()
   assert.ok(done)
   if (!fault) assert.ok(whole !== undefined, 'a batch that was accepted cannot be read')
   else if (!fault.message.includes('offset delta')) assert.equal(whole, undefined, fault.message)

@@ -25,7 +25,7 @@ test('batch validation agrees with the decoder on every single-byte change of th
   for (let at = BATCH_HEADER_BYTES; at < sample().length; at++) {
     for (let byte = 0; byte < 256; byte++) {
       const batch = withByte(sample(), at, byte)
-      const fault = validateProducedBatch(batch, 1000)
+      const fault = validateProducedBatch(batch, 1000, 't')
       if (fault === undefined) {
         accepted++
         assert.equal(maxTimestamp(batch), Math.max(...readRecords(batch).map((r) => r.timestamp)))
@@ -40,20 +40,23 @@ test('batch validation agrees with the decoder on every single-byte change of th
 
 test('batch validation refuses bytes after the last record', () => {
   const twoOfThree = withByte(withByte(sample(), 60, 2), 26, 1)
-  assert.match(validateProducedBatch(twoOfThree, 1000)?.message ?? '', /follow the last record/)
+  assert.match(
+    validateProducedBatch(twoOfThree, 1000, 't')?.message ?? '',
+    /follow the last record/,
+  )
 })
 
 test('batch validation corrects a max timestamp that is too low or too high', () => {
   for (const wrong of [-1, 899, 901]) {
     const batch = withMaxTimestamp(sample(), wrong)
-    assert.equal(validateProducedBatch(batch, 1000), undefined)
+    assert.equal(validateProducedBatch(batch, 1000, 't'), undefined)
     assert.deepEqual(batch, sample())
   }
 })
 
 test('compressed and log-append-time batches keep their max timestamp', () => {
   for (const batch of [gzipBatch(), withByte(sample(), 22, 0x08)]) {
-    assert.equal(validateProducedBatch(withMaxTimestamp(batch, 5), 1000), undefined)
+    assert.equal(validateProducedBatch(withMaxTimestamp(batch, 5), 1000, 't'), undefined)
     assert.equal(maxTimestamp(batch), 5)
   }
 })

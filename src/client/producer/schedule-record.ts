@@ -1,0 +1,97 @@
+// Turns the arguments of `schedule` and `cancel` into records for the topic's schedule log. It checks
+// what it can, because the broker refuses whole batches.
+
+import { types } from 'node:util'
+import { equalBytes, utf8 } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { invalidSchedule, isScheduleHeader, SCHEDULE_HEADER } from '../../model/schedule/headers.ts'
+import { SCHEDULE_BATCH_BYTES } from '../../model/schedule/limits.ts'
+import { scheduleLogName } from '../../model/schedule/log.ts'
+import { cancelHeaders, scheduleHeaders } from '../../model/schedule/options.ts'
+import { checkTopicName } from '../../model/topic/name.ts'
+import { copyOf } from '../record-conversion.ts'
+import type { ProducerRecord } from '../types.ts'
+import {
+  hasFields,
+  invalidType,
+  isOmitted,
+  topicArgument,
+  wholeArgument,
+} from '../validation/arguments.ts'
+import { checkNames } from '../validation/names.ts'
+import type { RecordBytes } from './pending-send.ts'
+import { headerList } from './record.ts'
+import type { ScheduledRecord } from './schedule-api.ts'
+import type { ProducerSettings } from './settings.ts'
+
+const FIELDS: readonly (keyof ScheduledRecord)[] = [
+  'topic',
+  'key',
+  'value',
+  'headers',
+  'partition',
+  'deduplicationId',
+  'delayMs',
+  'deliverAt',
+  'cron',
+  'timeZone',
+  'scheduleId',
+]
+const CRON_KEY = utf8(SCHEDULE_HEADER.cron)
+
+/** Throws INVALID_ARGUMENT, INVALID_ACKS or INVALID_SCHEDULE. */
+export function scheduleRecord(
+  input: unknown,
+  settings: ProducerSettings,
+  nowMs: number,
+): ProducerRecord {
+  if (!hasFields(input)) throw invalidType('a record', input, '{ topic, value, delayMs } is needed')
+  checkNames('a scheduled record', input, FIELDS)
+  const { topic, key, value, headers, partition: chosen, deduplicationId } = copyOf(input)
+  const partition = isOmitted(chosen) ? undefined : wholeArgument('partition', chosen)
+  if (settings.partitioner !== undefined && partition === undefined)
+    throw invalidSchedule(
+      "brokers place a scheduled record, and cannot call this producer's partitioner; give the record a partition",
+    )
+  const own = isOmitted(headers) ? [] : headerList(headers, String)
+  const taken = own.find((header) => isScheduleHeader(header.key))
+  if (taken !== undefined)
+    throw invalidSchedule(`schedule sets the header ${taken.key} itself, from the record's fields`)
+  const { delayMs, deliverAt: at, cron, timeZone, scheduleId } = input
+  const deliverAt = types.isDate(at) ? at.getTime() : at
+  const options = { delayMs, deliverAt, cron, timeZone, scheduleId, partition }
+  return {
+    topic: logOf(topic, settings),
+    partition: 0,
+    key,
+    value,
+    headers: [...own, ...scheduleHeaders(options, nowMs)],
+    deduplicationId,
+  } as ProducerRecord
+}
+
+/** Throws like `scheduleRecord`. */
+export function cancelRecord(
+  topic: unknown,
+  scheduleId: unknown,
+  settings: ProducerSettings,
+): ProducerRecord {
+  const log = logOf(topic, settings)
+  return { topic: log, partition: 0, value: null, headers: cancelHeaders(scheduleId) }
+}
+
+/** A recurring schedule gets a batch of its own, so that a wrong expression fails no other record. */
+export function scheduleBatchBytes({ headers }: RecordBytes, bytesMax: number): number {
+  const recurs = headers.some(({ key }) => typeof key !== 'string' && equalBytes(key, CRON_KEY))
+  return recurs ? 0 : Math.min(bytesMax, SCHEDULE_BATCH_BYTES)
+}
+
+function logOf(topic: unknown, { acks = 'all' }: ProducerSettings): string {
+  if (acks !== 'all')
+    throw new EastGuardError('INVALID_ACKS', `scheduling needs acks 'all', not '${acks}'`, {
+      hint: "create the producer with acks: 'all'",
+    })
+  const name = topicArgument(topic)
+  checkTopicName(name)
+  return scheduleLogName(name)
+}
