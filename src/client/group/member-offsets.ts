@@ -1,5 +1,6 @@
 // A member's use of the offset store: claims partitions, finds their start offsets and commits.
 
+import { groupBy } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
 import { type Deadline, deadlineIn, within } from '../../base/timing.ts'
@@ -12,7 +13,7 @@ import { claimOffsets, commitOffsets } from '../offsets/committed.ts'
 import { OFFSET_RESET, startsAt } from '../offsets/lookup.ts'
 import { claimProgress, commitProgress, type StoredProgress } from '../offsets/progress.ts'
 import type { GroupStart } from './group-start.ts'
-import { groupBy, type OwnedPartition, type PartitionProgress } from './owned-partition.ts'
+import type { OwnedPartition, PartitionProgress } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'
 import { BACKGROUND_CALL_TIMEOUT_MS, OFFSET_RANGE_CHECK_MS } from './timings.ts'
 
@@ -76,7 +77,7 @@ export class MemberOffsets {
         owned.progress = this.restoreProgress?.(owned, stored?.[i] ?? { requests: [] })
         if (offset === NO_OFFSET) unread.push({ owned, at: startOf(owned.partition, metadata) })
       }
-      for (const [entry, ...others] of groupBy(unread, ({ at }) => JSON.stringify(at))) {
+      for (const [entry, ...others] of groupBy(unread, ({ at }) => JSON.stringify(at)).values()) {
         const batch = [entry.owned, ...others.map(({ owned }) => owned)] as const
         const found = await this.findOffsets(batch, entry.at, deadline)
         for (const [i, owned] of batch.entries()) owned.position = found[i] ?? 0
@@ -167,7 +168,9 @@ export class MemberOffsets {
         `${byTopic && planned.owned.topicId} ${planned.owned.incarnation} ${isRewind(planned)}`,
     )
     const results = await Promise.allSettled(
-      requests.map((batch) => this.send(batch, isRewind(batch[0]), deadline, byTopic)),
+      [...requests.values()].map((batch) =>
+        this.send(batch, isRewind(batch[0]), deadline, byTopic),
+      ),
     )
     for (const result of results) if (result.status === 'rejected') throw result.reason
   }

@@ -3,6 +3,7 @@
 //   gaining   wait until free ─> acquire ─> claim and read the offset ─> onAssigned ─> deliver
 //   losing    stop delivering ─> wait for unfinished records ─> onRevoked ─> commit ─> release
 
+import { groupBy } from '../../base/collections/maps.ts'
 import { type Deadline, deadlineIn, sleep, within } from '../../base/timing.ts'
 import { assignedTo } from '../../core/group/assignment.ts'
 import type { GroupState } from '../../core/group/group-state.ts'
@@ -13,7 +14,7 @@ import { withRunningTime } from '../suspension.ts'
 import type { RevokeReason } from './api.ts'
 import type { GroupStart } from './group-start.ts'
 import { isTransient, type MemberOffsets } from './member-offsets.ts'
-import { groupBy, OwnedPartition } from './owned-partition.ts'
+import { OwnedPartition } from './owned-partition.ts'
 import type { GroupSession } from './session.ts'
 import type { GroupSettings } from './settings.ts'
 import { CLAIM_RETRY_MS, CLAIM_WARNING_MS, SLOW_REVOCATION_MS } from './timings.ts'
@@ -112,7 +113,7 @@ export class Rebalancer {
     )
     if (losing.length > 0)
       session.background(this.handOver(losing.map(([, partition]) => partition)))
-    for (const batch of groupBy(gained, ({ topicId }) => topicId))
+    for (const batch of groupBy(gained, ({ topicId }) => topicId).values())
       session.background(this.start(batch))
     const wanted =
       this.retained.size === 0 ? this.target : new Map([...this.target, ...this.retained])

@@ -1,6 +1,7 @@
 // The lag of a member's partitions, for `status`. It is looked up anew, because a consumer that is
 // stuck has stopped fetching.
 
+import { groupBy } from '../../base/collections/maps.ts'
 import { type Deadline, deadlineIn } from '../../base/timing.ts'
 import { backlogOf, type PartitionEnd } from '../../model/group/lag.ts'
 import type { IsolationLevel } from '../api.ts'
@@ -9,7 +10,7 @@ import type { Cluster } from '../network/cluster.ts'
 import { highWatermarks, offsetsAt } from '../offsets/lookup.ts'
 import { signalOption, timeoutOption } from '../validation/call-options.ts'
 import type { PartitionStatus } from './api.ts'
-import { groupBy, type OwnedPartition } from './owned-partition.ts'
+import type { OwnedPartition } from './owned-partition.ts'
 import { GROUP_STATUS_TIMEOUT_MS } from './timings.ts'
 
 export function statusDeadline(cluster: Cluster, input: unknown): Deadline {
@@ -30,7 +31,8 @@ export async function partitionStatuses(
   partitions: readonly OwnedPartition[],
   query: Query,
 ): Promise<PartitionStatus[]> {
-  const topics = groupBy(partitions, ({ topicId }) => topicId).map(async (ofTopic) => {
+  const byTopic = groupBy(partitions, ({ topicId }) => topicId)
+  const topics = [...byTopic.values()].map(async (ofTopic) => {
     const ends = await endsOf(cluster, ofTopic, query).catch(() => [])
     return ofTopic.map((owned, i) => {
       const { topic, partition, finished: offset } = owned

@@ -1,11 +1,12 @@
 // The input of a transaction. Committing it must neither repeat nor skip a record, so in each
 // partition it has to start at or after the committed offset, with no unfinished record before it.
 
+import { groupBy } from '../../base/collections/maps.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import type { CommitRequest } from '../../model/group/offsets.ts'
 import type { TopicPartition } from '../group/api.ts'
 import { isFenced } from '../group/member-offsets.ts'
-import { groupBy, type OwnedPartition } from '../group/owned-partition.ts'
+import type { OwnedPartition } from '../group/owned-partition.ts'
 import { inRequests } from '../network/route.ts'
 import {
   invalidType,
@@ -102,7 +103,7 @@ export class ConsumedRecords {
     if (this.spans.some(({ owned }) => owned?.hasUncommittedRewind)) await this.consumer.settled()
     const keyOf = ({ owned }: { owned: OwnedPartition }): string =>
       `${owned.incarnation} ${owned.hasUncommittedRewind}`
-    for (const spans of groupBy(this.owned(), keyOf)) {
+    for (const spans of groupBy(this.owned(), keyOf).values()) {
       const { incarnation } = spans[0].owned
       const rewind = spans[0].owned.hasUncommittedRewind
       for (const batch of inRequests(spans)) {
