@@ -3,6 +3,7 @@
 import { utf16Encoding } from '../lines.ts'
 import type { InputOptions } from './types.ts'
 
+const CR = 0x0d
 const SAMPLE_BYTES = 65_536
 const COLUMN_NAME = /^"?[\p{L}_][\p{L}\p{N}_ .()/#%-]{0,63}"?$/u
 
@@ -28,7 +29,9 @@ export function formatWarnings(lines: readonly Uint8Array[], options: InputOptio
   return [
     ...warnings,
     ...(raw.startsWith('\ufeff') ? ['the byte order mark stays in the first value'] : []),
-    ...(raw.endsWith('\r') ? ["values keep the CR of CRLF line ends; tr -d '\\r' removes it"] : []),
+    ...(lines[0]?.at(-1) === CR
+      ? ["values keep the CR of CRLF line ends; tr -d '\\r' removes it"]
+      : []),
   ]
 }
 

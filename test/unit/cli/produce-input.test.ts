@@ -292,3 +292,11 @@ test('--csv stores nothing of a file with comments or titles above its header', 
   for (const input of ['#,a\n# 1,2', '# of items,a\n1,2', '#channel\n#general'])
     assert.equal((await produce(input, '--csv')).records.length, 1, input)
 })
+
+test('CRLF line ends get a warning however long the first line is', async () => {
+  for (const bytes of [1, 65_535, 65_536, 200_000]) {
+    const line = 'x'.repeat(bytes)
+    assert.match((await produce(`${line}\r\nb\r\n`, '')).err, /keep the CR of CRLF/, `${bytes}`)
+    assert.doesNotMatch((await produce(`${line}\nb\n`, '')).err, /warning/)
+  }
+})
