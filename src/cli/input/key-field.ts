@@ -1,5 +1,6 @@
 // Takes record keys from delimited lines for `produce --key-field`. The line is never modified.
 
+import { UsageError } from '../failure.ts'
 import { type Output, plural } from '../output.ts'
 
 const CR = 0x0d
@@ -64,12 +65,12 @@ export class KeyField {
     )
   }
 
-  private missingField(text: Buffer, number: number, fields: number): Error {
+  private missingField(text: Buffer, number: number, fields: number): UsageError {
     let cause = ''
     if (fields === 1) {
       cause = `; the delimiter '${this.delimiter.toString()}' does not occur in it${delimiterAdvice(text)}`
     }
-    return new Error(
+    return new UsageError(
       `line ${number} has ${plural(fields, 'field')}: there is no field ${this.field} for the key${cause}`,
     )
   }

@@ -200,7 +200,7 @@ test('produce --key-field takes keys from a field, and names the line that lacks
   const rig = await Rig.withTopic()
   const input = Readable.from(['a,b,c\n', 'd,e\n', 'f\nlast,x'].map((text) => Buffer.from(text)))
   const failed = await rig.run(['produce', 't', '--key-field', '2', '--delimiter', ','], input)
-  assert.equal(failed.code, 1)
+  assert.equal(failed.code, 2)
   assert.match(failed.err, /line 3 has 1 field: /)
   const keys = rig.client.records.get('t')?.map(({ key }) => key?.toString())
   assert.deepEqual(keys, ['b', 'e'])

@@ -300,3 +300,16 @@ test('CRLF line ends get a warning however long the first line is', async () => 
     assert.doesNotMatch((await produce(`${line}\nb\n`, '')).err, /warning/)
   }
 })
+
+test('a missing key field is a usage error in every format', async () => {
+  for (const [input, options] of [
+    ['a\tb\nc\n', '--key-field 2'],
+    ['a:b\nc\n', '-K :'],
+    ['{"id":1}\n{}\n', '--jsonl --values --key-field id'],
+    ['a,id\n1,2\n3\n', '--csv --key-field id'],
+  ] as const) {
+    const { code, err, records } = await produce(input, `${options} --json`)
+    assert.deepEqual([code, records.length], [2, 1], options)
+    assert.match(err, /"code":"USAGE"/)
+  }
+})

@@ -172,7 +172,7 @@ test('produce names the cause when input does not split as intended', async () =
   const rig = await Rig.withTopic()
   for (const [input, field, message] of [
     ['a,b\nc,d\n', '1', /warning: the delimiter '\\t' never occurs.*--delimiter ','/],
-    ['a;b\n', '2', /FAILED: line 1 .*--delimiter ';'/],
+    ['a;b\n', '2', /USAGE: line 1 .*--delimiter ';'/],
     ['a\tb\r\n\r\n\n', '2', /^warning: skipped 2 blank lines\n1 record stored in/m],
     ['a\t\tc\n', '2', /warning: line 1 has an empty key/],
     ['"a\tb"\tc\n', '2', /warning: line 1 has a quoted field/],
