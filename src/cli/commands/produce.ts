@@ -11,7 +11,7 @@ import type { CommandContext } from '../context.ts'
 import { interrupted, UsageError, withContext } from '../failure.ts'
 import { recordReader } from '../input/record-reader.ts'
 import type { Header, InputOptions, PositionUnit } from '../input/types.ts'
-import { plural } from '../output.ts'
+import { type Output, plural } from '../output.ts'
 import { producerAcks } from './acks.ts'
 import { headerOption, wholeNumber } from './arguments.ts'
 import { Feeder } from './produce-feeder.ts'
@@ -142,6 +142,7 @@ async function produce(
       )
     }
     await feeder.settled()
+    warnIfPastEnd(out, options, unit, next - 1)
   } catch (error) {
     await Promise.allSettled([producer.close(), feeder.settled()])
     out.note(`${plural(feeder.stored, 'record')} stored before the failure${skipped(feeder)}`)
@@ -156,6 +157,17 @@ async function produce(
   if (out.json)
     await out.document({ topic, records, bytes, seconds, ...(hasIds && { duplicates }) })
   else out.note(`${plural(records, 'record')} stored in ${seconds.toFixed(1)} s${skipped(feeder)}`)
+}
+
+function warnIfPastEnd(
+  out: Output,
+  { startAt = 1 }: ProduceOptions,
+  unit: PositionUnit,
+  last: number,
+): void {
+  if (startAt === 1 || startAt <= last) return
+  const end = last === 0 ? 'is empty' : `ends at ${unit} ${last}`
+  out.warn(`--start-at ${startAt} is past the end of the input, which ${end}`)
 }
 
 function skipped({ duplicates }: Feeder): string {

@@ -313,3 +313,25 @@ test('a missing key field is a usage error in every format', async () => {
     assert.match(err, /"code":"USAGE"/)
   }
 })
+
+test('--start-at past the end of the input gets a warning', async () => {
+  for (const [input, options, unit, last] of [
+    ['a\nb\n', '', 'line', 2],
+    ['a\nb', '', 'line', 2],
+    ['1\n\n2\n', '--jsonl --values', 'line', 3],
+    ['[1,\n\n2]', '--jsonl --values', 'element', 2],
+    ['a,b\n1,2\n3,4\n', '--csv', 'line', 3],
+  ] as const) {
+    const from = (start: number) => produce(input, `--start-at ${start} ${options}`)
+    const atEnd = await from(last)
+    assert.equal(atEnd.records.length, 1)
+    assert.doesNotMatch(atEnd.err, /warning/)
+    for (const start of [last + 1, 100]) {
+      const { code, err, records } = await from(start)
+      assert.deepEqual([code, records], [0, []])
+      assert.match(err, new RegExp(`warning: --start-at ${start} is past .* ${unit} ${last}\\b`))
+    }
+  }
+  assert.match((await produce('', '--start-at 2')).err, /warning: --start-at 2 .* is empty/)
+  assert.doesNotMatch((await produce('', '--start-at 1')).err, /warning/)
+})
