@@ -1,14 +1,16 @@
 // The produce command: writes the records that input/ reads, and says where to resume after a failure.
 
 import { createReadStream, fstatSync, openSync, statSync } from 'node:fs'
+import { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
+import { setImmediate } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import { CODECS, type Codec } from '../../base/compression/codecs.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ACKS, type Acks } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
-import { interrupted, UsageError, withContext } from '../failure.ts'
+import { interrupted, throwIfInterrupted, UsageError, withContext } from '../failure.ts'
 import { recordReader } from '../input/record-reader.ts'
 import type { Header, InputOptions, PositionUnit } from '../input/types.ts'
 import { type Output, plural } from '../output.ts'
@@ -214,7 +216,7 @@ function resumable(
 function openInput(
   { stdin, signal }: CommandContext,
   file: string | undefined,
-): { readonly input: Readable } & Disposable {
+): { readonly input: AsyncIterable<Uint8Array> } & Disposable {
   const input = file === undefined ? stdin : createReadStream('', { fd: openSync(file, 'r') })
   if (input === undefined) {
     throw new UsageError(
@@ -226,7 +228,20 @@ function openInput(
     input.destroy()
   }
   signal.addEventListener('abort', close)
-  return { input, [Symbol.dispose]: close }
+  const isPipe = file === undefined ? input instanceof Socket : statSync(file).isFIFO()
+  return { input: isPipe ? pipedInput(input, signal) : input, [Symbol.dispose]: close }
+}
+
+/**
+ * Ctrl-C also kills the program that writes to the pipe, often within a line. Node can report the end
+ * of the pipe before the signal, and the partial line must not be taken for the last record.
+ */
+async function* pipedInput(pipe: Readable, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  yield* pipe
+  // Only the second wait is certain to include a poll for signals.
+  await setImmediate()
+  await setImmediate()
+  throwIfInterrupted(signal)
 }
 
 /** The input size for the progress bar; 0 for a pipe or a terminal. */
