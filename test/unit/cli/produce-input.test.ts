@@ -292,3 +292,46 @@ test('--csv stores nothing of a file with comments or titles above its header', 
   for (const input of ['#,a\n# 1,2', '# of items,a\n1,2', '#channel\n#general'])
     assert.equal((await produce(input, '--csv')).records.length, 1, input)
 })
+
+test('CRLF line ends get a warning however long the first line is', async () => {
+  for (const bytes of [1, 65_535, 65_536, 200_000]) {
+    const line = 'x'.repeat(bytes)
+    assert.match((await produce(`${line}\r\nb\r\n`, '')).err, /keep the CR of CRLF/, `${bytes}`)
+    assert.doesNotMatch((await produce(`${line}\nb\n`, '')).err, /warning/)
+  }
+})
+
+test('a missing key field is a usage error in every format', async () => {
+  for (const [input, options] of [
+    ['a\tb\nc\n', '--key-field 2'],
+    ['a:b\nc\n', '-K :'],
+    ['{"id":1}\n{}\n', '--jsonl --values --key-field id'],
+    ['a,id\n1,2\n3\n', '--csv --key-field id'],
+  ] as const) {
+    const { code, err, records } = await produce(input, `${options} --json`)
+    assert.deepEqual([code, records.length], [2, 1], options)
+    assert.match(err, /"code":"USAGE"/)
+  }
+})
+
+test('--start-at past the end of the input gets a warning', async () => {
+  for (const [input, options, unit, last] of [
+    ['a\nb\n', '', 'line', 2],
+    ['a\nb', '', 'line', 2],
+    ['1\n\n2\n', '--jsonl --values', 'line', 3],
+    ['[1,\n\n2]', '--jsonl --values', 'element', 2],
+    ['a,b\n1,2\n3,4\n', '--csv', 'line', 3],
+  ] as const) {
+    const from = (start: number) => produce(input, `--start-at ${start} ${options}`)
+    const atEnd = await from(last)
+    assert.equal(atEnd.records.length, 1)
+    assert.doesNotMatch(atEnd.err, /warning/)
+    for (const start of [last + 1, 100]) {
+      const { code, err, records } = await from(start)
+      assert.deepEqual([code, records], [0, []])
+      assert.match(err, new RegExp(`warning: --start-at ${start} is past .* ${unit} ${last}\\b`))
+    }
+  }
+  assert.match((await produce('', '--start-at 2')).err, /warning: --start-at 2 .* is empty/)
+  assert.doesNotMatch((await produce('', '--start-at 1')).err, /warning/)
+})
