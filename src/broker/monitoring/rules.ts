@@ -29,9 +29,9 @@ export const LAG_MIN = 1000
 const QUEUE_RISES = 3
 const LAG_RISES = 5
 export const REPAIR_STALLED_SECONDS = 300
-export const SCHEDULE_LATE_SECONDS = 60
-export const SCHEDULE_LOADING_SECONDS = 600
-export const SCHEDULE_FILL_ALERT_RATIO = 0.8
+const SCHEDULE_LATE_SECONDS = 60
+const SCHEDULE_LOADING_SECONDS = 600
+const SCHEDULE_FILL_ALERT_RATIO = 0.8
 
 const LACKS_ROOM = 'copies are waiting for disk space, so enlarge the disks or add a broker'
 

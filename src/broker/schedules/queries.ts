@@ -50,7 +50,7 @@ export interface LocalLog {
 
 export interface QueryDeps extends Uses<'metadata' | 'runtimes' | 'calls'> {
   readonly router: Router
-  localLog(topicId: TopicId): LocalLog | undefined
+  readonly localLog: (topicId: TopicId) => LocalLog | undefined
 }
 
 export function schedulesApi(deps: QueryDeps, records: RecordsApi): SchedulesApi {

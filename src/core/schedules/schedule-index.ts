@@ -27,7 +27,7 @@ const RETIRED = 4
 const STATE_BITS = 3
 
 /** With a position in the heap and a bucket. */
-export const INDEX_BYTES_PER_RECORD: number = SLOT_BYTES + 8
+const INDEX_BYTES_PER_RECORD = SLOT_BYTES + 8
 const BYTES_PER_SERIES = 1024
 const BYTES_PER_CANCELLATION = 24
 /** An upper bound. */

@@ -34,7 +34,7 @@ function stateOf(index: ScheduleIndex): object {
       each.series,
       each.afterMs,
       index.recordOf(each),
-    ]).sort(),
+    ]).sort(([a], [b]) => Number(a) - Number(b)),
     undelivered: [...index.firingsFrom(0)],
   }
 }
