@@ -1,5 +1,5 @@
 // npm run bench -- append|tiny|replicated|platform|overload|elastic|range-load|groups|compaction|deduplication|sharing|tail|catchup|metadata|creates|bystander|sdk|import|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
-// npm run bench -- figures|interfaces|failover|peers|control|tiering|events|history|jobs [--help]
+// npm run bench -- figures|interfaces|failover|peers|control|tiering|events|history|jobs|schedules [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
 
@@ -26,6 +26,7 @@ import { platform } from './cases/platform.ts'
 import { append, tiny } from './cases/produce.ts'
 import { rangeLoad } from './cases/range-load.ts'
 import { replicated } from './cases/replicated.ts'
+import { schedules } from './cases/schedules.ts'
 import { sdk } from './cases/sdk.ts'
 import { sharing } from './cases/sharing.ts'
 import { tail } from './cases/tail.ts'
@@ -93,6 +94,7 @@ const program = new Command('bench')
   .addHelpText('after', 'To measure fail-overs, see: bench failover --help')
   .addHelpText('after', 'To compare with other systems, see: bench peers --help')
   .addHelpText('after', 'To compare run() with BullMQ, see: bench jobs --help')
+  .addHelpText('after', 'To measure scheduled delivery, see: bench schedules --help')
   .addHelpText('after', 'To count control traffic, see: bench control --help')
   .addHelpText('after', 'To measure object storage, see: bench tiering --help')
   .addHelpText('after', 'To measure latency through faults and restarts, see: bench events --help')
@@ -107,6 +109,7 @@ else if (process.argv[2] === 'tiering') await tiering(process.argv.slice(3))
 else if (process.argv[2] === 'events') await events(process.argv.slice(3))
 else if (process.argv[2] === 'history') await history(process.argv.slice(3))
 else if (process.argv[2] === 'jobs') await jobs(process.argv.slice(3))
+else if (process.argv[2] === 'schedules') await schedules(process.argv.slice(3))
 else await runCases()
 
 async function runCases(): Promise<void> {

@@ -47,18 +47,18 @@ export function eastguardQueues(sdk: Sdk, seeds: readonly string[]): OpenQueue {
 }
 
 /** The parts in use of a library that is installed on demand. */
-interface BullMq {
+export interface BullMq<Data = Job> {
   Queue: new (
     name: string,
     options: object,
   ) => {
-    add(name: string, data: Job): Promise<unknown>
+    add(name: string, data: Data): Promise<unknown>
     addBulk(jobs: object[]): Promise<unknown>
     close(): Promise<void>
   }
   Worker: new (
     name: string,
-    handle: (job: { data: Job; attemptsMade: number }) => Promise<void>,
+    handle: (job: { data: Data; attemptsMade: number }) => Promise<void>,
     options: object,
   ) => { close(): Promise<void> }
 }

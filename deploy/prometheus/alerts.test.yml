@@ -251,6 +251,40 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: eastguard_schedule_lateness_seconds{job="eastguard",instance="a"}
+        values: '0 30 90 150 0'
+      - series: eastguard_schedule_loading_seconds{job="eastguard",instance="b"}
+        values: '500 560 620 680 0'
+    alert_rule_test:
+      - { alertname: EastGuardSchedulesLate, eval_time: 2m }
+      - { alertname: EastGuardSchedulesLate, eval_time: 4m }
+      - alertname: EastGuardSchedulesLate
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: 'eastguard', instance: 'a' }
+            exp_annotations: &schedulesLate
+              summary: A scheduled record is a minute late, or a schedule log has been loading for 10 minutes.
+              runbook: docs/operate/alerts.md#scheduleslate
+          - exp_labels: { severity: critical, job: 'eastguard', instance: 'b' }
+            exp_annotations: *schedulesLate
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_schedule_memory_ratio{job="eastguard",instance="a"}
+        values: '0.79 0.8 0.5'
+    alert_rule_test:
+      - { alertname: EastGuardSchedulesFilling, eval_time: 0m }
+      - { alertname: EastGuardSchedulesFilling, eval_time: 2m }
+      - alertname: EastGuardSchedulesFilling
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: Scheduled records take 80% of their memory budget on a broker.
+              runbook: docs/operate/alerts.md#schedulesfilling
+
+  - interval: 1m
+    input_series:
       - series: eastguard_object_store_failing_seconds{job="eastguard",instance="a"}
         values: '0 200 400 0'
     alert_rule_test:

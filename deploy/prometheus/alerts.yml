@@ -185,6 +185,21 @@ groups:
           summary: A topic has missed its max_compaction_lag_ms.
           runbook: docs/operate/alerts.md#compactionoverdue
 
+      - alert: EastGuardSchedulesLate
+        expr: eastguard_schedule_lateness_seconds >= 60 or eastguard_schedule_loading_seconds >= 600
+        for: 15s
+        labels: { severity: critical }
+        annotations:
+          summary: A scheduled record is a minute late, or a schedule log has been loading for 10 minutes.
+          runbook: docs/operate/alerts.md#scheduleslate
+
+      - alert: EastGuardSchedulesFilling
+        expr: eastguard_schedule_memory_ratio >= 0.8
+        labels: { severity: warning }
+        annotations:
+          summary: Scheduled records take 80% of their memory budget on a broker.
+          runbook: docs/operate/alerts.md#schedulesfilling
+
       - alert: EastGuardObjectStoreFailing
         expr: eastguard_object_store_failing_seconds >= 300
         labels: { severity: warning }

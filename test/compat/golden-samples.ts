@@ -1,5 +1,7 @@
 // The samples in golden/, one per line: a codec's name, a value, and its bytes in hexadecimal.
 
+import { commandBatch, commandOf, type ScheduleCommand } from '../../src/model/schedule/commands.ts'
+import { readRecords } from '../../src/model/batch/decode.ts'
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { ByteReader, ByteWriter } from '../../src/base/cursor.ts'
@@ -53,6 +55,10 @@ export const CODECS: Readonly<Record<string, Codec>> = {
   progress: codec<Progress>(
     (progress) => encodeProgress(progress).bytes,
     (bytes) => decodeProgress(bytes)?.progress ?? assert.fail('the progress is invalid'),
+  ),
+  'schedule command': codec<ScheduleCommand | undefined>(
+    (command) => commandBatch(command === undefined ? [] : [command], 7),
+    (batch) => [...readRecords(batch)].map(commandOf)[0],
   ),
   'backup progress': schemaCodec(PROGRESS_PAGE),
   'cluster port': codec<PeerMessage>(

@@ -1,6 +1,8 @@
 // Generates docs/reference/limits.md and the native protocol's tables of limits from the constants
 // that enforce the limits.
 
+import { SCHEDULE_LOG_PREFIX, TOPIC_NAME_MAX } from '../../src/model/topic/name.ts'
+import * as schedules from '../../src/model/schedule/limits.ts'
 import { DECOMPRESSED_BYTES_MAX, SMALL_OUTPUT_BYTES } from '../../src/base/compression/budget.ts'
 import { CONTROL_TRANSPORT_SETTINGS } from '../../src/broker/transport/control/settings.ts'
 import { MEMBERS_MAX, PROFILE_BYTES_MAX } from '../../src/core/kafka-group/members.ts'
@@ -71,7 +73,7 @@ function table(rows: readonly Row[]): string {
 }
 
 const TOPICS: readonly Row[] = [
-  ['characters of a name', constant('model/topic/name', 'TOPIC_NAME_MAX'), '`INVALID_TOPIC_NAME`'],
+  ['characters of a name', TOPIC_NAME_MAX, '`INVALID_TOPIC_NAME`'],
   ['partitions', PARTITIONS_MAX, '`INVALID_POLICY`'],
   ['ranges', RANGES_MAX, '`INVALID_POLICY`, and ranges do not split'],
   [
@@ -138,6 +140,30 @@ const RECORDS: readonly Row[] = [
     "a topic's index of aborts, divided evenly among its partitions: about 8 million retained aborts in each of 64, but 5,000 in each of 10,000",
     bytesOf('core/producers/partition-transactions', 'TRANSACTIONS_BYTES_MAX'),
     '`TRANSACTION_LIMIT` for new transactions in that partition',
+  ],
+]
+
+const INVALID_SCHEDULE = '`INVALID_SCHEDULE`'
+
+const SCHEDULES: readonly Row[] = [
+  ['waiting records of a topic', schedules.WAITING_RECORDS_MAX, '`SCHEDULES_FULL`'],
+  ['recurring schedules of a topic', schedules.RECURRING_SCHEDULES_MAX, '`SCHEDULES_FULL`'],
+  ['days of a delay', schedules.SCHEDULE_DELAY_MS_MAX / 86_400_000, INVALID_SCHEDULE],
+  ['bytes of a schedule id', schedules.SCHEDULE_ID_BYTES_MAX, INVALID_SCHEDULE],
+  [
+    "characters of the topic's name",
+    TOPIC_NAME_MAX - SCHEDULE_LOG_PREFIX.length,
+    INVALID_SCHEDULE,
+  ],
+  [
+    'a record, with the highest `max_message_bytes`',
+    size(schedules.SCHEDULED_RECORD_BYTES_MAX),
+    '`RECORD_TOO_LARGE`',
+  ],
+  [
+    `delivered and cancelled ids that a topic remembers, each for ${schedules.ENDED_MEMORY_MS / 60_000} minutes`,
+    schedules.ENDED_RECORDS_MAX,
+    'the oldest are forgotten sooner',
   ],
 ]
 
@@ -412,6 +438,7 @@ const NATIVE: readonly Row[] = [
   ['brokers in one RECOVER_AND_REPORT', LOST_BROKERS_MAX, MALFORMED],
   ['changes in one ALTER_CONFIG', CONFIG_ENTRIES_MAX, MALFORMED],
   ['names in one START_RESTORE_JOB', RESTORED_NAMES_MAX, MALFORMED],
+  ['offsets in one FIND_CANCEL_OUTCOMES', schedules.CANCEL_OUTCOMES_MAX, MALFORMED],
   [
     'batches of one partition unanswered, per idempotent producer',
     PRODUCER_WINDOW,
@@ -444,6 +471,10 @@ ${table(TOPICS)}
 ## Records and transactions
 
 ${table(RECORDS)}
+
+## Scheduled records
+
+${table(SCHEDULES)}
 
 ## Groups
 

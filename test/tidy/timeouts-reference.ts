@@ -1,5 +1,6 @@
 // Generates docs/reference/timeouts.md from the constants and the configuration's defaults.
 
+import * as schedules from '../../src/broker/schedules/timings.ts'
 import * as app from '../../src/app/broker/timings.ts'
 import { type ConfigKey, camelKey } from '../../src/app/config/key.ts'
 import { configOf } from '../../src/app/config/load.ts'
@@ -522,6 +523,24 @@ const GROUPS: readonly Row[] = [
   ],
 ]
 
+const SCHEDULES: readonly Row[] = [
+  [
+    "a schedule log's leader to deliver a due record",
+    schedules.STEP_IN_MS,
+    'the first follower delivers it, and each further one waits as long again',
+  ],
+  [
+    'a partition to store a delivery',
+    schedules.SCHEDULE_CALL_MS,
+    `**it is sent again, and ${alert('SchedulesLate')} fires after a minute**`,
+  ],
+  [
+    'a replica that has loaded the log, to answer a query or a cancellation',
+    schedules.SCHEDULE_CALL_MS,
+    'the call fails with a retriable error',
+  ],
+]
+
 const CLOSED = 'the connection is closed'
 const CLIENTS: readonly Row[] = [
   ['a TLS handshake', constant('io/tls/acceptor', 'HANDSHAKE_TIMEOUT_MS'), CLOSED],
@@ -715,6 +734,8 @@ responds, and their clients time out.
 ${section('Object storage', OBJECT_STORAGE)}
 
 ${section('Groups and transactions', GROUPS)}
+
+${section('Scheduled records', SCHEDULES)}
 
 ${section('Client connections', CLIENTS)}
 

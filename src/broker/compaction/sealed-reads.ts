@@ -48,7 +48,7 @@ export class SealedReads {
     const at = { key, partition, offset }
     const rank = (node: NodeId): number =>
       node === calls.nodeId ? -1 : Number(this.failedSources.has(node))
-    let failure: unknown = missingOffset(partition, offset)
+    let failure: unknown
     for (const node of segment.replicas.toSorted((a, b) => rank(a) - rank(b))) {
       try {
         const entries =
@@ -62,7 +62,7 @@ export class SealedReads {
         this.failedSources.add(node)
       }
     }
-    throw failure
+    throw failure ?? missingOffset(partition, offset)
   }
 }
 

@@ -9,6 +9,7 @@ import { aborted, Backoff, type Deadline, remainingMs, sleep, within } from '../
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
+import { SCHEDULE_LOG_PREFIX } from '../../model/topic/name.ts'
 import { redirectIn } from '../../model/topic/redirect.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Address } from '../../ports/streams.ts'
@@ -472,6 +473,7 @@ export class Cluster {
 
   onTopicReplaced(name: string, topicId: TopicId | 'deleted'): void {
     this.routes.delete(name)
+    this.routes.delete(SCHEDULE_LOG_PREFIX + name)
     this.topicIds.set(name, topicId)
   }
 

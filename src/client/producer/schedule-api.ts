@@ -1,6 +1,6 @@
 // The public types of scheduled delivery, documented in docs/reference/schedules.md.
 
-import type { CancelOutcome } from '../../model/schedule/messages.ts'
+import type { CancelOutcome } from '../../model/schedule/cancel-outcome.ts'
 import type { Data, ProducerRecord, SendOptions } from '../types.ts'
 
 export type { CancelOutcome }
