@@ -2,6 +2,7 @@
 // reloaded when a response shows that they are stale. Also retries all requests except produce and
 // consume, which have their own retry rules.
 
+import { oldSchedulerError } from './old-brokers.ts'
 import { LruMap } from '../../base/collections/lru-map.ts'
 import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
@@ -688,7 +689,8 @@ export class Cluster {
         this.routes.delete(topic)
         if (description.error === 'UNKNOWN_TOPIC' && this.topicIds.get(topic) !== undefined)
           this.topicIds.set(topic, 'deleted')
-        this.fail(lookup, new EastGuardError(description.error, description.message))
+        const error = new EastGuardError(description.error, description.message)
+        this.fail(lookup, oldSchedulerError(topic, cluster) ?? error)
         continue
       }
       const { topicId } = description.topic
