@@ -49,7 +49,11 @@ export async function schedules(args: readonly string[]): Promise<never> {
       brokers,
       flags: ['--log-level=warn'],
     })
-    await collect('EastGuard', run(cluster)).finally(() => cluster.close())
+    try {
+      await collect('EastGuard', run(cluster))
+    } finally {
+      await cluster.close()
+    }
   }
   for (const [row, run] of Object.entries(BESIDE_BULLMQ)) {
     if (!rows.includes(row)) continue

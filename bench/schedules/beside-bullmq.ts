@@ -9,7 +9,7 @@ import { type DelayQueue, scattered, scheduleAll } from './queues.ts'
 
 export type Measured = Omit<Result, 'name'>
 
-export interface Contender {
+interface Contender {
   /** Scales the numbers of jobs, so that a run takes about as long for each system. */
   readonly scale: number
   open(name: string): DelayQueue | Promise<DelayQueue>

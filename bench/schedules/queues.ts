@@ -7,7 +7,7 @@ import { type BullMq, CONCURRENCY } from '../jobs/queues.ts'
 import { peerClient } from '../peers/install.ts'
 import { HOST } from '../peers/servers.ts'
 
-export interface DelayedJob {
+interface DelayedJob {
   readonly id: string
   readonly dueMs: number
   readonly text: string

@@ -1,16 +1,16 @@
 // The samples in golden/, one per line: a codec's name, a value, and its bytes in hexadecimal.
 
-import { commandBatch, commandOf, type ScheduleCommand } from '../../src/model/schedule/commands.ts'
-import { readRecords } from '../../src/model/batch/decode.ts'
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { ByteReader, ByteWriter } from '../../src/base/cursor.ts'
 import { type Schema } from '../../src/base/schema.ts'
 import * as metadata from '../../src/core/metadata/command-codec.ts'
 import * as offsets from '../../src/core/offsets/commands.ts'
+import { readRecords } from '../../src/model/batch/decode.ts'
 import type { Progress } from '../../src/model/group/progress.ts'
 import { decodeProgress, encodeProgress } from '../../src/model/group/progress-codec.ts'
 import { PROGRESS_PAGE } from '../../src/model/group/progress-messages.ts'
+import { commandBatch, commandOf, type ScheduleCommand } from '../../src/model/schedule/commands.ts'
 import { readDataMessage } from '../../src/wire/data/codec.ts'
 import {
   readRequest,

@@ -1,8 +1,6 @@
 // Generates docs/reference/limits.md and the native protocol's tables of limits from the constants
 // that enforce the limits.
 
-import { SCHEDULE_LOG_PREFIX, TOPIC_NAME_MAX } from '../../src/model/topic/name.ts'
-import * as schedules from '../../src/model/schedule/limits.ts'
 import { DECOMPRESSED_BYTES_MAX, SMALL_OUTPUT_BYTES } from '../../src/base/compression/budget.ts'
 import { CONTROL_TRANSPORT_SETTINGS } from '../../src/broker/transport/control/settings.ts'
 import { MEMBERS_MAX, PROFILE_BYTES_MAX } from '../../src/core/kafka-group/members.ts'
@@ -39,7 +37,9 @@ import {
   REQUEST_PARTITIONS_MAX,
   REQUESTS_IN_FLIGHT_MAX,
 } from '../../src/model/limits.ts'
+import * as schedules from '../../src/model/schedule/limits.ts'
 import { SECTION_BYTES_MAX, SYSTEM_PARTITIONS } from '../../src/model/segment/state-section.ts'
+import { SCHEDULE_LOG_PREFIX, TOPIC_NAME_MAX } from '../../src/model/topic/name.ts'
 import { MIB, PARTITIONS_MAX, RANGES_MAX } from '../../src/model/topic/policy.ts'
 import { TRANSACTION_PARTITIONS_MAX } from '../../src/model/transaction/types.ts'
 import { REQUEST_BYTES_MAX } from '../../src/model/walrus-frame.ts'
@@ -150,11 +150,7 @@ const SCHEDULES: readonly Row[] = [
   ['recurring schedules of a topic', schedules.RECURRING_SCHEDULES_MAX, '`SCHEDULES_FULL`'],
   ['days of a delay', schedules.SCHEDULE_DELAY_MS_MAX / 86_400_000, INVALID_SCHEDULE],
   ['bytes of a schedule id', schedules.SCHEDULE_ID_BYTES_MAX, INVALID_SCHEDULE],
-  [
-    "characters of the topic's name",
-    TOPIC_NAME_MAX - SCHEDULE_LOG_PREFIX.length,
-    INVALID_SCHEDULE,
-  ],
+  ["characters of the topic's name", TOPIC_NAME_MAX - SCHEDULE_LOG_PREFIX.length, INVALID_SCHEDULE],
   [
     'a record, with the highest `max_message_bytes`',
     size(schedules.SCHEDULED_RECORD_BYTES_MAX),

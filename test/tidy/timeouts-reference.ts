@@ -1,6 +1,5 @@
 // Generates docs/reference/timeouts.md from the constants and the configuration's defaults.
 
-import * as schedules from '../../src/broker/schedules/timings.ts'
 import * as app from '../../src/app/broker/timings.ts'
 import { type ConfigKey, camelKey } from '../../src/app/config/key.ts'
 import { configOf } from '../../src/app/config/load.ts'
@@ -20,6 +19,7 @@ import * as objects from '../../src/broker/object-storage/timings.ts'
 import * as range from '../../src/broker/range/timings.ts'
 import * as recovery from '../../src/broker/recovery/timings.ts'
 import * as repair from '../../src/broker/repair/timings.ts'
+import * as schedules from '../../src/broker/schedules/timings.ts'
 import * as system from '../../src/broker/system/timings.ts'
 import * as transactions from '../../src/broker/transactions/timings.ts'
 import { LINK_SETTINGS } from '../../src/broker/transport/links/settings.ts'

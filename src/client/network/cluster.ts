@@ -2,7 +2,6 @@
 // reloaded when a response shows that they are stale. Also retries all requests except produce and
 // consume, which have their own retry rules.
 
-import { oldSchedulerError } from './old-brokers.ts'
 import { LruMap } from '../../base/collections/lru-map.ts'
 import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
@@ -25,6 +24,7 @@ import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from 
 import { FailoverWatch } from './failover-watch.ts'
 import { FailedAttempts, isInterrupted, mostInformative, retriesTimedOut } from './failures.ts'
 import { LookupBatcher } from './lookup-batcher.ts'
+import { oldSchedulerError } from './old-brokers.ts'
 import { addressName, type BrokerTable, brokerTable, routeOf, type TopicRoute } from './route.ts'
 import { SeedCheck } from './seed-check.ts'
 import { StallWarningLimit } from './stall-reporter.ts'

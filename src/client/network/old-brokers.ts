@@ -1,8 +1,8 @@
 // The errors for brokers and clusters that are too old for this client.
 
-import { isScheduleLog } from '../../model/topic/name.ts'
-import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
+import { isScheduleLog } from '../../model/topic/name.ts'
 
 /** The versions that releases before 0.5.0 report. */
 export const OLD_RELEASE: RegExp = /^0\.(0\.1$|[1-4]\.)/
@@ -24,7 +24,9 @@ export function oldSchedulerError(
   topic: string,
   { brokers }: DescribeClusterResponse,
 ): EastGuardError | undefined {
-  const isOld = brokers.some(({ role, version }) => role !== 'removed' && version.startsWith('0.5.'))
+  const isOld = brokers.some(
+    ({ role, version }) => role !== 'removed' && version.startsWith('0.5.'),
+  )
   if (!isOld || !isScheduleLog(topic)) return undefined
   const message = 'scheduling needs feature level 6, and a broker still runs release 0.5'
   const hint = 'upgrade every broker, and run eg-cli finalize-upgrade'

@@ -2,8 +2,8 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { deadlineIn, within } from '../../base/timing.ts'
-import { CANCEL_OUTCOMES_MAX } from '../../model/schedule/limits.ts'
 import type { CancelOutcome } from '../../model/schedule/cancel-outcome.ts'
+import { CANCEL_OUTCOMES_MAX } from '../../model/schedule/limits.ts'
 import type { CancelOutcomes as Answer } from '../../model/schedule/messages.ts'
 import { findCancelOutcomes } from '../../wire/native/schedules.ts'
 import type { Cluster } from '../network/cluster.ts'
