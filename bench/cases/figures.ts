@@ -28,6 +28,7 @@ const SECTIONS: Readonly<Record<string, readonly string[]>> = {
   restart: ['events --secure --events restart'],
   'slow-disk': ['events --events slow-disk'],
   jobs: ['jobs'],
+  schedules: ['schedules'],
   deduplication: ['deduplication'],
 }
 
