@@ -158,7 +158,10 @@ test('a deletion stops delivery, an undo resumes it, and a new topic of the name
       assert.equal(await change, 'TOPIC_PROTECTED')
     await c.admin.deleteTopic(topic)
     await c.sleep(5000)
-    await assert.rejects(producer.schedule({ topic, value: 'no', delayMs: 1 }), /is deleted/)
+    await assert.rejects(producer.schedule({ topic, value: 'no', delayMs: 1 }), {
+      message: /is deleted/,
+      detail: { maybeStored: false },
+    })
     await c.admin.undoRemoval(topic)
     await producer.schedule({ topic, value: 'after the undo', delayMs: 1 })
     await untilDelivered(c, 1)
@@ -232,6 +235,7 @@ test('a follower without memory makes the leader refuse new records, but no repl
     await assert.rejects(schedule('more'), {
       code: 'SCHEDULES_FULL',
       message: /raise its memory_bytes/,
+      detail: { maybeStored: false },
     })
     await schedule('v1')
     assert.equal(await producer.cancel(topic, 'v2'), 'cancelled')
