@@ -12,7 +12,12 @@ import { setLogAppendTime, validateRecords } from '../../model/batch/validate.ts
 import { spanOf } from '../../model/group/source-span.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { CURSOR_SOURCE } from '../../model/schedule/commands.ts'
-import { invalidSchedule, requestOf, type ScheduleRequest } from '../../model/schedule/headers.ts'
+import {
+  invalidSchedule,
+  requestOf,
+  SCHEDULE_HEADER,
+  type ScheduleRequest,
+} from '../../model/schedule/headers.ts'
 import {
   RECURRING_SCHEDULES_MAX,
   SCHEDULED_RECORD_BYTES_MAX,
@@ -31,6 +36,8 @@ import { checkRecurrence } from './cron.ts'
 import { freshTarget, knownTarget } from './log-topics.ts'
 
 const RECURRENCES_PER_STEP = 10
+const CLOCKS_DIFFER =
+  "a delay or a recurring schedule cannot start while the brokers' clocks differ by over a minute; correct the system time"
 
 export interface AdmissionDeps extends Uses<'ports' | 'metadata'> {
   readonly memory: MemoryBudget
@@ -83,14 +90,16 @@ async function check(
   const codec = batchCodec(batch) ?? 'none'
   const run = <T>(steps: Steps<T>): Promise<T> => runStepsYielding(steps, ports.clock)
   setLogAppendTime(batch, scheduleClock.stamp())
+  const { isAgreed } = scheduleClock
   try {
-    if (codec === 'none') return await run(checkRecords(target, new RecordReader(batch), room))
+    if (codec === 'none')
+      return await run(checkRecords(target, new RecordReader(batch), room, isAgreed))
     return await memory.decompression.run(async (limit) => {
       const maxBytes = Math.min(limit, BATCH_BYTES_MAX)
       const records = await ports.compute.decompress(codec, recordsSection(batch), maxBytes)
       return (
         (await run(validateRecords(batch, records, scheduleLogName(target.name)))) ??
-        (await run(checkRecords(target, new RecordReader(batch, records), room)))
+        (await run(checkRecords(target, new RecordReader(batch, records), room, isAgreed)))
       )
     })
   } catch (error) {
@@ -100,7 +109,12 @@ async function check(
 }
 
 /** Throws the refusal. */
-function* checkRecords(target: Topic, reader: RecordReader, room: Room): Steps<undefined> {
+function* checkRecords(
+  target: Topic,
+  reader: RecordReader,
+  room: Room,
+  isTimeAgreed: boolean,
+): Steps<undefined> {
   const { name, policy } = target
   const bytesMax = Math.min(SCHEDULED_RECORD_BYTES_MAX, policy.maxMessageBytes)
   const added = { once: 0, cron: 0 }
@@ -119,6 +133,9 @@ function* checkRecords(target: Topic, reader: RecordReader, room: Room): Steps<u
       throw invalidSchedule(
         `the topic ${name} has ${policy.partitions} partitions and no partition ${request.partition}`,
       )
+    // A stamp from the wrong clock would postpone it by that clock's error.
+    if (!isTimeAgreed && !record.headers.some(({ key }) => key === SCHEDULE_HEADER.deliverAt))
+      throw new EastGuardError('NOT_READY', CLOCKS_DIFFER)
     if (request.kind === 'once') checkDueTime(request.dueMs, record.timestamp)
     else checkRecurrence(request, record.timestamp)
     checkRoom(name, request, room, added)

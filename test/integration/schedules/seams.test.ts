@@ -91,6 +91,28 @@ test('a wrong clock among three fires nothing early, and delays it only briefly'
     assert.equal((await values(c)).length, 2)
   }))
 
+test('a delay waits for a third clock while two disagree, and is then not postponed', () =>
+  simulate(THREE, async (c) => {
+    await c.admin.createTopic(topic, { policy: { partitions: 1 } })
+    await c.client.producer().cancel(topic, 'none')
+    c.machine(1).setWall(30 * 86_400_000)
+    c.kill(2)
+    // A restart makes the brokers forget the third clock.
+    for (const broker of [0, 1]) c.kill(broker)
+    await c.startAll(2)
+    await c.sleep(10_000)
+    const producer = c.client.producer()
+    await producer.schedule({ topic, value: 'at', deliverAt: wall(c) })
+    const delayed = producer.schedule({ topic, value: 'delayed', delayMs: 1000 })
+    const impatient = c.client.producer({ deliveryTimeoutMs: 2000 })
+    const recurring = impatient.schedule({ topic, value: '', cron: '@daily', scheduleId: 'daily' })
+    await assert.rejects(recurring, /clocks differ/)
+    await c.start(2)
+    await delayed
+    await untilDelivered(c)
+    assert.deepEqual(await values(c), ['at', 'delayed'])
+  }))
+
 test("the target's retention, compaction and open transactions neither delete nor hold waiting records", () =>
   simulate(ALONE, async (c) => {
     const policy = { partitions: 1, retentionMs: 1000, segmentMs: 1000 }
