@@ -75,6 +75,8 @@ export interface MachineOptions {
   readonly exitMs?: number
   /** Called before each start. */
   readonly onStart?: () => void
+  /** Called with a broker's components before it serves anything. */
+  readonly onRecovered?: (broker: Broker) => void
   /** Return false to keep the broker down. */
   readonly mayStart?: () => boolean
   /** Called on a fatal broker error, before the restart. */
@@ -235,6 +237,7 @@ export class Machine {
         ...(onRemoved && { onRemoved }),
         onBroker: (broker) => {
           if (life.alive) this.latest.internals = broker
+          this.options.onRecovered?.(broker)
         },
         onMetadata: (part) => {
           this.nodeId = part.nodeId

@@ -8,6 +8,7 @@ import { compactionPlan } from '../../src/sim/scenarios/combined/compaction-plan
 import { groupPlan, jobsPlan, webhooksPlan } from '../../src/sim/scenarios/combined/groups-plan.ts'
 import { combinedPlan, widePlan } from '../../src/sim/scenarios/combined/plan.ts'
 import { CombinedRun } from '../../src/sim/scenarios/combined/scenario.ts'
+import { schedulesPlan } from '../../src/sim/scenarios/combined/schedules-plan.ts'
 import { halfFailuresPlan } from '../../src/sim/scenarios/half-failures/plan.ts'
 import { HalfFailuresRun } from '../../src/sim/scenarios/half-failures/scenario.ts'
 import { historyPlan } from '../../src/sim/scenarios/history/plan.ts'
@@ -47,6 +48,7 @@ export type ScenarioName =
   | 'groups'
   | 'jobs'
   | 'webhooks'
+  | 'schedules'
   | 'compaction'
 
 export interface Scenario {
@@ -79,6 +81,7 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   groups: scenario(groupPlan, CombinedRun),
   webhooks: scenario(webhooksPlan, CombinedRun),
   jobs: scenario(jobsPlan, CombinedRun),
+  schedules: scenario(schedulesPlan, CombinedRun),
   compaction: scenario(compactionPlan, CombinedRun),
 }
 

@@ -288,6 +288,12 @@ export const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
       'jobs read without progress',
     ],
   },
+  schedules: {
+    promise: 'a scheduled record arrives once, in order and never early, unless it is cancelled',
+    seeds: 60,
+    sample: [1],
+    perRun: { 'delivered records': 200 },
+  },
   webhooks: {
     promise: 'an id is stored once while senders race and crash, brokers fail and ranges change',
     seeds: 60,

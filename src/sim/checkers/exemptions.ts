@@ -51,6 +51,8 @@ export const EXEMPTIONS = {
   // Removed and skipped records.
   'clock-estimate':
     "Records may go half a second early, because brokers hear each other's clocks with a delay.",
+  'delay-by-wrong-clock':
+    "With a wrong clock, a delay counts from the peers' clocks, which are heard late, or from one that is up to a minute ahead.",
   'old-policy':
     'A broker that missed a change applies the old policy, but only to records sent before the change.',
   'size-order-with-wrong-clock':

@@ -143,10 +143,12 @@ export class Backups implements Workload {
     return early.length > 0 ? early : consistent
   }
 
-  private resume({ backupId, checks }: Taken): Promise<void> {
+  private resume({ backupId, checks, endMs }: Taken): Promise<void> {
     const { context } = this
-    return inNewCluster(context, this.store, backupId, async (connect) => {
-      for (const wrong of await Promise.all(checks.map((check) => check(connect))))
+    return inNewCluster(context, this.store, backupId, async (connect, cluster) => {
+      for (const wrong of await Promise.all(
+        checks.map((check) => check(connect, { cluster, endMs })),
+      ))
         if (wrong !== undefined) context.violation(`after the restore of ${backupId}, ${wrong}`)
       context.count('new clusters')
     })
@@ -270,7 +272,7 @@ async function inNewCluster(
   context: Context,
   source: SimObjectStore,
   backupId: string,
-  run: (connect: () => Client) => Promise<unknown>,
+  run: (connect: () => Client, cluster: Cluster) => Promise<unknown>,
 ): Promise<void> {
   const host = `restored-${backupId.slice(-6)}`
   const cluster: Cluster = new Cluster(context.world, context, {
@@ -290,7 +292,7 @@ async function inNewCluster(
   await cluster.start(0)
   const admin = connect().admin()
   await retry(context, () => admin.restore({ from: 'old', backupId, replicationFactor: 1 }))
-  await run(connect)
+  await run(connect, cluster)
   for (const life of processes) life.kill()
   await cluster.stop(0)
 }

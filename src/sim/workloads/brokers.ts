@@ -26,7 +26,7 @@ import { brokerHost, SMALL_FILES } from '../settings.ts'
 import { kafkaSettings } from './kafka-client.ts'
 import { Operator } from './operator.ts'
 import type { Step } from './plan.ts'
-import { memberHost, WORKERS } from './plan.ts'
+import { memberHost, SCHEDULING_HOSTS, WORKERS } from './plan.ts'
 import type { CombinedContext, Workload } from './workload.ts'
 
 const HOUR_MS = 3_600_000
@@ -92,9 +92,10 @@ export class Brokers implements Workload {
       Array.from({ length }, (_, slot) => memberHost(name, slot)),
     )
     const workers = plan.workers?.slots.map((_, slot) => memberHost(WORKERS, slot)) ?? []
+    const schedulers = plan.hasSchedules === true ? SCHEDULING_HOSTS : []
     this.operator = new Operator(context)
     this.faults = new FaultInjector(context, {
-      clients: [...members, ...workers, 'writer', 'scanner', 'admin'],
+      clients: [...members, ...workers, ...schedulers, 'writer', 'scanner', 'admin'],
       operator: this.operator,
     })
   }
@@ -117,6 +118,7 @@ export class Brokers implements Workload {
   take(step: Step): void {
     const { context } = this
     if (step.kind === 'fault') this.faults.take(step.fault)
+    else if (step.kind === 'replace') this.replace(step)
     else if (step.kind === 'slow-broker') this.slowBroker(step)
     else if (step.kind === 'half-failure') this.halfFail(step)
     else if (step.kind === 'full' || step.kind === 'drain')
@@ -178,6 +180,14 @@ export class Brokers implements Workload {
       const fault = { kind: 'power-cut', brokers: [broker], keep: 'some', downMs: [1] } as const
       this.context.world.clock.after(afterMs, () => this.faults.take(fault))
     }
+  }
+
+  private replace({ broker, downMs, removedAfterMs }: Extract<Step, { kind: 'replace' }>): void {
+    const { nodeId } = this.context.cluster.machine(broker)
+    this.faults.take({ kind: 'wipe', broker, downMs })
+    this.context.world.clock.after(removedAfterMs, () => {
+      if (nodeId !== undefined) void this.operator.setRole(nodeId, 'removed')
+    })
   }
 
   private slowBroker(step: Extract<Step, { kind: 'slow-broker' }>): void {

@@ -4,7 +4,7 @@ import type { PoolName } from '../../model/memory-limits.ts'
 import type { GroupPlan } from '../checkers/group-history.ts'
 import type { Cleanup, TopicPlan } from '../checkers/topic-history.ts'
 import type { HalfFailure } from '../faults/half-failures.ts'
-import type { Fault } from '../faults/steps.ts'
+import type { DataFault, Fault } from '../faults/steps.ts'
 import type { ClockPlan } from '../ports/machine-clock.ts'
 
 export const FAULTS_END_MS = 36_000
@@ -35,6 +35,8 @@ export interface CombinedPlan extends Setup {
   readonly hasJobs?: boolean
   /** Whether racing senders repeat deduplication ids on a topic of their own (webhooks.ts). */
   readonly hasWebhooks?: boolean
+  /** Whether clients schedule and cancel records for a topic of their own (schedules/). */
+  readonly hasSchedules?: boolean
   /** The topic whose compaction outputs are checked on the disks (checkers/generations.ts). */
   readonly checkedCompaction?: string
   readonly objectStore?: {
@@ -53,6 +55,10 @@ export interface CombinedPlan extends Setup {
 export const WORKERS = 'workers'
 export const OUTPUT_TOPIC = 'output'
 export const DEAD_LETTER_TOPIC = 'rejected'
+export const SCHEDULED_TOPIC = 'orders'
+export const SCHEDULING_HOSTS: readonly string[] = ['s1', 's2', 's3', 's4', 's5']
+/** After this much time of schedules, brokers forget the records that have ended. */
+export const FORGETTING_MS: number = 11 * 60_000
 
 export interface SlotPlan {
   readonly style: 'automatic' | 'manual' | 'deferred'
@@ -96,7 +102,14 @@ export interface MemberStep {
 }
 
 type BrokerStep =
-  | { readonly kind: 'fault'; readonly fault: Fault }
+  | { readonly kind: 'fault'; readonly fault: Fault | DataFault }
+  /** The broker loses its disk and joins as a new one. An operator removes the old one. */
+  | {
+      readonly kind: 'replace'
+      readonly broker: number
+      readonly downMs: number
+      readonly removedAfterMs: number
+    }
   /** The broker loses power `afterMs` after it next touches the output of a compaction. */
   | { readonly kind: 'crash-at-output'; readonly broker: number; readonly afterMs: number }
   | { readonly kind: 'full' | 'drain'; readonly broker: number; readonly forMs: number }
@@ -133,7 +146,27 @@ export type WorkerStep =
     }
   | { readonly kind: 'worker-topics'; readonly action: 'recreate' | 'add-partitions' }
 
-export type Step = WorkerStep | StoreStep | TopicStep | MemberStep | BrokerStep | TransactionStep
+type ScheduleStep =
+  /** Moves the time of schedules forwards on all brokers. */
+  | { readonly kind: 'leap'; readonly byMs: number }
+  | { readonly kind: 'compact-log' }
+  | { readonly kind: 'delete-and-undo'; readonly forMs: number }
+  /** Once the broker is ready, each read of its disk takes `readMs`. */
+  | {
+      readonly kind: 'slow-load'
+      readonly broker: number
+      readonly readMs: number
+      readonly forMs: number
+    }
+
+export type Step =
+  | ScheduleStep
+  | WorkerStep
+  | StoreStep
+  | TopicStep
+  | MemberStep
+  | BrokerStep
+  | TransactionStep
 
 /** `atMs` counts from the start of the workload. */
 export type TimedStep = Step & { readonly atMs: number }

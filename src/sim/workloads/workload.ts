@@ -2,6 +2,7 @@
 
 import type { Client } from '../../client/api.ts'
 import type { TopicHistory } from '../checkers/topic-history.ts'
+import type { Cluster } from '../cluster.ts'
 import type { Context } from '../context.ts'
 import type { CombinedPlan, Step } from './plan.ts'
 
@@ -10,8 +11,17 @@ export interface CombinedContext extends Context {
   topic(name: string): TopicHistory
 }
 
+interface Restored {
+  readonly cluster: Cluster
+  /** When the backup ended. */
+  readonly endMs: number
+}
+
 /** `connect` starts a client of the restored cluster. Resolves with what is wrong there, if anything. */
-export type RestoreCheck = (connect: () => Client) => Promise<string | undefined>
+export type RestoreCheck = (
+  connect: () => Client,
+  restored: Restored,
+) => Promise<string | undefined>
 
 /** The scenario calls these in order, and finishes each on all workloads before the next. */
 export interface Workload {

@@ -24,6 +24,7 @@ import { Workers } from '../../workloads/groups/workers.ts'
 import { Jobs } from '../../workloads/jobs/jobs.ts'
 import type { CombinedPlan } from '../../workloads/plan.ts'
 import { FAULTS_END_MS } from '../../workloads/plan.ts'
+import { Schedules } from '../../workloads/schedules/schedules.ts'
 import { Browser } from '../../workloads/topics/browser.ts'
 import { CompactionRace } from '../../workloads/topics/compaction-race.ts'
 import { Resizer } from '../../workloads/topics/resizer.ts'
@@ -149,6 +150,7 @@ export class CombinedRun extends ScenarioRun<CombinedPlan> implements CombinedCo
       ...(plan.workers === undefined ? [] : [new Workers(this, plan.workers, writing)]),
       ...(plan.hasJobs === true ? [new Jobs(this, writing)] : []),
       ...(plan.hasWebhooks === true ? [new Webhooks(this, client)] : []),
+      ...(plan.hasSchedules === true ? [new Schedules(this, client)] : []),
       ...(plan.hasChain === true ? [new Chain(this, client), new IdleProducers(this)] : []),
       ...(canFailOver ? [new StaleAnswerChecker(this, client.admin())] : []),
     ]
