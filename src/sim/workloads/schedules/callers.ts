@@ -12,7 +12,10 @@ import { SCHEDULED_TOPIC, SCHEDULING_HOSTS } from '../plan.ts'
 /** It ticks every second, and is never cancelled. */
 export const STEADY_ID = 'steady'
 /** It is also cancelled, and given another period. */
-export const CHANGING_ID = 'changing'
+const CHANGING_ID = 'changing'
+/** It ticks only in a leap of time, and then so rarely that compaction reaches its last tick. */
+const RARE_ID = 'rare'
+export const RECURRING_IDS: readonly string[] = [STEADY_ID, CHANGING_ID, RARE_ID]
 export const FIRST_PARTITIONS = 4
 
 const REST_MS_MAX = 700
@@ -65,6 +68,7 @@ export class Callers {
   private draw(): [id: string, request: Request] {
     const { rng, uses } = this
     const choice = rng.below(20)
+    if (choice < 1) return [RARE_ID, { kind: 'every', seconds: 1800 }]
     if (choice < 2) return [STEADY_ID, { kind: 'every', seconds: 1 }]
     if (choice < 3) {
       const seconds = oneOf(rng, [0, 1, 2, 2, 2])
@@ -111,8 +115,12 @@ export class Callers {
       ...oneOf(rng, [{}, { key: `key-${index % 9}` }, { partition: index % FIRST_PARTITIONS }]),
       ...(request.kind === 'at' && { deliverAt: request.dueMs }),
       ...(request.kind === 'after' && { delayMs: request.delayMs }),
-      ...(request.kind === 'every' && { cron: `*/${request.seconds} * * * * *` }),
+      ...(request.kind === 'every' && { cron: cronOf(request.seconds) }),
     })
     return 'stored'
   }
+}
+
+function cronOf(seconds: number): string {
+  return seconds < 60 ? `*/${seconds} * * * * *` : `*/${seconds / 60} * * * *`
 }

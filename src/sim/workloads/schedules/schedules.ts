@@ -24,7 +24,7 @@ import { newestTopic } from '../../newest-topics.ts'
 import { connectClient, expected, retry } from '../client.ts'
 import { type CombinedPlan, FORGETTING_MS, type Step, SCHEDULED_TOPIC as TOPIC } from '../plan.ts'
 import type { CombinedContext, RestoreCheck, Workload } from '../workload.ts'
-import { Callers, CHANGING_ID, FIRST_PARTITIONS, STEADY_ID } from './callers.ts'
+import { Callers, FIRST_PARTITIONS, RECURRING_IDS, STEADY_ID } from './callers.ts'
 
 const LOG = `__eastguard_schedule.${TOPIC}`
 const INDEX_CHECK_MS = 50
@@ -200,7 +200,7 @@ export class Schedules implements Workload {
   }
 
   private async cancelRecurring(client: Client): Promise<void> {
-    for (const id of [STEADY_ID, CHANGING_ID])
+    for (const id of RECURRING_IDS)
       await retry(this.context, () => client.producer().cancel(TOPIC, id))
   }
 
