@@ -23,6 +23,7 @@ import {
   MIXED_GROUPS,
   RAFT,
   RECOVERY,
+  SCHEDULES,
   SEGMENT,
   SHARDS,
   STORAGE,
@@ -40,6 +41,7 @@ import { OFFSETS_MUTATIONS } from './offsets.ts'
 import { RAFT_MUTATIONS } from './raft.ts'
 import { RECOVERY_MUTATIONS } from './recovery.ts'
 import { REPLICATION_MUTATIONS } from './replication.ts'
+import { SCHEDULE_MUTATIONS } from './schedules.ts'
 import { SEGMENT_MUTATIONS } from './segment.ts'
 import { STORAGE_MUTATIONS } from './storage.ts'
 import { SWIM_MUTATIONS } from './swim.ts'
@@ -75,6 +77,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   groups: judgedBy(GROUPS, GROUP_MUTATIONS),
   jobs: judgedBy(JOBS, JOB_MUTATIONS),
   webhooks: judgedBy(WEBHOOKS, WEBHOOK_MUTATIONS),
+  schedules: judgedBy(SCHEDULES, SCHEDULE_MUTATIONS),
   kafka: KAFKA_MUTATIONS,
   'broker/metadata/shards': judgedBy(SHARDS, SHARDS_MUTATIONS),
   'core/raft': judgedBy(RAFT, RAFT_MUTATIONS),
