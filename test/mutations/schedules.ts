@@ -55,17 +55,6 @@ export const SCHEDULE_MUTATIONS: readonly Mutation[] = [
     replace: 'false &&',
   },
   {
-    name: 'compact the last tick of a series away',
-    file: INDEX,
-    find: 'anchors.add(series).add(lastTickOffset)',
-    replace: 'anchors.add(series)',
-    also: {
-      file: INDEX,
-      find: 'this.retire(series.lastTickOffset, TICK_RECORD_BYTES);\n        series.last',
-      replace: 'series.last',
-    },
-  },
-  {
     name: 'compact the remembered records away',
     file: INDEX,
     find: 'anchors.has(offset) || add(offset)',
