@@ -6,6 +6,7 @@ import type { Alert, BrokerResources, BrokerSample } from './cluster/monitoring.
 import type { MoveProgress } from './cluster/moves.ts'
 import type { ListedBroker } from './cluster/servers.ts'
 import type { DroppedRecords, GroupProgress, WaitingRecord } from './group/summary.ts'
+import type { CancelOutcome } from './schedule/messages.ts'
 import type { RemoteStorageStatus } from './topic/remote-storage.ts'
 import type { TopicUsage } from './topic/usage.ts'
 import type { TransactionPhase, TransactionSummary } from './transaction/types.ts'
@@ -206,6 +207,43 @@ export interface ApiProduced {
     /** Only for a record that has a deduplication id and no error. */
     duplicate?: boolean
   }[]
+}
+
+export interface ApiScheduled {
+  /** Present if only some records were stored. */
+  readonly error?: ApiError
+  readonly results: readonly {
+    scheduleId: string | null
+    error: ApiError | null
+    /** Only for a record that has a deduplication id and no error. */
+    duplicate?: boolean
+  }[]
+}
+
+export interface ApiCancelled {
+  readonly results: readonly { scheduleId: string; outcome: CancelOutcome }[]
+}
+
+export interface ApiSchedule extends Pick<ApiRecord, 'key' | 'value' | 'headers'> {
+  readonly scheduleId: string
+  readonly dueMs: number | null
+  readonly cron: string | null
+  readonly timeZone: string | null
+  readonly scheduledAtMs: number
+  readonly partition: number | null
+}
+
+export interface ApiScheduleSummary {
+  readonly waiting: number
+  readonly recurring: number
+  readonly nextDueMs: number | null
+  readonly lateMs: number
+  readonly upcoming: readonly ApiSchedule[]
+}
+
+export interface ApiSchedulePage {
+  readonly records: readonly ApiSchedule[]
+  readonly next: number | null
 }
 
 export interface ApiGroupSummary {

@@ -10,7 +10,7 @@ import { fromJsonBytes } from './json-bytes.ts'
 import { BYTES, TEXT } from './schemas.ts'
 import { boundedArray } from './validation.ts'
 
-const RECORDS_MAX = 1000
+export const RECORDS_MAX = 1000
 const HEADERS_MAX = 64
 
 export interface NewRecord {
@@ -61,21 +61,53 @@ const ID = z
     { error: `expected 1 to ${ID_BYTES_MAX} bytes`, when: ({ issues }) => issues.length === 0 },
   )
 
-const RECORD = z.strictObject({
+/** The fields that a scheduled record has too. */
+export const RECORD_FIELDS: {
+  readonly key: z.ZodType<JsonBytes>
+  readonly value: z.ZodType<JsonBytes>
+  readonly headers: z.ZodType<NewRecord['headers']>
+  readonly partition: z.ZodOptional<z.ZodInt>
+  readonly deduplicationId: z.ZodType<JsonBytes>
+} = {
   key: FIELD.default(null),
   value: FIELD,
   headers: HEADERS.default([]),
   partition: z.int().min(0).optional(),
-  timestamp: z.int('expected milliseconds since 1970').min(-1).max(TIMESTAMP_MAX).optional(),
   deduplicationId: ID.default(null),
-  offset: z.int().optional().describe('Ignored, so that records can be written as they were read.'),
-  decodedKey: z.unknown().optional().describe('Ignored too.'),
-  decodedValue: z.unknown().optional().describe('Ignored too.'),
-})
+}
 
-export const PRODUCE_BODY: z.ZodType<{ records: NewRecord[] }> = z.strictObject({
-  records: boundedArray(RECORD, RECORDS_MAX),
-})
+const SCHEDULING_FIELD = /^(delay(_?ms)?|deliver_?at|cron|time_?zone|schedule_?id)$/i
+
+/** Other unknown fields get the usual message. */
+function misplacedField(issue: z.core.$ZodRawIssue): string | undefined {
+  if (issue.code !== 'unrecognized_keys') return undefined
+  const field = issue.keys.find((key) => SCHEDULING_FIELD.test(key))
+  return (
+    field &&
+    `this route writes at once and takes no '${field}'; to deliver records later, POST them to /v1/topics/NAME/schedules`
+  )
+}
+
+const RECORD = z.strictObject(
+  {
+    ...RECORD_FIELDS,
+    timestamp: z.int('expected milliseconds since 1970').min(-1).max(TIMESTAMP_MAX).optional(),
+    offset: z
+      .int()
+      .optional()
+      .describe('Ignored, so that records can be written as they were read.'),
+    decodedKey: z.unknown().optional().describe('Ignored too.'),
+    decodedValue: z.unknown().optional().describe('Ignored too.'),
+  },
+  { error: misplacedField },
+)
+
+export const PRODUCE_BODY: z.ZodType<{ records: NewRecord[] }> = z.strictObject(
+  {
+    records: boundedArray(RECORD, RECORDS_MAX),
+  },
+  { error: misplacedField },
+)
 
 type Fields = Record<string, unknown>
 

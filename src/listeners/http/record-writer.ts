@@ -26,7 +26,9 @@ import {
 } from '../../model/batch/deduplication.ts'
 import { BatchBuilder, type RecordHeaderBytes } from '../../model/batch/encode.ts'
 import { NO_PRODUCER } from '../../model/batch/header.ts'
+import { SCHEDULE_BATCH_BYTES } from '../../model/schedule/limits.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
+import { isScheduleLog } from '../../model/topic/name.ts'
 import type { Call } from './route.ts'
 
 export interface PlacedRecord {
@@ -76,6 +78,8 @@ export interface WriteOptions {
   readonly isCharged: boolean
 }
 
+const WITHOUT_IDS: WriteOptions = { barriers: [], isUnscoped: false, isCharged: false }
+
 /** The records up to a barrier, or after the last one. */
 interface Stage {
   readonly lastIndex: number
@@ -92,7 +96,12 @@ export class RecordWriter {
   /** By index. A number is the index of an earlier record with the same id, whose outcome it shares. */
   private readonly outcomes: (Outcome | number)[] = []
 
-  constructor(call: Call, topic: TopicView, deadline: Deadline, options: WriteOptions) {
+  constructor(
+    call: Call,
+    topic: TopicView,
+    deadline: Deadline,
+    options: WriteOptions = WITHOUT_IDS,
+  ) {
     this.call = call
     this.topic = topic
     this.deadline = deadline
@@ -129,7 +138,8 @@ export class RecordWriter {
 
   private addTo(queue: Batch[], record: PlacedRecord): void {
     const { maxMessageBytes } = this.topic.policy
-    if (queue.at(-1)?.add(record, maxMessageBytes) === true) return
+    const bytesMax = isScheduleLog(this.topic.name) ? SCHEDULE_BATCH_BYTES : Infinity
+    if (queue.at(-1)?.add(record, Math.min(bytesMax, maxMessageBytes)) === true) return
     const batch = new Batch()
     queue.push(batch)
     batch.add(record, maxMessageBytes)

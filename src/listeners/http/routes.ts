@@ -7,6 +7,7 @@ import { GROUP_ROUTES } from './routes/groups.ts'
 import { PRODUCE_ROUTE } from './routes/produce.ts'
 import { READ_ROUTES } from './routes/read.ts'
 import { REMOVAL_ROUTES } from './routes/removals.ts'
+import { SCHEDULE_ROUTES } from './routes/schedules.ts'
 import { TOPIC_CHANGE_ROUTES } from './routes/topic-changes.ts'
 import { TOPIC_ROUTES } from './routes/topics.ts'
 import { TRANSACTION_ROUTES } from './routes/transactions.ts'
@@ -21,6 +22,7 @@ export const ROUTES: readonly Route[] = [
   ...REMOVAL_ROUTES,
   PRODUCE_ROUTE,
   ...READ_ROUTES,
+  ...SCHEDULE_ROUTES,
   ...GROUP_ROUTES,
   ...WAITING_RECORD_ROUTES,
   ...TRANSACTION_ROUTES,

@@ -6,6 +6,7 @@ import { ACCESS_OPERATIONS, RESOURCE_TYPES } from '../../model/access/types.ts'
 import type { Margin } from '../../model/cluster/margin.ts'
 import { RECORD_ACTIONS, RECORD_STATES } from '../../model/group/progress.ts'
 import type * as Api from '../../model/http-api.ts'
+import { CANCEL_OUTCOMES } from '../../model/schedule/messages.ts'
 import { TRANSACTION_PHASES } from '../../model/transaction/types.ts'
 
 const text = z.string()
@@ -298,6 +299,48 @@ export const PRODUCED: z.ZodType<Api.ApiProduced> = z.object({
         ),
     }),
   ),
+})
+
+export const SCHEDULED: z.ZodType<Api.ApiScheduled> = z.object({
+  error: ERROR.exactOptional().describe('Present if only some records were stored.'),
+  results: z.array(
+    z.object({
+      scheduleId: text
+        .nullable()
+        .describe('A record without one gets an id such as "@17". Null if the record has failed.'),
+      error: ERROR.nullable(),
+      duplicate: z.boolean().exactOptional().describe('Only for a record with a deduplication id.'),
+    }),
+  ),
+})
+
+export const CANCELLED: z.ZodType<Api.ApiCancelled> = z.object({
+  results: z.array(z.object({ scheduleId: text, outcome: z.enum(CANCEL_OUTCOMES) })),
+})
+
+const schedule = z.object({
+  scheduleId: text,
+  dueMs: unknownInt.describe('For a recurring schedule, its next tick; null if it has no more.'),
+  cron: text.nullable(),
+  timeZone: text.nullable(),
+  scheduledAtMs: int,
+  partition: unknownInt.describe('Null unless the producer has chosen one.'),
+  key: BYTES,
+  value: BYTES,
+  headers: z.array(z.object({ key: text, value: BYTES })),
+})
+
+export const SCHEDULE_SUMMARY: z.ZodType<Api.ApiScheduleSummary> = z.object({
+  waiting: int.describe('Without the recurring schedules.'),
+  recurring: int,
+  nextDueMs: unknownInt,
+  lateMs: int.describe('How long the oldest undelivered record has been due.'),
+  upcoming: z.array(schedule).describe('Fewer than requested if they exceed 1 MiB.'),
+})
+
+export const SCHEDULE_PAGE: z.ZodType<Api.ApiSchedulePage> = z.object({
+  records: z.array(schedule).describe('A page can be short or empty although more follow.'),
+  next: unknownInt.describe("The next page's `after`. Null on the last page."),
 })
 
 const groupSummary = z.object({ group: text, kind: text })

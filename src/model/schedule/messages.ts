@@ -4,7 +4,7 @@ import * as s from '../../base/schema.ts'
 import { CANCEL_OUTCOMES_MAX, LISTED_SCHEDULES_MAX } from './limits.ts'
 
 /** 'unknown': no record waits under the id, and none has lately been delivered or cancelled. */
-const CANCEL_OUTCOMES = ['unknown', 'cancelled', 'too-late'] as const
+export const CANCEL_OUTCOMES = ['unknown', 'cancelled', 'too-late'] as const
 export type CancelOutcome = (typeof CANCEL_OUTCOMES)[number]
 
 const LIMIT = s.convert(s.u32, {

@@ -59,6 +59,17 @@ export function headersBatch(count: number): Uint8Array {
   return gzipped(builder, Buffer.concat([prefix, head, Buffer.alloc(2 * count)]))
 }
 
+/** They fill a page of `full`'s schedules, and JSON needs six bytes for each of theirs. */
+async function scheduleLargeRecords(httpPort: number): Promise<void> {
+  const value = { base64: Buffer.alloc(1000).toString('base64') }
+  const response = await fetch(`http://127.0.0.1:${httpPort}/v1/topics/full/schedules`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', connection: 'close' },
+    body: JSON.stringify({ records: Array(1000).fill({ value, delayMs: '1d' }) }),
+  })
+  assert.equal(response.status, 200, await response.text())
+}
+
 export async function startFixture(dataDir: string): Promise<Fixture> {
   const [kafka, walrus] = [await freePort(), await freePort()]
   const settings = {
@@ -101,6 +112,7 @@ export async function startFixture(dataDir: string): Promise<Fixture> {
   }))
   await client.ask(resetOffsets, { group: 'group', kind: 'native', offsets })
   client.close()
+  await scheduleLargeRecords(broker.httpPort)
   return { broker, topics, ports: { native: broker.port, http: broker.httpPort, kafka, walrus } }
 }
 

@@ -18,6 +18,8 @@ function http(name: string, line: string, body: () => string = () => ''): Load {
   return { name, listener: 'http', requests }
 }
 
+const LATER = { delayMs: '1d', scheduleId: 'replaced' }
+
 const BODIES: Record<string, Record<string, () => unknown>> = {
   produce: {
     'large values': () => ({ records: Array(5).fill({ value: 'x'.repeat(800_000) }) }),
@@ -26,12 +28,28 @@ const BODIES: Record<string, Record<string, () => unknown>> = {
       records: Array(1000).fill({ value: '', headers: Array(64).fill({ key: 'k', value: '' }) }),
     }),
   },
+  schedule: {
+    'large values': () => ({ records: Array(5).fill({ value: 'x'.repeat(800_000), ...LATER }) }),
+    'small batches': () => ({ records: Array(240).fill({ value: 'x'.repeat(17_000), ...LATER }) }),
+    recurring: () => ({
+      records: Array.from({ length: 1000 }, (_, i) => ({
+        value: '',
+        cron: `${i % 60} ${i % 23} 1 1 *`,
+        scheduleId: 'yearly',
+      })),
+    }),
+  },
+  cancelSchedules: { 'long ids': () => ({ scheduleIds: Array(1000).fill('\0'.repeat(512)) }) },
   resetOffsets: { 'dry run': () => ({ topic: 'wide', to: 'latest', dryRun: true }) },
 }
 
 /** The topics to use with a route. Deleting one would spoil the other loads. */
 const NAMES: Record<string, readonly string[]> = {
   produce: ['sink'],
+  schedule: ['sink'],
+  cancelSchedules: ['sink'],
+  describeSchedules: ['full'],
+  listSchedules: ['full'],
   read: ['full', 'bomb', 'headers'],
   tail: ['full', 'bomb', 'headers'],
   describeTopic: ['wide'],
@@ -41,10 +59,17 @@ const NAMES: Record<string, readonly string[]> = {
   describeGroup: ['group'],
 }
 
+const QUERIES: Record<string, string> = {
+  read: '?from=earliest&limit=10000',
+  tail: '?from=earliest&limit=10000',
+  describeSchedules: '?upcoming=1000',
+  listSchedules: '?limit=1000',
+}
+
 export function httpLoads(): Load[] {
   const routes = ROUTES.flatMap(({ id, method, path, body, cost }) => {
     assert.ok(cost.itemBytes > 0, `the route ${id} has no cost`)
-    const query = id === 'read' || id === 'tail' ? '?from=earliest&limit=10000' : ''
+    const query = QUERIES[id] ?? ''
     return (NAMES[id] ?? ['none']).flatMap((name) => {
       const line = `${method} ${path.replace(':name', name)}${query}`
       if (body === undefined) return [http(`${id}, ${name}`, line)]
