@@ -19,6 +19,7 @@ import {
   compared,
   isOffloaded,
 } from './in-sync.ts'
+import { findSchedules, summaryJson, summaryText } from './list-schedules.ts'
 import { policyJson, showPolicyValue } from './policy.ts'
 import { notePendingPolicy } from './removals.ts'
 
@@ -36,6 +37,7 @@ export async function describeTopic(context: CommandContext, name: string): Prom
   const brokers: Brokers = new Map(list.map((broker) => [broker.nodeId, broker]))
   const remote = await admin.describeRemoteStorage(name, call)
   const uploads = remote.uploadedSegments > 0 || hasRemoteStorage(topic.policy) ? remote : undefined
+  const schedules = await findSchedules(context, name)
   let lost: unknown
   const offsetsAt = (at: 'earliest' | 'latest', isolation: IsolationLevel = 'read-committed') =>
     admin.listOffsets(name, at, { ...call, isolation }).catch((error: unknown) => {
@@ -65,6 +67,7 @@ export async function describeTopic(context: CommandContext, name: string): Prom
     await out.document({
       ...topicJson(topic),
       offsets: lost === undefined ? partitions : null,
+      ...(schedules && { schedules: summaryJson(schedules) }),
       ...(uploads && {
         remote_storage: {
           uploaded_bytes: uploads.uploadedBytes,
@@ -93,6 +96,7 @@ export async function describeTopic(context: CommandContext, name: string): Prom
   }
   if (lost !== undefined) throw outOfReach(name, lost)
   await showOffsets(context, partitions, isCompacted(topic.policy))
+  if (schedules !== undefined) await out.line(`${summaryText(schedules)}; see list-schedules`)
   await notePendingPolicy(context, name)
 }
 

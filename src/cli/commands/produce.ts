@@ -8,27 +8,28 @@ import { type Command, Option } from 'commander'
 import { CODECS, type Codec } from '../../base/compression/codecs.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
-import { ACKS, type Acks } from '../../model/topic/policy.ts'
+import { ACKS } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { interrupted, throwIfInterrupted, UsageError, withContext } from '../failure.ts'
 import { recordReader } from '../input/record-reader.ts'
-import type { Header, InputOptions, PositionUnit } from '../input/types.ts'
+import { withScheduleIds } from '../input/schedule-ids.ts'
+import type { Header, InputRecord, PositionUnit } from '../input/types.ts'
 import { type Output, plural } from '../output.ts'
 import { producerAcks } from './acks.ts'
 import { headerOption, wholeNumber } from './arguments.ts'
 import { Feeder } from './produce-feeder.ts'
-import { refusalCheck } from './produce-refusals.ts'
+import { type OutgoingRecord, refusalCheck } from './produce-refusals.ts'
+import { addScheduleOptions, type ScheduleFlags, scheduling } from './produce-schedule.ts'
 
-interface ProduceOptions extends InputOptions {
+interface ProduceOptions extends ScheduleFlags {
   readonly header?: readonly Header[]
   readonly repartition?: true
   readonly partition?: number
   readonly codec: Codec
-  readonly acks?: Acks
 }
 
 export function addProduceCommand(program: Command, context: () => CommandContext): void {
-  program
+  const command = program
     .command('produce')
     .description('write lines, JSON or CSV from standard input or a file')
     .argument('<topic>')
@@ -37,7 +38,7 @@ export function addProduceCommand(program: Command, context: () => CommandContex
       'the key is the N-th field, from 1; with --csv or --values, also a name',
     )
     .option('--id-field <name>', 'with --jsonl or --csv: store one record per value of this field')
-    .option('--literal-ids', 'with --id-field: accept ids such as NULL, #N/A and 1.2E17')
+    .option('--literal-ids', 'with an id field: accept ids such as NULL, #N/A and 1.2E17')
     .option('--delimiter <C>', "field separator (default: a tab; with --csv, the header's)")
     .option('--tombstone', 'write null values; the key is the whole line, or its --key-field')
     .addOption(
@@ -85,6 +86,7 @@ When it fails, it says how many records were stored, and how to resume with --st
     .action(async (topic: string, options: ProduceOptions) => {
       await produce(context(), topic, options)
     })
+  addScheduleOptions(command)
 }
 
 async function produce(
@@ -93,16 +95,17 @@ async function produce(
   options: ProduceOptions,
 ): Promise<void> {
   const { out, client, signal, call } = context
-  const read = recordReader(options, out)
+  const later = scheduling(topic, options, out)
+  const read = withScheduleIds(recordReader(options, out), options)
   const hasIds = options.idField !== undefined
-  const acks = producerAcks(options.acks, hasIds)
+  const acks = producerAcks(later ? 'all' : options.acks, hasIds)
   if (hasIds && options.codec !== 'none')
     out.warn('--codec has no effect, because records with ids are stored uncompressed')
   const file = options.file === '-' ? undefined : options.file
   using source = openInput(context, file)
   // Fail fast on an unreachable cluster or unknown topic; the producer would keep retrying.
   const { policy } = await client.admin().describeTopic(topic, call)
-  const keepsPartitions = options.partition === undefined && options.repartition !== true
+  const partitions = keepsPartitions(options) ? policy.partitions : Infinity
   const producer = client.producer({
     codec: options.codec,
     maxBatchBytes: BATCH_BYTES_MAX,
@@ -124,16 +127,11 @@ async function produce(
   let bytes = 0
   const started = performance.now()
   try {
-    for await (const chunk of read(source.input, keepsPartitions ? policy.partitions : Infinity)) {
-      const records = chunk.records.map((record) => ({
-        topic,
-        key: record.key,
-        value: options.tombstone ? null : record.value,
-        headers: record.headers?.concat(options.header ?? []) ?? options.header,
-        timestamp: record.timestamp,
-        deduplicationId: record.deduplicationId,
-        partition: keepsPartitions ? record.partition : options.partition,
-      }))
+    for await (const chunk of read(source.input, partitions)) {
+      const records = chunk.records.map((record) => {
+        const outgoing = outgoingOf(topic, record, options)
+        return later?.toLog(outgoing, record.scheduleId) ?? outgoing
+      })
       bytes += chunk.bytes
       unit = chunk.unit
       next = chunk.next
@@ -158,7 +156,28 @@ async function produce(
   const { stored: records, duplicates } = feeder
   if (out.json)
     await out.document({ topic, records, bytes, seconds, ...(hasIds && { duplicates }) })
-  else out.note(`${plural(records, 'record')} stored in ${seconds.toFixed(1)} s${skipped(feeder)}`)
+  else {
+    const due = later ? `; due ${later.when}` : ''
+    out.note(
+      `${plural(records, 'record')} stored in ${seconds.toFixed(1)} s${skipped(feeder)}${due}`,
+    )
+  }
+}
+
+function keepsPartitions({ partition, repartition }: ProduceOptions): boolean {
+  return partition === undefined && repartition !== true
+}
+
+function outgoingOf(topic: string, record: InputRecord, options: ProduceOptions): OutgoingRecord {
+  return {
+    topic,
+    key: record.key,
+    value: options.tombstone ? null : record.value,
+    headers: record.headers?.concat(options.header ?? []) ?? options.header,
+    timestamp: record.timestamp,
+    deduplicationId: record.deduplicationId,
+    partition: keepsPartitions(options) ? record.partition : options.partition,
+  }
 }
 
 function warnIfPastEnd(

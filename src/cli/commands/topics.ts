@@ -24,6 +24,7 @@ import { collect, wholeNumber } from './arguments.ts'
 import { checkCanAsk, propose } from './consent.ts'
 import { describeTopic, topicJson } from './describe-topic.ts'
 import { impactJson, impactLines } from './impact.ts'
+import { countsText, findSchedules, summaryJson } from './list-schedules.ts'
 import { listTopics } from './list-topics.ts'
 import { previewOf } from './lookup.ts'
 import { changesOfTopic, policyOfNewTopic } from './partition-limits.ts'
@@ -184,12 +185,14 @@ async function deleteTopic(
 ): Promise<void> {
   const { out, client, call } = context
   checkCanAsk(context, flags, `delete-topic ${name}`)
-  const { impact, undoWindowMs: windowMs } = await previewOf(context, (admin, dryRun) =>
-    admin.deleteTopic(name, dryRun),
-  )
+  const [{ impact, undoWindowMs: windowMs }, schedules] = await Promise.all([
+    previewOf(context, (admin, dryRun) => admin.deleteTopic(name, dryRun)),
+    findSchedules(context, name),
+  ])
   await propose(context, {
     consequences: [
       ...impactLines(impact, (records) => `${name} has ${records}`),
+      ...(schedules ? [`this also deletes its ${countsText(schedules)}`] : []),
       ...windowLines(windowMs),
     ],
     asks: flags.yes !== true,
@@ -200,7 +203,12 @@ async function deleteTopic(
   if (!out.json) await out.line(`deleted ${name}`)
   const deadlineMs = await noteUndo(context, name, windowMs)
   if (out.json)
-    await out.document({ deleted: name, impact: impactJson(impact), undo_deadline_ms: deadlineMs })
+    await out.document({
+      deleted: name,
+      impact: impactJson(impact),
+      undo_deadline_ms: deadlineMs,
+      ...(schedules && { schedules: summaryJson(schedules) }),
+    })
 }
 
 interface AlterOptions {

@@ -1,4 +1,4 @@
-// Finds the column or field that --key-field or --id-field names.
+// Finds the column or field that an option such as --key-field names.
 
 import { nearestName } from '../../base/nearest-name.ts'
 import { UsageError } from '../failure.ts'
@@ -6,7 +6,7 @@ import { UsageError } from '../failure.ts'
 /** Longer names are not compared for a suggestion, which takes quadratic time. */
 const NAME_LENGTH_MAX = 100
 
-export type FieldRole = 'key' | 'id'
+export type FieldRole = 'key' | 'id' | 'schedule-id'
 
 /** The one name that differs from `typed` only in case, outer spaces or Unicode form. */
 export function sameName(

@@ -1,5 +1,7 @@
 // Parses a JSON document into a record: one that `consume --json` printed, or a bare value.
 
+import { isUtf8 } from 'node:buffer'
+import { fromUtf8 } from '../../base/bytes.ts'
 import { compacted, membersOf } from '../../base/json-source.ts'
 import type { Data } from '../../client/api.ts'
 import { UsageError } from '../failure.ts'
@@ -36,14 +38,19 @@ export function parseJsonValue(text: string, keyField: string | undefined): Inpu
 }
 
 /** The member `idField` of a record's value. A number keeps the digits with which it is written. */
-export function idOfValue({ value }: InputRecord, idField: string, options: InputOptions): string {
-  const text = typeof value === 'string' ? value : ''
+export function idOfValue(
+  { value }: InputRecord,
+  idField: string,
+  options: InputOptions,
+  role: FieldRole = 'id',
+): string {
+  const text = typeof value === 'string' ? value : value && isUtf8(value) ? fromUtf8(value) : ''
   const fields = objectIn(text)
   if (fields === undefined)
     throw new UsageError(
       `the value is not a JSON object, so it has no field '${idField}' for the id`,
     )
-  const name = fieldName('id', idField, fields)
+  const name = fieldName(role, idField, fields)
   if (typeof fields[name] !== 'string' && typeof fields[name] !== 'number')
     throw new UsageError(`the id in '${name}' must be a string or a number`)
   const id = textOrSource(fields, name, text) ?? ''

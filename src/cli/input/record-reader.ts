@@ -16,8 +16,8 @@ export function recordReader(typed: InputOptions, out: Output): RecordReader {
       keySeparator: separatorOf('--key-separator', keySeparator),
     }),
   }
-  if (options.literalIds && options.idField === undefined)
-    throw new UsageError('--literal-ids needs --id-field')
+  if (options.literalIds && (options.idField ?? options.scheduleIdField) === undefined)
+    throw new UsageError('--literal-ids needs --id-field or --schedule-id-field')
   if (options.jsonl) {
     if (keyField === undefined || options.values) return jsonReader(options, out)
     throw new UsageError('--key-field needs --values with --jsonl: a record has its own "key"')

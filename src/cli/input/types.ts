@@ -9,6 +9,8 @@ export const ITEM_BYTES_MAX: number = BATCH_BYTES_MAX
 export interface InputOptions {
   readonly keyField?: string
   readonly idField?: string
+  readonly scheduleId?: string
+  readonly scheduleIdField?: string
   readonly literalIds?: true
   readonly delimiter?: string
   readonly keySeparator?: string
@@ -32,6 +34,7 @@ export interface InputRecord {
   readonly value: Data | null
   readonly headers?: readonly Header[]
   readonly deduplicationId?: string | undefined
+  readonly scheduleId?: string
   readonly timestamp?: number | undefined
   readonly partition?: number | undefined
   /** Of the topic from which it was exported. */
@@ -43,7 +46,7 @@ export interface InputRecord {
 /** The unit of an input position: a line number, or an index into a JSON array. Both start at 1. */
 export type PositionUnit = 'line' | 'element'
 
-interface RecordChunk {
+export interface RecordChunk {
   readonly records: readonly InputRecord[]
   /** Where each record begins. */
   readonly positions: readonly number[]

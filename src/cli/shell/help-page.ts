@@ -3,7 +3,7 @@
 import type { Command, Help } from 'commander'
 
 const SUBJECTS: Readonly<Record<string, string>> = {
-  'Records:': 'produce publish consume delete-records',
+  'Records:': 'produce publish consume delete-records list-schedules cancel-schedules',
   'Topics:':
     'list-topics describe-topic create-topic alter-topic delete-topic compact list-removals undo purge',
   'Consumer groups:':

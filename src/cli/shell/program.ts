@@ -3,6 +3,7 @@
 
 import type { Command } from 'commander'
 import { addBackupCommands } from '../commands/backups.ts'
+import { addCancelSchedulesCommand } from '../commands/cancel-schedules.ts'
 import { addClusterCommands } from '../commands/cluster.ts'
 import { addCompactCommand } from '../commands/compact.ts'
 import { addCompletionCommand } from '../commands/completion.ts'
@@ -13,6 +14,7 @@ import { addForceEndCommand } from '../commands/force-end.ts'
 import { addGrantCommands } from '../commands/grants.ts'
 import { addGroupCommands } from '../commands/groups.ts'
 import { addHealthCommand } from '../commands/health.ts'
+import { addListSchedulesCommand } from '../commands/list-schedules.ts'
 import { addPerfCommand } from '../commands/perf.ts'
 import { addProduceCommand } from '../commands/produce.ts'
 import { addPublishCommand } from '../commands/publish.ts'
@@ -74,6 +76,8 @@ export function buildProgram(
   addScrubCommand(program, makeContext)
   addPublishCommand(program, makeContext)
   addProduceCommand(program, makeContext)
+  addListSchedulesCommand(program, makeContext)
+  addCancelSchedulesCommand(program, makeContext)
   addConsumeCommand(program, makeContext)
   addPerfCommand(program, makeContext)
   addUserCommands(program, makeContext)

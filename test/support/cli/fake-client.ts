@@ -176,7 +176,13 @@ export class FakeClient implements Client {
         this.records.set(name, [])
         return { ...topic, created: true }
       },
-      describeSchedules: () => Promise.reject(new Error('the fake client has no schedules')),
+      describeSchedules: async () => ({
+        waiting: 0,
+        recurring: 0,
+        nextDueMs: null,
+        lateMs: 0,
+        upcoming: [],
+      }),
       listSchedules: () => {
         throw new Error('the fake client has no schedules')
       },

@@ -13,7 +13,7 @@ import { brokerHost } from '../../../src/sim/settings.ts'
 import { contextOf, outputTo } from './rig.ts'
 
 interface Options
-  extends Partial<Pick<CommandContext, 'runOperatorCommand' | 'signal' | 'confirm'>> {
+  extends Partial<Pick<CommandContext, 'runOperatorCommand' | 'signal' | 'confirm' | 'stdin'>> {
   /** The only seed. Default: the first broker. */
   readonly seed?: number
   /** How many times faster than the cluster's the command's clock runs. */
@@ -29,7 +29,11 @@ export interface Ran {
   err: string
 }
 
-export async function runCli(cluster: Cluster, line: string, options: Options = {}): Promise<Ran> {
+export async function runCli(
+  cluster: Cluster,
+  line: string | readonly string[],
+  options: Options = {},
+): Promise<Ran> {
   const {
     seed = 0,
     clockRate = 1,
@@ -63,7 +67,7 @@ export async function runCli(cluster: Cluster, line: string, options: Options = 
   })
   try {
     const program = buildProgram('0', () => context, assert.fail)
-    await program.parseAsync(line.split(' '), { from: 'user' })
+    await program.parseAsync(typeof line === 'string' ? line.split(' ') : line, { from: 'user' })
   } catch (error) {
     printFailure(out, error)
     ran.code = exitCodeOf(error)

@@ -1,0 +1,49 @@
+// The schedule ids of `produce`. Records that share an id replace each other, so none may get one by
+// mistake.
+
+import { messageOf } from '../../base/errors.ts'
+import { offsetOfId } from '../../model/schedule/headers.ts'
+import { UsageError } from '../failure.ts'
+import { idOfValue } from './json-record.ts'
+import type { InputOptions, InputRecord, RecordChunk, RecordReader } from './types.ts'
+
+export function withScheduleIds(read: RecordReader, options: InputOptions): RecordReader {
+  const { scheduleId, scheduleIdField: field } = options
+  if (scheduleId !== undefined) return onlyRecord(read)
+  if (field === undefined) return read
+  if (!options.jsonl && !options.csv)
+    throw new UsageError('--schedule-id-field needs --jsonl or --csv')
+  const withId = (record: InputRecord): InputRecord => {
+    const id = idOfValue(record, field, options, 'schedule-id')
+    if (offsetOfId(id) === undefined) return { scheduleId: id, ...record }
+    throw new UsageError(`the id ${id} is reserved for a record without an id`)
+  }
+  return async function* (input, partitions) {
+    for await (const chunk of read(input, partitions)) {
+      const records: InputRecord[] = []
+      try {
+        for (const record of chunk.records) records.push(withId(record))
+      } catch (error) {
+        const next = chunk.positions[records.length] as number
+        yield { ...chunk, records, positions: chunk.positions.slice(0, records.length), next }
+        throw new UsageError(`${chunk.unit} ${next}: ${messageOf(error)}`)
+      }
+      yield { ...chunk, records }
+    }
+  }
+}
+
+/** Yields nothing until the input has ended. */
+function onlyRecord(read: RecordReader): RecordReader {
+  return async function* (input, partitions) {
+    let found: RecordChunk | undefined
+    for await (const chunk of read(input, partitions)) {
+      if (chunk.records.length + (found?.records.length ?? 0) > 1)
+        throw new UsageError(
+          'the input has several records, which would replace each other under one --schedule-id; use --schedule-id-field',
+        )
+      if (!found?.records.length) found = chunk
+    }
+    if (found !== undefined) yield found
+  }
+}
