@@ -4,6 +4,7 @@ import type { VNode } from 'preact'
 import type {
   ApiGroupSummary,
   ApiList,
+  ApiScheduleSummary,
   ApiTopic,
   ApiTrimmed,
   WithUsage,
@@ -22,6 +23,8 @@ import { recordsText } from './topic-figures.ts'
 
 const COMPACTION_POLL_MS = 500
 const READERS_NAMED = 5
+/** The dialog of a deletion opens without the count if a schedule log is unavailable. */
+const SCHEDULES_WITHIN_MS = 3000
 
 export interface TopicProps {
   readonly topic: ApiTopic
@@ -41,13 +44,18 @@ function whyProtected({ policy }: ApiTopic): string | false {
 }
 
 async function planDelete(name: string): Promise<Plan> {
-  const [topic, removals, readers] = await Promise.all([
+  const [topic, removals, readers, schedules] = await Promise.all([
     get<WithUsage<ApiTopic>>(pathOf('topics', name)),
     findRemovals(name),
     get<ApiList<ApiGroupSummary>>(`groups?${queryOf({ topic: name, limit: READERS_NAMED })}`).catch(
       () => undefined,
     ),
+    get<ApiScheduleSummary>(
+      `${pathOf('topics', name)}/schedules/summary`,
+      AbortSignal.timeout(SCHEDULES_WITHIN_MS),
+    ).catch(() => undefined),
   ])
+  const scheduled = schedules ? schedules.waiting + schedules.recurring : 0
   const { usage, tier } = topic
   const more = readers ? readers.total - readers.items.length : 0
   return {
@@ -61,6 +69,7 @@ async function planDelete(name: string): Promise<Plan> {
             : ` and its ${recordsText(usage)} records (${bytes(usage.bytes)})`}
           ? {undoText(removals)}
         </p>
+        {scheduled > 0 && <p>This also deletes its {plural(scheduled, 'scheduled record')}.</p>}
         {readers?.total !== 0 && (
           <p class="notice warn">
             {readers

@@ -14,6 +14,7 @@ import { Publish } from './publish.tsx'
 import { Ranges } from './ranges.tsx'
 import { Records } from './records.tsx'
 import { Removals } from './removals.tsx'
+import { Schedules } from './schedules.tsx'
 import { DeleteTopic } from './topic-actions.tsx'
 import {
   rateText,
@@ -26,6 +27,7 @@ import {
 
 const TABS = {
   records: 'Records',
+  scheduled: 'Scheduled',
   partitions: 'Partitions',
   groups: 'Groups',
   ranges: 'Ranges',
@@ -35,6 +37,7 @@ const TABS = {
 function tabOf(tab: string, topic: WithUsage<ApiTopic>, denied: Denied): VNode {
   if (tab === 'partitions')
     return <Partitions topic={topic} denied={denied} hasGaps={topic.usage.recordsIsUpperBound} />
+  if (tab === 'scheduled') return <Schedules topic={topic} denied={denied} />
   if (tab === 'groups') return <GroupList topic={topic.name} />
   if (tab === 'ranges') return <Ranges topic={topic} denied={denied} />
   if (tab === 'policy') return <Policy topic={topic} denied={denied} />

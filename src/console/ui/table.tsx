@@ -205,7 +205,7 @@ interface ListProps<Row> extends Columns<Row>, Parent {
   readonly note?: (rows: readonly Row[]) => ComponentChildren
 }
 
-function SearchField({ label, search }: { label: string; search: string }): VNode {
+export function SearchField({ label, search }: { label: string; search: string }): VNode {
   const input = useRef<HTMLInputElement>(null)
   useEffect(() => {
     if (input.current && document.activeElement !== input.current) input.current.value = search

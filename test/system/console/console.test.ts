@@ -11,6 +11,7 @@ import { focusSteps } from './focus-steps.ts'
 import { groupSteps } from './group-steps.ts'
 import { recordSteps } from './record-steps.ts'
 import { removalSteps } from './removal-steps.ts'
+import { scheduleSteps } from './schedule-steps.ts'
 import { schemaSteps } from './schema-steps.ts'
 import { topicSteps } from './topic-steps.ts'
 import { transactionSteps } from './transaction-steps.ts'
@@ -42,4 +43,8 @@ test("the console's other pages [long]", NEEDS_CHROMIUM, async (t) => {
 
 test("the console's pages for workers [long]", NEEDS_CHROMIUM, async (t) =>
   onCluster(t, new Operator(await openPage(t)), [workerSteps]),
+)
+
+test("the console's page for scheduled records [long]", NEEDS_CHROMIUM, async (t) =>
+  onCluster(t, new Operator(await openPage(t)), [scheduleSteps]),
 )
