@@ -11,7 +11,7 @@ import { type OutgoingRecord, type RefusalCheck, sizeBound } from './produce-ref
 
 /**
  * The memory of the records in flight. The window grows while sends are quick, to keep reading while
- * the brokers sync. It stays small under a quota or on a slow line, where its records would time out.
+ * the brokers sync. It stays small under a quota or on a slow line, so that an interrupt ends soon.
  */
 const WINDOW_BYTES = { min: 512 * 1024, max: 8 * 1024 * 1024 }
 const QUICK_SEND_MS = 1000

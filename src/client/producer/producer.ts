@@ -499,19 +499,20 @@ export class BatchingProducer implements Producer {
   private sweep(): void {
     this.armSweep()
     const nowMs = this.cluster.ports.clock.monotonic()
+    const { waitsWhileServed, deliveryTimeoutMs } = this.settings
+    const isExtended = waitsWhileServed && nowMs < this.sender.servedMs + deliveryTimeoutMs
+    const expiredByMs = isExtended ? -Infinity : nowMs
     for (const lane of this.busy) {
       const { queue, topic } = lane
       const lastError = this.sender.producerIdErrorOf(lane)
       if (lastError !== undefined) topic.stallReporter.onFailure(queue.partition, () => lastError)
-      queue.expire(nowMs, (cause) => this.timeoutError(queue.topic, cause ?? lastError, lane))
+      queue.expire(expiredByMs, (cause) => this.timeoutError(queue.topic, cause ?? lastError, lane))
       this.sender.ready(lane)
     }
     for (const [name, { waiting, startedMs }] of this.lookups)
       if (waiting.length > 0) this.lookupWarning.waiting(name, nowMs - startedMs)
-    this.failWaiting(nowMs, ({ record, isSerializing }) =>
-      isSerializing
-        ? serializerTimeout(this.settings.deliveryTimeoutMs)
-        : this.timeoutError(record.topic),
+    this.failWaiting(expiredByMs, ({ record, isSerializing }) =>
+      isSerializing ? serializerTimeout(deliveryTimeoutMs) : this.timeoutError(record.topic),
     )
     this.takeWaiting()
   }

@@ -60,6 +60,8 @@ interface RequestDraft extends InFlightRequest {
 }
 
 export class Sender {
+  /** When a broker last stored a batch, or made one wait for a quota. */
+  servedMs: number = -Infinity
   private readonly cluster: Cluster
   private readonly hooks: SenderHooks
   private listed: Lane[] = []
@@ -237,6 +239,7 @@ export class Sender {
     stored: number | readonly DuplicateRecord[],
   ): void {
     if (isDetached) return
+    this.servedMs = this.cluster.ports.clock.monotonic()
     lane.backoff.reset()
     lane.topic.stallReporter.onSuccess(lane.queue.partition)
     lane.hops = 0
@@ -251,6 +254,8 @@ export class Sender {
     error: EastGuardError,
   ): void {
     if (isDetached || lane.topic.deleted) return
+    if (error.code === 'TOO_MANY_REQUESTS' && error.message.includes('quota'))
+      this.servedMs = this.cluster.ports.clock.monotonic()
     const notLeader = error.code === 'NOT_LEADER'
     const atOnce = notLeader && follow(lane, error, connection.address)
     if (notLeader) this.cluster.onNotLeader(lane.topic.route)

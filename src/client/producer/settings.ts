@@ -36,7 +36,14 @@ export interface ProducerSettings extends AnySerializers {
   readonly idempotent?: boolean | undefined
   readonly bufferBytes: number
   readonly deliveryTimeoutMs: number
+  readonly waitsWhileServed?: boolean
 }
+
+/**
+ * An option for eg-cli, which is not public. With it, no record times out until the brokers have
+ * neither stored a batch nor applied a quota for `deliveryTimeoutMs`.
+ */
+export const WAITS_WHILE_SERVED: unique symbol = Symbol('waits while served')
 
 export interface TransactionalSettings extends ProducerSettings {
   readonly transactionalId: string
@@ -84,7 +91,8 @@ export function producerSettings(options: ProducerOptions): ProducerSettings {
   const { name, transactionalId, transactionTimeoutMs } = settings
   if (transactionalId === undefined && transactionTimeoutMs !== undefined)
     throw invalid('transactionTimeoutMs needs a transactionalId')
-  if ((name ?? transactionalId) === undefined) return settings
+  if ((name ?? transactionalId) === undefined)
+    return { waitsWhileServed: WAITS_WHILE_SERVED in Object(options), ...settings }
   if (settings.idempotent === false || (settings.acks ?? 'all') !== 'all')
     throw invalid(
       `a ${name === undefined ? 'transactional' : 'named'} producer needs idempotence and acks 'all'`,
