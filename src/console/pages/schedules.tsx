@@ -30,7 +30,7 @@ function planCancel(topic: ApiTopic, { scheduleId, cron }: ApiSchedule): Plan {
         cannot be undone.
       </p>
     ),
-    danger: 'Cancel delivery',
+    danger: 'Do not deliver',
     typed: typedIfCritical(topic),
     async apply() {
       const path = changePath(topic, 'schedules/cancel')
@@ -120,7 +120,7 @@ export function Schedules(props: TopicProps): VNode {
         }}
       />
       {mayRead ? (
-        <section class="card" aria-label="List of scheduled records">
+        <section class="card schedules" aria-label="List of scheduled records">
           <div class="bar">
             <SearchField label="Id starts with" search={search} />
           </div>

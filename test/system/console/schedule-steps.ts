@@ -38,7 +38,7 @@ export async function scheduleSteps(t: TestContext, { ui, client }: Scene): Prom
     await search.fill('expire/149')
     await ui.press('Cancel expire/149')
     await ui.screenshot('cancel-schedule')
-    await ui.confirm('Cancel delivery', 'The record was cancelled')
+    await ui.confirm('Do not deliver', 'The record was cancelled')
     await ui.see('No matching ids')
     await ui.stat('Waiting150')
   })
@@ -48,7 +48,7 @@ export async function scheduleSteps(t: TestContext, { ui, client }: Scene): Prom
     await ui.press('Cancel expire/148')
     await schedule('expire/148', 0)
     for await (const _delivered of client.consumer({ topic, from: 'earliest' })) break
-    await ui.confirm('Cancel delivery', 'It is too late')
+    await ui.confirm('Do not deliver', 'It is too late')
     await ui.close()
   })
 
