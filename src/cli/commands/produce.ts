@@ -7,7 +7,7 @@ import { setImmediate } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import { CODECS, type Codec } from '../../base/compression/codecs.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { WAITS_WHILE_SERVED } from '../../client/producer/settings.ts'
+import { WAITING_WHILE_SERVED } from '../../client/producer/settings.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ACKS } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
@@ -112,7 +112,7 @@ async function produce(
     maxBatchBytes: BATCH_BYTES_MAX,
     ...acks,
     // A quota that is lowered can hold up the records in flight for longer than the time-out.
-    ...{ [WAITS_WHILE_SERVED]: true },
+    ...WAITING_WHILE_SERVED,
   })
   const totalBytes = inputBytes(file)
   const progress = out.progress(totalBytes, totalBytes > 0 ? 'bytes' : 'records')

@@ -39,11 +39,12 @@ export interface ProducerSettings extends AnySerializers {
   readonly waitsWhileServed?: boolean
 }
 
+const WAITS_WHILE_SERVED = Symbol('waits while served')
 /**
  * An option for eg-cli, which is not public. With it, no record times out until the brokers have
  * neither stored a batch nor applied a quota for `deliveryTimeoutMs`.
  */
-export const WAITS_WHILE_SERVED: unique symbol = Symbol('waits while served')
+export const WAITING_WHILE_SERVED: object = { [WAITS_WHILE_SERVED]: true }
 
 export interface TransactionalSettings extends ProducerSettings {
   readonly transactionalId: string

@@ -39,7 +39,11 @@ async function sendAll(
     ...options,
   })
   await producer.connect()
-  await producer.send(record).finally(() => producer.disconnect())
+  try {
+    await producer.send(record)
+  } finally {
+    await producer.disconnect()
+  }
 }
 
 async function untilValues(topic: string, count: number): Promise<string[]> {
