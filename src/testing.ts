@@ -14,3 +14,4 @@ export type {
   TestClusterBroker,
   TestClusterOptions,
 } from './app/test-cluster/types.ts'
+export type { TestTime } from './app/test-time/types.ts'

@@ -5,6 +5,7 @@ import type { ClientOptions } from '../client/api.ts'
 import { EastGuardClient } from '../client/client.ts'
 import { optionalObject } from '../client/validation/arguments.ts'
 import { systemClock } from '../io/clock/system-clock.ts'
+import { timeShifts } from '../io/clock/time-shifts.ts'
 import { nodeCompute } from '../io/compute/node-compute.ts'
 import { pinoLog } from '../io/log/pino-log.ts'
 import { streamWriter } from '../io/log/stream-writer.ts'
@@ -23,6 +24,7 @@ export class EastGuard extends EastGuardClient {
         streams: clientStreams(given['tls']),
         clock: systemClock({ keepAlive: true }),
         backgroundClock: systemClock(),
+        timeShifts,
         process,
         random: systemRandom(),
         compute: nodeCompute,

@@ -14,3 +14,11 @@ export interface Clock {
   /** Runs `run` when the events that are ready now have been handled (setImmediate). */
   nextTurn(run: () => void): void
 }
+
+/** How far tests have moved the time of their clusters forwards. */
+export interface TimeShifts {
+  /** In milliseconds. Undefined unless the cluster is a running test cluster. */
+  of(clusterId: string): number | undefined
+  /** Calls `listener` whenever a shift may have grown, until the result is called. */
+  watch(listener: () => void): () => void
+}

@@ -1,5 +1,6 @@
 // An embedded broker for tests. It runs in the caller's process and logs only errors.
 
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,6 +9,8 @@ import { unknownName } from '../../client/validation/names.ts'
 import { pinoLog } from '../../io/log/pino-log.ts'
 import { streamWriter } from '../../io/log/stream-writer.ts'
 import { loadConfig } from '../config/load.ts'
+import { BrokerTime } from '../test-time/broker-time.ts'
+import { movedTime } from '../test-time/moved-time.ts'
 import { packageVersion } from '../version.ts'
 import { startLocalServer } from './start.ts'
 import type { TestBroker, TestBrokerOptions } from './types.ts'
@@ -23,6 +26,10 @@ export const TEST_CONFIG: Readonly<Record<string, unknown>> = {
   cluster_port: 0,
   data_port: 0,
 }
+
+/** In the data directory, so that the next `startBroker` on it goes on from the moved time. */
+const SHIFT_FILE = 'test-time-shift'
+const DELIVERY_TIMEOUT_MS = 60_000
 
 /**
  * Starts a broker on 127.0.0.1. `stop()` (or `await using`) stops it and removes its temporary
@@ -46,15 +53,27 @@ export async function startBroker(brokerOptions?: TestBrokerOptions): Promise<Te
       http_port: options.httpPort ?? 0,
     }
     const { config, clusterKeys } = loadConfig({ given })
+    const shiftFile = join(config.dataDir, SHIFT_FILE)
+    const initialMs = existsSync(shiftFile) ? Number(readFileSync(shiftFile, 'utf8')) : 0
+    const brokerTime = new BrokerTime(initialMs)
     const server = await startLocalServer({
       config,
       clusterKeys,
       version: packageVersion(),
       log: pinoLog({ level: 'error', text: true, write: streamWriter(process.stderr) }),
       processMetrics: false,
-      hooks: { onFatal: (error) => options.onFatal?.(error) },
+      hooks: {
+        onFatal: (error) => options.onFatal?.(error),
+        onBroker: (broker) => brokerTime.attach(broker),
+      },
+    })
+    const time = movedTime(server.clusterId, initialMs, (shiftMs) => {
+      writeFileSync(shiftFile, String(shiftMs))
+      return brokerTime.shiftTo(shiftMs, DELIVERY_TIMEOUT_MS)
     })
     const stop = async (): Promise<void> => {
+      time.stop()
+      brokerTime.detach()
       await server.stop()
       await removeData()
     }
@@ -65,6 +84,8 @@ export async function startBroker(brokerOptions?: TestBrokerOptions): Promise<Te
       httpPort: server.http?.port ?? 0,
       kafkaBrokers: server.kafka === undefined ? [] : [`${server.kafka.host}:${server.kafka.port}`],
       dataDir,
+      advanceTime: time.advanceTime,
+      now: time.now,
       stop,
       [Symbol.asyncDispose]: stop,
     }

@@ -1,7 +1,9 @@
 // The public types of `startBroker`.
 
+import type { TestTime } from '../test-time/types.ts'
+
 export interface TestBrokerOptions {
-  /** Not removed by `stop`. Default: a temporary directory, which is. */
+  /** Not removed by `stop`, and keeps the moved time. Default: a temporary directory, which is removed. */
   readonly dataDir?: string
   /** Default 0: a free port. Pass a stopped broker's port to restart at the same address. */
   readonly port?: number
@@ -13,7 +15,7 @@ export interface TestBrokerOptions {
   readonly onFatal?: (error: Error) => void
 }
 
-export interface TestBroker {
+export interface TestBroker extends TestTime {
   /** `host:port`, for use as a client seed. */
   readonly address: string
   readonly host: string

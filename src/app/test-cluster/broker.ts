@@ -6,6 +6,7 @@ import { clearTimeout, setTimeout } from 'node:timers'
 import { EastGuardError } from '../../base/errors.ts'
 import { packageRoot } from '../version.ts'
 import type { Config } from './config.ts'
+import type { ChildMessage, ParentMessage } from './messages.ts'
 import type { TestClusterBroker } from './types.ts'
 
 const LOG_CHARS_MAX = 256 * 1024
@@ -30,11 +31,15 @@ export class ChildBroker implements TestClusterBroker {
   readonly httpPort: number
   readonly ports: Readonly<Record<string, number>>
   readonly dataDir: string
+  /** Known once the broker has started. */
+  clusterId = ''
   private readonly options: ChildBrokerOptions
   private running: { readonly child: ChildProcess; readonly exited: Promise<string> } | undefined
   private restarting: Promise<void> | undefined
   private output = ''
   private closed = false
+  private shiftMs = 0
+  private shifts = 0
 
   constructor(options: ChildBrokerOptions) {
     this.options = options
@@ -72,6 +77,30 @@ export class ChildBroker implements TestClusterBroker {
     return this.restarting
   }
 
+  /** See `BrokerTime.shiftTo`. A broker that is down has nothing to deliver, and is shifted when it starts. */
+  async shiftTo(shiftMs: number): Promise<boolean> {
+    this.shiftMs = shiftMs
+    if (this.running === undefined) return true
+    const { child, exited } = this.running
+    const { timeoutMs } = this.options
+    const id = ++this.shifts
+    send(child, { kind: 'shift', id, shiftMs, timeoutMs })
+    let finish: (isDelivered: boolean) => void = () => {}
+    const finished = new Promise<boolean>((resolve) => {
+      finish = resolve
+    })
+    const onMessage = (message: ChildMessage): void => {
+      if (message.kind === 'shifted' && message.id === id) finish(message.isDelivered)
+    }
+    // A frozen process does not answer.
+    const timer = setTimeout(finish, timeoutMs, false)
+    child.on('message', onMessage)
+    const isDelivered = await Promise.race([finished, exited.then(() => true)])
+    child.off('message', onMessage)
+    clearTimeout(timer)
+    return isDelivered
+  }
+
   /** Kills the broker and refuses later restarts. */
   close(): Promise<void> {
     this.closed = true
@@ -85,10 +114,18 @@ export class ChildBroker implements TestClusterBroker {
     const { child, exited } = this.spawn()
     // The process loads its code while `after` is pending.
     await after
-    child.send({ ...config, data_dir: this.dataDir, join_seed_nodes: seeds })
+    send(child, { kind: 'shift', id: 0, shiftMs: this.shiftMs, timeoutMs })
+    send(child, {
+      kind: 'start',
+      config: { ...config, data_dir: this.dataDir, join_seed_nodes: seeds },
+    })
     let timer: NodeJS.Timeout | undefined
     const outcome = await new Promise<string>((resolve) => {
-      child.once('message', () => resolve('ready'))
+      child.on('message', (message: ChildMessage) => {
+        if (message.kind !== 'ready') return
+        this.clusterId = message.clusterId
+        resolve('ready')
+      })
       timer = setTimeout(resolve, timeoutMs, 'timeout')
       void exited.then(resolve)
     })
@@ -130,4 +167,9 @@ export class ChildBroker implements TestClusterBroker {
     await exited
     clearTimeout(overdue)
   }
+}
+
+/** The failure of a send to a process that has ended is ignored, because its exit is reported. */
+function send(child: ChildProcess, message: ParentMessage): void {
+  child.send(message, () => {})
 }

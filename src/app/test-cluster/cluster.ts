@@ -10,6 +10,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { ClientOptions, ClusterInfo } from '../../client/api.ts'
 import { defaultVoters } from '../../model/cluster/quorums.ts'
 import { EastGuard } from '../client.ts'
+import { movedTime } from '../test-time/moved-time.ts'
 import { ChildBroker } from './broker.ts'
 import { brokerConfig, loadTestConfig } from './config.ts'
 import { PortPool } from './port-pool.ts'
@@ -56,7 +57,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
     const voters = Math.min(count, Math.max(...asked))
     for (const each of brokers) await waitForHealth(each, { brokers, voters, client, deadline })
   }
-  const stop = async (): Promise<void> => {
+  const remove = async (): Promise<void> => {
     await Promise.all(brokers.map((each) => each.close()))
     await Promise.all([pool.release(), rm(dir, { recursive: true, force: true })])
   }
@@ -75,14 +76,31 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
     await Promise.all([founded, ...joined])
     await healthy()
   } catch (error) {
-    await stop()
+    await remove()
     throw error
   }
   const seeds = brokers.map(({ address }) => address)
   const kafkaBrokers = brokers.flatMap(({ host, ports: { kafka_port: port } }) =>
     port === undefined ? [] : [`${host}:${port}`],
   )
-  return { seeds, kafkaBrokers, brokers, broker, healthy, stop, [Symbol.asyncDispose]: stop }
+  const { advanceTime, now, ...time } = movedTime(broker(0).clusterId, 0, async (shiftMs) =>
+    (await Promise.all(brokers.map((each) => each.shiftTo(shiftMs)))).every(Boolean),
+  )
+  const stop = (): Promise<void> => {
+    time.stop()
+    return remove()
+  }
+  return {
+    seeds,
+    kafkaBrokers,
+    brokers,
+    broker,
+    healthy,
+    advanceTime,
+    now,
+    stop,
+    [Symbol.asyncDispose]: stop,
+  }
 }
 
 interface HealthCheck {

@@ -1,6 +1,7 @@
 // The public types of `startCluster`.
 
 import type { ClientOptions } from '../../client/api.ts'
+import type { TestTime } from '../test-time/types.ts'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -16,7 +17,7 @@ export interface TestClusterOptions {
   readonly config?: Config | ((index: number) => Config)
   /** Options for the client that checks the cluster's health, when `config` requires any. */
   readonly client?: Omit<ClientOptions, 'seeds'>
-  /** How long a start or restart may take. Default 60,000. */
+  /** How long a start, a restart or `advanceTime` may take. Default 60,000. */
   readonly timeoutMs?: number
 }
 
@@ -44,7 +45,7 @@ export interface TestClusterBroker {
   log(): string
 }
 
-export interface TestCluster {
+export interface TestCluster extends TestTime {
   /** The addresses of all brokers, for `new EastGuard({ seeds })`. */
   readonly seeds: string[]
   /** `host:port` of each Kafka listener, for a Kafka client's bootstrap servers. */

@@ -4,6 +4,7 @@ import { appendTo } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { PeriodicTask } from '../../base/periodic-task.ts'
 import * as s from '../../base/schema.ts'
+import { runStepsYielding } from '../../base/steps.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { ScheduleIndex } from '../../core/schedules/schedule-index.ts'
 import { TOPIC_ID } from '../../model/id-bytes.ts'
@@ -114,6 +115,18 @@ export class Schedules {
       throw new EastGuardError('INVALID_ARGUMENT', 'the time cannot be moved backwards')
     this.clock.shiftMs = shiftMs
     this.passes.runWithin(0)
+  }
+
+  /** For tests: whether the logs here have delivered everything that is due by `dueMs`. */
+  async hasDelivered(dueMs: number): Promise<boolean> {
+    for (const { replica, dispatcher } of this.logs.values()) {
+      // A follower may not know yet that an acknowledged record is committed.
+      const end = replica.runtime.replicaOf(0)?.state?.nextOffset(0) ?? Infinity
+      if (!replica.isLoaded || replica.index.position < end) return false
+      await runStepsYielding(dispatcher.ticks.refresh(replica.index), replica.scope.clock)
+      if (this.clock.now() - dispatcher.lateMs <= dueMs) return false
+    }
+    return true
   }
 
   private pass(): void {

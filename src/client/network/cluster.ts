@@ -17,6 +17,7 @@ import { describeTopics, type TopicDescription } from '../../wire/native/describ
 import type { Message } from '../../wire/native/message.ts'
 import { MOVABLE, OPERATION, ORDERED_CHANGES } from '../../wire/native/operations.ts'
 import type { ClientPorts } from '../ports.ts'
+import { RetryClock } from '../retry-clock.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
 import { CallOptionsReader } from '../validation/call-options.ts'
 import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
@@ -115,6 +116,8 @@ export class Cluster {
   readonly decompression: DecompressionBudget = new DecompressionBudget()
   readonly stallWarnings: StallWarningLimit = new StallWarningLimit()
   readonly ports: ClientPorts
+  /** For the waits between a handler's attempts, and for nothing else. */
+  readonly retryClock: Clock
   readonly settings: ClusterSettings
   readonly callOptions: CallOptionsReader
   readonly unanswered: UnansweredChanges
@@ -144,6 +147,9 @@ export class Cluster {
   constructor(ports: ClientPorts, settings: ClusterSettings) {
     this.ports = ports
     this.settings = settings
+    this.retryClock = ports.timeShifts
+      ? new RetryClock(ports.clock, ports.timeShifts, () => this.identity.clusterId ?? '')
+      : ports.clock
     this.callOptions = new CallOptionsReader(ports.log)
     this.unanswered = new UnansweredChanges(ports.clock)
     this.seedCheck = new SeedCheck(settings.seeds, ports, settings)

@@ -236,7 +236,8 @@ export class ExactlyOncePipeline implements Pipeline {
   }
 
   private async outputsOf(record: ConsumerRecord, { source, task }: Work): Promise<Output[]> {
-    const attempts = { ports: this.cluster.ports, retry: this.retry, task }
+    const { ports, retryClock } = this.cluster
+    const attempts = { ports, retryClock, retry: this.retry, task }
     const { telemetry } = this.cluster.settings
     const read = deserializeWithRetries(attempts, record, this.input.reading)
     const typed = read instanceof Promise ? await read : read

@@ -5,7 +5,7 @@ import { type Abortable, unwatchAbort, watchAbort } from '../../base/aborts.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { DeferredRecords } from '../group/api.ts'
 import { isDeserializerError } from '../record-conversion.ts'
-import { CallGate } from './call-gate.ts'
+import type { CallGate } from './call-gate.ts'
 import { KeyMap, type TaskKey } from './key-map.ts'
 import { QueueLimits, type QueueShare, type QueueSources } from './queue-limits.ts'
 
@@ -102,12 +102,18 @@ export class KeyedQueue {
   private failureTimer: Timer | undefined
   private waiters: (() => void)[] = []
 
-  constructor(clock: Clock, concurrency: number, failureWaitMs: number, events: QueueEvents) {
+  constructor(
+    clock: Clock,
+    gate: CallGate,
+    concurrency: number,
+    failureWaitMs: number,
+    events: QueueEvents,
+  ) {
     this.clock = clock
     this.concurrency = concurrency
     this.failureWaitMs = failureWaitMs
     this.events = events
-    this.gate = new CallGate(clock)
+    this.gate = gate
     this.limits = new QueueLimits(clock, events)
   }
 

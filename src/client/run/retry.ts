@@ -33,6 +33,7 @@ export interface AttemptHistory {
 /** The state that all attempts of one record or batch share. */
 export interface Attempts {
   readonly ports: ClientPorts
+  readonly retryClock: Clock
   readonly retry: RetrySettings
   readonly task: RunningTask
   readonly history?: AttemptHistory | undefined
@@ -51,7 +52,7 @@ export async function withRetries<T>(
   { topic, partition, offset }: Pick<ConsumerRecord, 'topic' | 'partition' | 'offset'>,
   handler: (context: RunContext) => T,
 ): Promise<Awaited<T>> {
-  const { ports, retry, task, history, timeoutMs } = attempts
+  const { ports, retryClock, retry, task, history, timeoutMs } = attempts
   const { clock, random, log } = ports
   const { callSignal, deferred } = task.delivery
   let failed = history?.attempts ?? 0
@@ -94,7 +95,8 @@ export async function withRetries<T>(
       asked?.delayMs ?? jitteredBackoffMs(random, failed, retry.backoffMs, retry.backoffMaxMs),
     )
     task.onAttemptFailed()
-    if (history === undefined) await task.waitForRetry(longSleep(clock, delayMs, deferred.signal))
+    if (history === undefined)
+      await task.waitForRetry(longSleep(retryClock, delayMs, deferred.signal))
     else history.onFailed(failed, delayMs, err)
   }
 }
@@ -124,8 +126,11 @@ function whileLimited(task: RunningTask): Promise<void> | undefined {
 }
 
 async function longSleep(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
-  for (let leftMs = ms; leftMs > 0; leftMs -= TIMER_MS_MAX)
-    await sleep(clock, Math.min(leftMs, TIMER_MS_MAX), signal)
+  const endMs = clock.monotonic() + ms
+  let leftMs = ms
+  for (; leftMs > TIMER_MS_MAX; leftMs = endMs - clock.monotonic())
+    await sleep(clock, TIMER_MS_MAX, signal)
+  if (leftMs > 0) await sleep(clock, leftMs, signal)
 }
 
 /**

@@ -5,6 +5,7 @@ import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { GroupConsumer } from '../group/api.ts'
 import { GroupLogConsumer } from '../group/group-consumer.ts'
 import type { Destination, RunOptions } from './api.ts'
+import { CallGate } from './call-gate.ts'
 import { FailedRecords } from './failed-records.ts'
 import { type Delivery, KeyedQueue, type Task } from './keyed-queue.ts'
 import type { WorkHost } from './progress/host.ts'
@@ -120,7 +121,8 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
       )
     const { clock, log } = this.cluster.ports
     if (!WatchedSignal.isExact) log.warn(SIGNALS_NOT_WATCHED, { group: this.settings.group })
-    this.tasks = new KeyedQueue(clock, concurrency, this.settings.releaseTimeoutMs, {
+    const gate = new CallGate(clock, this.cluster.retryClock)
+    this.tasks = new KeyedQueue(clock, gate, concurrency, this.settings.releaseTimeoutMs, {
       shares: () => Array.from(this.assigned.values(), ({ queueShare }) => queueShare),
       onStopChanged: (share) => {
         for (const { topicId, queueShare } of this.assigned.values())

@@ -3,7 +3,6 @@
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { GroupSettings } from '../group/settings.ts'
 import type { Cluster } from '../network/cluster.ts'
-import type { ClientPorts } from '../ports.ts'
 import { type AnyDeserializers, readablePart } from '../record-conversion.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
 import type { FailedRecords } from './failed-records.ts'
@@ -21,7 +20,7 @@ interface BatchWork {
 }
 
 export class HandlerTasks {
-  private readonly ports: ClientPorts
+  private readonly cluster: Cluster
   private readonly telemetry: Telemetry | undefined
   private readonly group: string
   private readonly deserializers: AnyDeserializers
@@ -34,7 +33,7 @@ export class HandlerTasks {
     settings: RunSettings,
     failures: FailedRecords,
   ) {
-    this.ports = cluster.ports
+    this.cluster = cluster
     this.telemetry = cluster.settings.telemetry
     this.group = group
     this.deserializers = reading
@@ -159,7 +158,8 @@ export class HandlerTasks {
 
   private attemptsOf(task: RunningTask, history: RecordHistory | undefined): Attempts {
     const { retry, handlerTimeoutMs } = this.settings
-    return { ports: this.ports, retry, task, history, timeoutMs: handlerTimeoutMs }
+    const { ports, retryClock } = this.cluster
+    return { ports, retryClock, retry, task, history, timeoutMs: handlerTimeoutMs }
   }
 }
 

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { existsSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { test } from 'node:test'
-import { EastGuard } from '../../../src/index.ts'
+import { EastGuard, RetryAfter } from '../../../src/index.ts'
 import { startCluster, type TestClusterOptions } from '../../../src/testing.ts'
 import { statusOf } from '../../support/broker-process.ts'
 import { readValues } from '../../support/client/read.ts'
@@ -67,4 +67,45 @@ test('brokers exit when the test process is killed', { timeout: 120_000 }, async
   parent.kill('SIGKILL')
   await within(60_000, 'the broker ends', async () => (await status()) === undefined)
   rmSync(dirname(broker.dataDir), { recursive: true })
+})
+
+test('advanceTime moves the schedules and retries of a cluster, through kills and restarts [long]', async () => {
+  await using cluster = await startCluster({ brokers: 3 })
+  await using client = new EastGuard({ seeds: cluster.seeds })
+  const topic = 'orders'
+  await client.admin().createTopic(topic, { policy: { partitions: 1 } })
+  const producer = client.producer()
+  const schedule = (value: string): Promise<unknown> =>
+    producer.schedule({ topic, value, delayMs: '30m' })
+  const expected: string[] = []
+  for (const victim of cluster.brokers) {
+    await schedule(victim.name)
+    await cluster.advanceTime('29m')
+    assert.deepEqual(await readValues(client, topic), expected)
+    await victim.kill()
+    await cluster.advanceTime('1m')
+    expected.push(victim.name)
+    assert.deepEqual(await readValues(client, topic), expected)
+    await Promise.all([victim.restart(), cluster.advanceTime('1h')])
+    await cluster.healthy()
+  }
+
+  await schedule('while down')
+  await Promise.all(cluster.brokers.map((broker) => broker.kill()))
+  await cluster.advanceTime('30m')
+  await Promise.all(cluster.brokers.map((broker) => broker.restart()))
+  await schedule('last')
+  await cluster.advanceTime('29m')
+  assert.deepEqual(await readValues(client, topic), [...expected, 'while down'])
+
+  let calls = 0
+  const ended = client.consumer({ group: 'g', topic, stopAtEnd: true }).run({
+    eachRecord: () => {
+      if (++calls === 1) throw new RetryAfter(3_600_000)
+    },
+  })
+  await within(30_000, 'the first call', () => calls === 1)
+  await cluster.advanceTime('1h')
+  await ended
+  assert.equal((await readValues(client, topic)).at(-1), 'last')
 })

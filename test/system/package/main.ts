@@ -33,6 +33,25 @@ const EG_CLI = 'node_modules/.bin/eg-cli'
 const JEST_TEST = `${REQUIRES}${ROUND_TRIP}
 jest.setTimeout(60000)
 test('one broker', async () => expect(await roundTrip()).toBe('${ROUND_TRIP_RESULT}'))
+test('advanceTime reaches a client that was loaded again', async () => {
+  const broker = await startBroker()
+  jest.resetModules()
+  const sdk = require('eastguard')
+  const client = new sdk.EastGuard({ seeds: [broker.address] })
+  await client.admin().createTopic('t')
+  await client.producer().send({ topic: 't', value: 'v' })
+  let advanced
+  await client.consumer({ group: 'g', topic: 't', stopAtEnd: true }).run({
+    eachRecord() {
+      if (advanced !== undefined) return
+      advanced = broker.advanceTime('1h')
+      throw new sdk.RetryAfter(3600000)
+    },
+  })
+  await advanced
+  await client.close()
+  await broker.stop()
+})
 test('three brokers', async () => {
   const cluster = await startCluster({ brokers: 3 })
   const client = new EastGuard({ seeds: cluster.seeds })

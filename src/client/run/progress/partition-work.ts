@@ -98,7 +98,7 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
     this.lock = shared.lock
     this.earlierSuccesses = shared.successes
     this.sequence = owned.progress instanceof PartitionWork ? owned.progress.sequence + 1 : 1
-    this.tracked = new TrackedRecords(host.cluster.ports.clock, () => this.sequence++)
+    this.tracked = new TrackedRecords(host.cluster.retryClock, () => this.sequence++)
     this.watch = new CrashWatch(0, host.settings.autoCommitIntervalMs, shared.watchedStarts)
     this.backlog = new Backlog(shared.memory)
     this.reader = new BacklogReader(host, owned, this.backlog, {
@@ -142,11 +142,11 @@ export class PartitionWork implements PartitionProgress, DeliveryPartition {
 
   private delaySuspect(record: TrackedRecord, wasRunning: boolean): void {
     const { host, tracked } = this
-    const { clock, random } = host.cluster.ports
+    const { ports, retryClock } = host.cluster
     const mayReturn = host.mayHaveBlockedPeers(RECORD_CRASHES_MAX)
-    const crash = { wasRunning, mayReturn, jitter: random.float() }
+    const crash = { wasRunning, mayReturn, jitter: ports.random.float() }
     const delayMs = delayAfterCrash(host.run, record, crash)
-    if (delayMs > Math.max(0, record.dueAtMs - clock.wall())) tracked.delay(record, delayMs)
+    if (delayMs > Math.max(0, record.dueAtMs - retryClock.wall())) tracked.delay(record, delayMs)
   }
 
   /**

@@ -107,7 +107,7 @@ export class WorkQueue implements SharedWork {
   private hasSuspect(stored: DescribedProgress[number]): boolean {
     const { records = [], crashes = 0 } = decodeProgress(stored.progress)?.progress ?? {}
     const hasOwner = this.host.hasOwner(partitionKey(stored))
-    const wallMs = this.host.cluster.ports.clock.wall()
+    const wallMs = this.host.cluster.retryClock.wall()
     return records
       .filter((each) => each.lastOffset >= stored.committed && takesTurns(each, hasOwner, wallMs))
       .some(
