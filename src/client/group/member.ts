@@ -3,6 +3,7 @@
 import { toHex } from '../../base/bytes.ts'
 import { hasCode } from '../../base/has-code.ts'
 import { backoffMs, type Deadline, deadlineIn, sleep } from '../../base/timing.ts'
+import type { GroupState } from '../../core/group/group-state.ts'
 import {
   MEMBER_NAME_MAX,
   type MemberProfile,
@@ -35,10 +36,24 @@ interface MemberEvents extends RebalanceEvents {
   onProgress(): void
 }
 
+/** Follows the group's state, and can keep the member from taking partitions. */
+export interface MemberPolicy {
+  /** Called for each state in turn, before the member acts on it. */
+  onState(state: GroupState, memberId: number, followsGap: boolean): void
+  /** The part of its subscription that the member announces. Asked at each refresh of the topics. */
+  topicsToRead(
+    topics: readonly SubscribedTopic[],
+    state: GroupState,
+    memberId: number,
+  ): readonly SubscribedTopic[]
+}
+
 export class Member {
   readonly offsets: MemberOffsets
   session: GroupSession | undefined
   rebalancer: Rebalancer | undefined
+  /** Set it before `start`. */
+  policy: MemberPolicy | undefined
   /** Runs at `close`, once all partitions are given up. It must not reject. */
   onLeave: ((deadline: Deadline) => Promise<void>) | undefined
   private readonly cluster: Cluster
@@ -132,13 +147,14 @@ export class Member {
     const { settings, events, profile, topics } = this
     const { ports } = this.cluster
     const startMs = ports.clock.monotonic()
-    const session = new GroupSession(
+    const session: GroupSession = new GroupSession(
       ports,
       settings,
       this.channel,
       { kind: 'join', profile, topics, rejoin },
       {
         onJoined: (state) => start.onJoined(state),
+        onState: (followsGap) => this.policy?.onState(session.state, session.memberId, followsGap),
         onChange: () => {
           rebalancer.reconcile()
           events.onProgress()
@@ -254,10 +270,11 @@ export class Member {
       } catch (error) {
         if (!isTransient(error)) throw error
       }
-      const { topics } = this
-      const published = session.state.members.get(session.memberId)?.topics ?? []
+      const { state, memberId } = session
+      const topics = this.policy?.topicsToRead(this.topics, state, memberId) ?? this.topics
+      const published = state.members.get(memberId)?.topics ?? []
       if (sameTopics(topics, published)) continue
-      const ids = new Set(topics.map(({ topicId }) => topicId))
+      const ids = new Set(this.topics.map(({ topicId }) => topicId))
       for (const { name, topicId } of published)
         if (!ids.has(topicId))
           cluster.ports.log.warn('a subscribed topic was deleted', {

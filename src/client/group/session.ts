@@ -26,6 +26,8 @@ import { WATCH_PAUSE_PER_MEMBER_MS } from './timings.ts'
 interface SessionEvents {
   /** The first state of the session, before its `onChange`. */
   onJoined(state: GroupState): void
+  /** Each state in turn, before `onChange`. A snapshot follows a gap, in which states were missed. */
+  onState(followsGap: boolean): void
   onChange(): void
   onHeartbeat(): void
   /** The session is over. UNKNOWN_MEMBER means eviction. */
@@ -212,6 +214,7 @@ export class GroupSession {
     const releaser = message.kind === 'release' ? state.senderOf(message) : undefined
     if (releaser !== undefined) this.hasReleased.add(releaser)
     state.replay(change)
+    this.events.onState(false)
   }
 
   private onEvicted(memberId: number, nowMs: number): void {
@@ -234,6 +237,7 @@ export class GroupSession {
       if (id > knownUpTo) this.probation.onJoined(id, this.ports.clock.monotonic())
     this.probation.retain((id) => next.members.has(id))
     this.state = next
+    this.events.onState(true)
   }
 
   private send(

@@ -25,6 +25,11 @@ export interface RunContext extends HandlerContext {
 export interface RateLimit {
   readonly calls: number
   readonly intervalMs: number
+  /**
+   * With 'group', the members share the limit, and each must be given the same one. A member that
+   * starts or gains partitions waits for an interval before it uses their share. Default 'consumer'.
+   */
+  readonly scope?: 'consumer' | 'group' | undefined
 }
 
 export interface RetryOptions {
@@ -57,7 +62,7 @@ export interface RunOptions<K = Bytes, V = Bytes> extends FailureOptions {
   readonly eachBatch?: (batch: ConsumerBatch<K, V>, context: RunContext) => unknown
   /** Maximum handler calls in progress. Default 1. */
   readonly concurrency?: number
-  /** For this consumer, including its retries. Default: no limit. */
+  /** For this consumer or its whole group, including retries. Default: no limit. */
   readonly rateLimit?: RateLimit | undefined
   /** Default: no retries. */
   readonly retry?: RetryOptions | undefined

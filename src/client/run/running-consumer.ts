@@ -4,9 +4,10 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { GroupConsumer } from '../group/api.ts'
 import { GroupLogConsumer } from '../group/group-consumer.ts'
-import type { Destination, RunOptions } from './api.ts'
-import { CallGate } from './call-gate.ts'
+import type { Destination, RateLimit, RunOptions } from './api.ts'
+import { CallGate, type CallLimit } from './call-gate.ts'
 import { FailedRecords } from './failed-records.ts'
+import { GroupShare } from './group-share.ts'
 import { type Delivery, KeyedQueue, type Task } from './keyed-queue.ts'
 import type { WorkHost } from './progress/host.ts'
 import type { PartitionWork } from './progress/partition-work.ts'
@@ -34,7 +35,7 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
     const tasks = new HandlerTasks(cluster, this.settings, settings, failures)
     await this.prepare(failures.check())
     const queue = this.startQueue(settings.concurrency)
-    queue.gate.limit = settings.rateLimit
+    queue.gate.limit = this.limitOf(settings.rateLimit, queue.gate)
     if (settings.eachRecord !== undefined) this.graceMs = settings.handlerGraceMs
     if (autoCommit) this.trackProgress(queue, settings, tasks)
     // The base class's iterators yield the raw bytes, which dead letters need.
@@ -139,6 +140,13 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
       },
     })
     return this.tasks
+  }
+
+  private limitOf(limit: RateLimit | undefined, gate: CallGate): CallLimit | undefined {
+    if (limit?.scope !== 'group') return limit
+    const share = new GroupShare(this.cluster.ports, this.settings, limit, () => gate.schedule())
+    this.member.policy = share
+    return share
   }
 
   private trackProgress(queue: KeyedQueue, run: RunSettings, tasks: HandlerTasks): void {

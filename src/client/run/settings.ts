@@ -39,7 +39,11 @@ const RETRY = z.object({
   isRetriable: callback<RetrySettings['isRetriable']>().optional(),
 })
 
-const RATE_LIMIT = z.object({ calls: whole(1, 1_000_000), intervalMs: milliseconds(1) })
+const RATE_LIMIT = z.object({
+  calls: whole(1, 1_000_000),
+  intervalMs: milliseconds(1),
+  scope: z.enum(['consumer', 'group'], "'consumer' or 'group' is allowed").optional(),
+})
 
 export const FAILURE_OPTIONS: {
   readonly [Name in keyof FailureSettings]-?: z.ZodType<FailureSettings[Name]>

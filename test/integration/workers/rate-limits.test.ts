@@ -98,6 +98,7 @@ test('an incomplete or impossible rateLimit is refused', () =>
       5,
       { calls: 5 },
       { calls: 0, intervalMs: 1 },
+      { calls: 5, intervalMs: 1, scope: 'cluster' },
       { max: 5, duration: 1 },
     ]) {
       const { ended } = startWorker(c, { rateLimit: rateLimit as never, eachRecord() {} })
