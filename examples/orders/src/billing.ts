@@ -1,7 +1,8 @@
-// Turns each order into a debit and a credit. Both are committed with the order's offset, or neither.
+// Turns each paid order into a debit and a credit. Both are committed with the order's offset, or
+// neither. A cancelled order becomes a cancellation.
 
 import { type EastGuard, EastGuardError, jsonSerde } from 'eastguard'
-import { Entry, Order, TOPICS } from './records.ts'
+import { Entry, Outcome, TOPICS } from './records.ts'
 import { type Worker, workerOf } from './worker.ts'
 
 /** An outage of the brokers delays orders. Only an order that is itself at fault is rejected. */
@@ -21,24 +22,23 @@ export async function startBilling(client: EastGuard, instance: string): Promise
     group: 'billing',
     topic: TOPICS.orders,
     autoCommit: false,
-    valueDeserializer: jsonSerde(Order),
+    valueDeserializer: jsonSerde(Outcome),
   })
   const ended = consumer.run({
     retry: { attempts: Infinity, isRetriable },
     deadLetterTopic: TOPICS.rejected,
     eachRecord: async (record) => {
       if (record.value === null) throw new TypeError('the order is empty')
-      const { id, customer, merchant, cents } = record.value
+      const { id, customer, merchant, cents, cancelled } = record.value
       if (customer === merchant) throw new RangeError('an account cannot pay itself')
       const value = { order: id, cents }
-      await producer.transaction(
-        (tx) =>
-          tx.sendBatch([
+      const entries = cancelled
+        ? [{ topic: TOPICS.cancellations, key: customer, value }]
+        : [
             { topic: TOPICS.debits, key: customer, value },
             { topic: TOPICS.credits, key: merchant, value },
-          ]),
-        { consumer, records: [record] },
-      )
+          ]
+      await producer.transaction((tx) => tx.sendBatch(entries), { consumer, records: [record] })
     },
   })
   return workerOf(consumer, ended)

@@ -4,6 +4,8 @@ import * as z from 'zod'
 
 export const TOPICS = {
   orders: 'shop.orders',
+  expiries: 'shop.orders.expiries',
+  cancellations: 'shop.cancellations',
   debits: 'shop.debits',
   credits: 'shop.credits',
   rejected: 'shop.orders.rejected',
@@ -21,6 +23,9 @@ export const Order = z.object({
 })
 export type Order = z.infer<typeof Order>
 
-/** A debit or a credit. Its key is the account. */
+/** The orders topic has one record per order, which is paid unless it is cancelled. */
+export const Outcome = Order.extend({ cancelled: z.literal(true).optional() })
+
+/** A debit, a credit or a cancellation. Its key is the account. */
 export const Entry = z.object({ order: z.string(), cents: z.int() })
 export type Entry = z.infer<typeof Entry>

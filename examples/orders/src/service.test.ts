@@ -31,9 +31,9 @@ function start(notifyUrl?: string): Promise<Service> {
   })
 }
 
-async function post({ url }: Service, order: Partial<Order>): Promise<number> {
+async function post({ url }: Service, order: Partial<Order>, path = '/orders'): Promise<number> {
   const body = JSON.stringify({ customer: 'customer-1', merchant: 'shop', cents: 250, ...order })
-  return (await fetch(`${url}/orders`, { method: 'POST', body })).status
+  return (await fetch(url + path, { method: 'POST', body })).status
 }
 
 /** Waits for this many records. */
@@ -116,4 +116,64 @@ test('a customer who cannot be reached holds up no other, and a deploy repeats n
     isReachable = true
   }
   assert.deepEqual(notified, ['prompt-1', 'prompt-2', 'late-1', 'late-2'])
+})
+
+/** The ids with this prefix that billing has passed to `topic` so far. */
+async function idsIn(topic: string, prefix: string): Promise<string[]> {
+  const entries = client.consumer({ topic, stopAtEnd: true, valueDeserializer: jsonSerde(Entry) })
+  const ids: string[] = []
+  for await (const { value } of entries) if (value?.order.startsWith(prefix)) ids.push(value.order)
+  return ids.sort()
+}
+
+async function isCaughtUp(group: string): Promise<boolean> {
+  const described = client.admin().describeGroup(group)
+  // The group is unknown until its worker has joined.
+  const { partitions } = await described.catch(() => ({ partitions: [] }))
+  return partitions.length > 0 && partitions.every(({ committed, end }) => (committed ?? 0) === end)
+}
+
+/** Waits until the workers have nothing left to do. */
+async function untilSettled(): Promise<void> {
+  const signal = AbortSignal.timeout(60_000)
+  for (const group of ['expiry', 'billing'])
+    while (!(await isCaughtUp(group))) await setTimeout(50, undefined, { signal })
+}
+
+test('an order that stays unpaid for 30 minutes is cancelled, and its payment is then refused', async (t) => {
+  const service = await start()
+  t.after(() => service.stop())
+  for (const id of ['slow-paid', 'slow-unpaid'])
+    assert.equal(await post(service, { id }, '/unpaid-orders'), 202)
+  await broker.advanceTime('29m')
+  assert.equal(await post(service, { id: 'slow-paid' }), 202)
+  assert.equal((await client.admin().describeSchedules(TOPICS.expiries)).waiting, 1)
+  await broker.advanceTime('1m')
+  await untilSettled()
+  assert.equal(await post(service, { id: 'slow-unpaid' }), 422)
+  assert.deepEqual(await idsIn(TOPICS.credits, 'slow'), ['slow-paid'])
+  assert.deepEqual(await idsIn(TOPICS.cancellations, 'slow'), ['slow-unpaid'])
+})
+
+test('an order whose payment races with its expiry is either billed or cancelled, as the answer says', async (t) => {
+  const service = await start()
+  t.after(() => service.stop())
+  const ids = Array.from({ length: 20 }, (_, i) => `race-${i}`)
+  for (const id of ids) await post(service, { id }, '/unpaid-orders')
+  // As after a crash between storing a payment and withdrawing its expiry.
+  assert.equal(await post(service, { id: 'race-crashed' }), 202)
+  await post(service, { id: 'race-crashed' }, '/unpaid-orders')
+
+  const [paid, refused] = [['race-crashed'], [] as string[]]
+  const pay = async (id: string, i: number): Promise<void> => {
+    await setTimeout(i * i)
+    const answers = (await post(service, { id })) === 202 ? paid : refused
+    answers.push(id)
+  }
+  await untilSettled()
+  await Promise.all([broker.advanceTime('30m'), ...ids.reverse().map(pay)])
+  t.diagnostic(`${paid.length} paid, ${refused.length} cancelled`)
+  await untilSettled()
+  assert.deepEqual(await idsIn(TOPICS.credits, 'race'), paid.sort())
+  assert.deepEqual(await idsIn(TOPICS.cancellations, 'race'), refused.sort())
 })

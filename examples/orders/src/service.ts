@@ -6,6 +6,7 @@ import * as openTelemetry from '@opentelemetry/api'
 import { EastGuard } from 'eastguard'
 import { createApi } from './api.ts'
 import { startBilling } from './billing.ts'
+import { startExpiry } from './expiry.ts'
 import { startNotifications } from './notifications.ts'
 import { TOPICS } from './records.ts'
 
@@ -45,7 +46,11 @@ export async function startService({
       await client.admin().alterTopic(TOPICS.orders, {
         deduplicationWindowMs: DEDUPLICATION_WINDOW_MS,
       })
-    const workers = [await startBilling(client, instance), startNotifications(client, notifyUrl)]
+    const workers = [
+      await startBilling(client, instance),
+      startExpiry(client),
+      startNotifications(client, notifyUrl),
+    ]
     const ended = Promise.race(workers.map((worker) => worker.ended))
     const server = createApi(client, workers).listen(port, host)
     await Promise.race([once(server, 'listening'), ended])

@@ -20,5 +20,5 @@ test('a copy of examples/orders compiles, and passes its own test', async () => 
   assert.equal(compiled.failure, undefined, compiled.output)
   const { failure, output } = await runNode([join(copy, 'build/service.test.js')], 180_000)
   assert.equal(failure, undefined, output)
-  assert.match(output, / pass 3\n/)
+  assert.match(output, / pass 5\n/)
 })

@@ -14,7 +14,7 @@ export async function checkOrdersExample(install: readonly string[]): Promise<vo
   using copy = new Project()
   cpSync('examples/orders', copy.dir, { recursive: true })
   await copy.run('npm', ...install)
-  assert.match(await copy.run('npm', 'test'), / pass 3\n/)
+  assert.match(await copy.run('npm', 'test'), / pass 5\n/)
   await copy.run('npm', 'run', 'bundle')
   using alone = new Project()
   copyFileSync(join(copy.dir, 'build/orders.cjs'), join(alone.dir, 'orders.cjs'))
