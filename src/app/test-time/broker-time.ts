@@ -2,7 +2,9 @@
 
 import { performance } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Broker } from '../../broker/broker.ts'
+import type { BrokerHooks } from '../../server/types.ts'
+
+type Broker = Parameters<NonNullable<BrokerHooks['onBroker']>>[0]
 
 const POLL_MS = 5
 
