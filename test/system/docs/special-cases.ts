@@ -172,7 +172,7 @@ eastguard server --auth required --admin-password-file admin.password --kafka-po
   {
     page: 'docs/develop/processing.md',
     containing: 'RetryAfter',
-    prints: /^user2, due now\nuser1, due later\nuser1, due now\n$/,
+    prints: /^user2, first\nuser1, first\nuser1, second\n$/,
   },
   { page: 'docs/develop/processing.md', containing: 'not JSON', prints: /^refunded 20$/m },
   {
