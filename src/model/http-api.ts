@@ -6,7 +6,7 @@ import type { Alert, BrokerResources, BrokerSample } from './cluster/monitoring.
 import type { MoveProgress } from './cluster/moves.ts'
 import type { ListedBroker } from './cluster/servers.ts'
 import type { DroppedRecords, GroupProgress, WaitingRecord } from './group/summary.ts'
-import type { CancelOutcome } from './schedule/messages.ts'
+import type { CancelOutcome } from './schedule/cancel-outcome.ts'
 import type { RemoteStorageStatus } from './topic/remote-storage.ts'
 import type { TopicUsage } from './topic/usage.ts'
 import type { TransactionPhase, TransactionSummary } from './transaction/types.ts'

@@ -6,7 +6,7 @@ import { ACCESS_OPERATIONS, RESOURCE_TYPES } from '../../model/access/types.ts'
 import type { Margin } from '../../model/cluster/margin.ts'
 import { RECORD_ACTIONS, RECORD_STATES } from '../../model/group/progress.ts'
 import type * as Api from '../../model/http-api.ts'
-import { CANCEL_OUTCOMES } from '../../model/schedule/messages.ts'
+import { CANCEL_OUTCOMES } from '../../model/schedule/cancel-outcome.ts'
 import { TRANSACTION_PHASES } from '../../model/transaction/types.ts'
 
 const text = z.string()
