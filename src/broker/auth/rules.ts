@@ -4,6 +4,7 @@ import { nextTurn } from '../../base/timing.ts'
 import { ADMINISTER } from '../../model/access/grants.ts'
 import { FORCE_END_DRY_RUN } from '../../model/cluster/admin.ts'
 import { isDynamicKey } from '../../model/cluster/config.ts'
+import { isScheduleLog } from '../../model/topic/name.ts'
 import type { NamedTopic } from '../../model/topic/summary.ts'
 import { type BackupsApi } from '../api/backups.ts'
 import type { ClusterApi } from '../api/cluster.ts'
@@ -85,7 +86,10 @@ export const TOPIC_RULES: Rules<TopicsApi> = {
   addPartitions: audited(([ref]) => [onTopic('reshape', ref)]),
   describe: requires(([ref]) => [onTopic('describe', ref)]),
   remoteStorage: requires(([ref]) => [onTopic('describe', ref)]),
-  route: requires(([ref]) => [onTopic('describe', ref)]),
+  // Routing to a schedule log creates it.
+  route: requires(([ref]) => [
+    onTopic(isScheduleLog(ref.name ?? '') ? 'produce' : 'describe', ref),
+  ]),
   awaitNewer: requires(([known]) => known.map(({ name }) => onTopic('describe', name))),
   lookUp: requires(([ref]) => [onTopic('describe', ref)]),
   local: (call, guard, name) => (context, ref) => {

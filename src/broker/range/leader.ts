@@ -14,6 +14,7 @@
 import { ERRORS } from '../../base/errors.ts'
 import { cancelledRolls } from '../../core/metadata/lookup.ts'
 import type { RangeState } from '../../core/producers/range-state.ts'
+import { OWN_SOURCES_BYTES_MAX } from '../../core/producers/source-positions.ts'
 import type { Verdict } from '../../core/producers/types.ts'
 import { backoffDelayMs } from '../../core/segment/broker-backoff.ts'
 import { SegmentLeader } from '../../core/segment/leader.ts'
@@ -384,7 +385,10 @@ export class RangeLeader implements RangeRole {
     const { partition, batch } = request
     if (isTransactional(batch)) return this.transactions.check(request, state)
     const { policy } = this.replica.topic
-    if (isPipelineBatch(batch)) return state.sources.check(partition, batch, policy.partitions)
+    if (isPipelineBatch(batch)) {
+      const bytesMax = request.isBrokersOwn && OWN_SOURCES_BYTES_MAX
+      return state.sources.check(partition, batch, policy.partitions, bytesMax)
+    }
     const verdict = checkSequence(state, request)
     if (verdict !== 'accept' || !isDeduplicated(batch)) return verdict
     const ofIds = checkIds(state, policy, request, this.logTime())

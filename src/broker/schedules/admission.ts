@@ -13,12 +13,14 @@ import { spanOf } from '../../model/group/source-span.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { CURSOR_SOURCE } from '../../model/schedule/commands.ts'
 import {
+  checkSpelling,
   invalidSchedule,
   requestOf,
   SCHEDULE_HEADER,
   type ScheduleRequest,
 } from '../../model/schedule/headers.ts'
 import {
+  ENDED_RECORDS_MAX,
   RECURRING_SCHEDULES_MAX,
   SCHEDULED_RECORD_BYTES_MAX,
   WAITING_RECORDS_MAX,
@@ -65,6 +67,11 @@ export async function admit(
   if (fault !== undefined) return fault
   if (spanOf(batch)?.source === CURSOR_SOURCE)
     return invalidSchedule(`the source '${CURSOR_SOURCE}' is reserved in a schedule log`)
+  // Nothing is forgotten behind an undelivered record, so even a cancellation takes memory then.
+  if ((room.index?.endedCount ?? 0) >= 2 * ENDED_RECORDS_MAX) {
+    const message = `the deliveries to ${targetName(log.name)} are stuck; eg-cli health shows the cause`
+    return { code: 'SCHEDULES_FULL', message }
+  }
   const known = knownTarget(deps.metadata, log)
   const refusal = known && (await check(deps, known, batch, room))
   if (known !== undefined && refusal === undefined) return undefined
@@ -120,6 +127,7 @@ function* checkRecords(
   const added = { once: 0, cron: 0 }
   let recurrences = 0
   for (let record = reader.next(); record !== undefined; record = reader.next()) {
+    checkSpelling(record.headers)
     const request = requestOf(record)
     if (reader.shouldYield()) yield
     if (request.kind === 'cancel') continue

@@ -9,6 +9,9 @@ const PARSED_MAX = 256
 /** Such as IST or CST, each of which stands for several zones. */
 const ABBREVIATION = /^(?!UTC$|GMT$)[A-Z]{2,4}$/i
 
+/** Six fields, with a ? where the day or the weekday would be if there were no seconds. */
+const ENDS_WITH_YEAR = /^(\S+\s+){2}(\?(\s+\S+){3}|(\S+\s+){2}\?\s+\S+)$/
+
 const parsed = new LruMap<string, Cron>(PARSED_MAX)
 
 /** Throws INVALID_SCHEDULE. */
@@ -18,6 +21,10 @@ export function checkRecurrence(recurrence: Recurrence, nowMs: number): void {
   // The library would take it for a date.
   if (cron.includes(':'))
     throw invalidSchedule(`${expression} is a time; it needs five fields, such as "0 21 * * 1-5"`)
+  if (ENDS_WITH_YEAR.test(cron.trim()))
+    throw invalidSchedule(
+      `${expression} seems to end with a year, as on AWS, but six fields begin with seconds; remove the last`,
+    )
   try {
     cronOf({ cron, timeZone: 'UTC' })
   } catch (error) {

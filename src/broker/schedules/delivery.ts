@@ -75,6 +75,7 @@ export async function deliver(
     firings.flatMap(({ offsets }) => offsets),
     (record, reader) => bodies.set(record.offset, bodyOf(withHeaders(record, reader))),
   )
+  const existing = await partitionCount(deps, target, firings, bodies)
   const byPartition = new Map<number, Outgoing[]>()
   let count = 0
   for (const { offset, offsets, partitions, dueMs } of firings) {
@@ -86,14 +87,15 @@ export async function deliver(
         (body.key === null
           ? (mix(Math.floor(index / KEYLESS_RUN), offset) >>> 0) % partitions
           : partitionOf(body.key, partitions))
-      appendTo(byPartition, partition, { offset, index, body, dueMs: body.dueMs ?? dueMs })
+      const outgoing = { offset, index, body, dueMs: body.dueMs ?? dueMs }
+      appendTo(byPartition, partition % existing, outgoing)
       count++
     }
     if (offsets.length > KEYLESS_RUN) await nextTurn(deps.ports.clock)
   }
   const source = deliverySource(log.runtime.topic.topicId)
-  await forEachConcurrently([...byPartition], PARTITIONS_AT_ONCE, async ([wanted, records]) => {
-    const ref = { runtime: target, partition: await existingPartition(deps, target, wanted) }
+  await forEachConcurrently([...byPartition], PARTITIONS_AT_ONCE, async ([partition, records]) => {
+    const ref = { runtime: target, partition }
     const send = async (part: readonly Outgoing[]): Promise<void> => {
       try {
         await appendOwn(deps.router, ref, batchOf(source, part, deps.ports.clock.wall()))
@@ -110,13 +112,17 @@ export async function deliver(
 }
 
 /** An inconsistent backup can have a log from after partitions were added to its target. */
-async function existingPartition(
+async function partitionCount(
   { metadata }: DeliveryDeps,
   { topic: { topicId, policy } }: TopicRuntime,
-  partition: number,
+  firings: readonly Firing[],
+  bodies: ReadonlyMap<number, Body>,
 ): Promise<number> {
-  if (partition < policy.partitions) return partition
-  return partition % ((await metadata.readBarrier({ topicId }))?.policy.partitions ?? Infinity)
+  const exists =
+    firings.every(({ partitions }) => partitions <= policy.partitions) &&
+    [...bodies.values()].every(({ partition = 0 }) => partition < policy.partitions)
+  if (exists) return policy.partitions
+  return (await metadata.readBarrier({ topicId }))?.policy.partitions ?? Infinity
 }
 
 /** The fields are copied, so that they do not keep the whole read alive. */

@@ -5,7 +5,7 @@
 import { utf8 } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import type { PeriodicTask } from '../../base/periodic-task.ts'
-import { runStepsYielding, type Steps } from '../../base/steps.ts'
+import { runStepsYielding } from '../../base/steps.ts'
 import {
   AHEAD_BYTES_MAX,
   fireBound,
@@ -18,7 +18,6 @@ import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { Uses } from '../rpc/service-parts.ts'
 import { appendOwn } from './appends.ts'
 import type { ScheduleClock } from './clock.ts'
-import { lastTickBy } from './cron.ts'
 import { type DeliveryDeps, deliver } from './delivery.ts'
 import type { LogReplica } from './log-replica.ts'
 import { knownTarget } from './log-topics.ts'
@@ -28,7 +27,6 @@ import { CURSOR_DELAY_MS, FIRE_INTERVAL_MS, SCHEDULE_PASS_MS, STEP_IN_MS } from 
 /** For the deliveries of all logs. Beyond it, each takes one firing at a time. */
 const DELIVERING_BYTES_MAX = 4 * AHEAD_BYTES_MAX
 const TICKS_PER_BATCH = 500
-const TICKS_PER_STEP = 20
 
 export interface DispatcherDeps extends DeliveryDeps, Uses<'options' | 'runtimes'> {
   readonly scheduleClock: ScheduleClock
@@ -113,26 +111,25 @@ export class Dispatcher {
     const target = this.targetIfActive(this.firing)
     if (target === undefined) return
     const dispatch = { partitions: target.topic.policy.partitions, dispatcher: this.id }
+    // Ticks do not run ahead of delivery, so at most one can follow its series' cancellation.
+    const mayTick = this.oldestFiredMs === Infinity
+    if (mayTick && ticks.nextDueMs <= nowMs) await runStepsYielding(ticks.mergeMissed(nowMs), clock)
+    else if (log.index.nextDueMs > ticks.nextDueMs) return
     const { dueMs, lastOffset, isPartial } = fireBound(log.index, Math.min(nowMs, ticks.nextDueMs))
     const commands: ScheduleCommand[] = [{ kind: 'fire', dueMs, lastOffset, ...dispatch }]
-    if (!isPartial && ticks.nextDueMs <= nowMs)
-      for (const tick of await runStepsYielding(this.dueTicks(nowMs), clock))
-        commands.push({ kind: 'tick', ...tick, ...dispatch })
+    if (mayTick && !isPartial && ticks.nextDueMs <= nowMs)
+      for (const tick of this.earliestTicks()) commands.push({ kind: 'tick', ...tick, ...dispatch })
     this.mayFireAtMs = clock.monotonic() + (isPartial ? 0 : FIRE_INTERVAL_MS)
     const offset = await this.append(commandBatch(commands, clock.wall()))
     this.appendedAt = offset + commands.length - 1
   }
 
-  /** The earliest ticks. A series that has missed several fires once, for the last. */
-  private *dueTicks(nowMs: number): Steps<{ series: number; tickMs: number }[]> {
+  private earliestTicks(): { series: number; tickMs: number }[] {
     const { nextDueMs } = this.ticks
-    const due = [...this.ticks.all()].filter(({ dueMs }) => dueMs === nextDueMs)
-    const found = []
-    for (const { series, dueMs } of due.slice(0, TICKS_PER_BATCH)) {
-      found.push({ series: series.series, tickMs: lastTickBy(series, dueMs, nowMs) })
-      if (found.length % TICKS_PER_STEP === 0) yield
-    }
-    return found
+    return [...this.ticks.all()]
+      .filter(({ dueMs }) => dueMs === nextDueMs)
+      .slice(0, TICKS_PER_BATCH)
+      .map(({ series, dueMs }) => ({ series: series.series, tickMs: dueMs }))
   }
 
   private async deliver(): Promise<void> {

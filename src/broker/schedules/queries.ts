@@ -175,21 +175,20 @@ async function listLocal(
 ): Promise<SchedulesPage> {
   const { index, reader: log } = replica
   const end = index.position
+  await runStepsYielding(dispatcher.ticks.refresh(index), replica.scope.clock)
   const records: ListedSchedule[] = []
   let [offset, pageBytes, scannedBytes] = [from, 0, 0]
   let next: number | undefined
   while (offset < end && next === undefined) {
     const scanned = await log.scan(offset, SCAN_BYTES, (skimmed, reader) => {
-      if (next !== undefined) return
+      if (next !== undefined || skimmed.offset >= end) return
       const record = withHeaders(skimmed, reader)
       const request = commandOf(record) === undefined ? requestOf(record) : undefined
       if (request === undefined || request.kind === 'cancel') return
       if (!(request.id ?? idOfOffset(record.offset)).startsWith(idPrefix)) return
       const waiting = index.find(request.id, record.offset)
       if (waiting?.offset !== record.offset) return
-      records.push(
-        listed(record, waiting.series && dispatcher.ticks.evaluate(waiting.series).dueMs),
-      )
+      records.push(listed(record, waiting.series && dispatcher.ticks.of(waiting.series)?.dueMs))
       pageBytes += reader.recordBytes
       if (records.length >= limit || pageBytes >= PAGE_BYTES_MAX) next = record.offset + 1
     })

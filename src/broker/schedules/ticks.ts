@@ -3,7 +3,7 @@
 
 import type { Steps } from '../../base/steps.ts'
 import type { ScheduleIndex, Series } from '../../core/schedules/schedule-index.ts'
-import { tickAfter } from './cron.ts'
+import { lastTickBy, tickAfter } from './cron.ts'
 
 const EVALUATIONS_PER_STEP = 20
 
@@ -13,6 +13,8 @@ export interface NextTick {
   readonly afterMs: number
   /** Infinite if there is none. */
   readonly dueMs: number
+  /** `dueMs` has been moved to the last of the ticks that were due. */
+  readonly isMerged?: true
 }
 
 export class Ticks {
@@ -28,6 +30,29 @@ export class Ticks {
 
   all(): IterableIterator<NextTick> {
     return this.bySeries.values()
+  }
+
+  /** As of the last refresh. */
+  of(series: Series): NextTick | undefined {
+    return this.bySeries.get(series)
+  }
+
+  /**
+   * A series that has missed several ticks fires once, for the last. Each tick moves only once, so
+   * that a backlog of records cannot postpone it for ever.
+   */
+  *mergeMissed(nowMs: number): Steps<void> {
+    const { bySeries } = this
+    let nextDueMs = Infinity
+    let evaluations = 0
+    for (const [series, tick] of bySeries) {
+      const merges = tick.dueMs <= nowMs && tick.isMerged === undefined
+      const dueMs = merges ? lastTickBy(series, tick.dueMs, nowMs) : tick.dueMs
+      if (merges) bySeries.set(series, { ...tick, dueMs, isMerged: true })
+      nextDueMs = Math.min(nextDueMs, dueMs)
+      if (merges && ++evaluations % EVALUATIONS_PER_STEP === 0) yield
+    }
+    if (this.bySeries === bySeries) this.nextDueMs = nextDueMs
   }
 
   /** Evaluates the series that have changed. */
@@ -50,7 +75,7 @@ export class Ticks {
   }
 
   /** Another replica steps in if this one lacks the time zone. */
-  evaluate(series: Series): NextTick {
+  private evaluate(series: Series): NextTick {
     const { afterMs } = series
     try {
       return { series, afterMs, dueMs: tickAfter(series, afterMs) }

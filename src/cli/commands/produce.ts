@@ -97,7 +97,7 @@ async function produce(
 ): Promise<void> {
   const { out, client, signal, call } = context
   const later = scheduling(topic, options, out)
-  const read = withScheduleIds(recordReader(options, out), options)
+  const read = withScheduleIds(recordReader(options, out), options, (text) => out.warn(text))
   const hasIds = options.idField !== undefined
   const acks = producerAcks(later ? 'all' : options.acks, hasIds)
   if (hasIds && options.codec !== 'none')

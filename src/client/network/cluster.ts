@@ -447,6 +447,17 @@ export class Cluster {
     return this.ports.clock.monotonic() - route.loadedAtMs < ROUTE_AGE_MS_MAX ? route : undefined
   }
 
+  /** Starts a lookup unless the route is known. Its failure is ignored. */
+  prefetch(topic: string): void {
+    if (this.routeIfKnown(topic) === undefined && !this.lookups.has(topic))
+      this.lookUp(topic).found.catch(() => {})
+  }
+
+  /** It may be out of date. */
+  lastPolicyOf(topic: string): TopicView['policy'] | undefined {
+    return this.routes.get(topic)?.route.view.policy
+  }
+
   /** Caches a route and evicts expired ones. The map is ordered oldest first. */
   private cacheRoute(topic: string, route: TopicRoute): void {
     this.routes.delete(topic)

@@ -14,6 +14,7 @@ import { allocTransient } from '../../base/slab.ts'
 import { aborted, deadlineIn } from '../../base/timing.ts'
 import { BatchBuilder } from '../../model/batch/encode.ts'
 import { idOfOffset } from '../../model/schedule/headers.ts'
+import { targetName } from '../../model/schedule/log.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { CloseOptions, Producer, ProducerRecord, RecordPlace, SendOptions } from '../api.ts'
 import { closeWithin } from '../closing.ts'
@@ -152,15 +153,18 @@ export class BatchingProducer implements Producer {
 
   async schedule(record: ScheduledRecord, options?: SendOptions): Promise<ScheduleResult> {
     const toSend = scheduleRecord(record, this.settings, this.cluster.ports.clock.wall())
-    const { scheduleId } = record
+    const { topic, scheduleId } = record
+    this.signalOf('schedule', options)
+    this.cluster.prefetch(topic)
     const { offset, duplicate } = await this.send(toSend, options)
     return { scheduleId: scheduleId ?? idOfOffset(offset), ...(duplicate && { duplicate }) }
   }
 
   async cancel(topic: string, scheduleId: string, options?: SendOptions): Promise<CancelOutcome> {
+    const signal = this.signalOf('cancel', options)
     const { offset } = await this.send(cancelRecord(topic, scheduleId, this.settings), options)
     this.outcomes ??= new CancelOutcomes(this.cluster, this.settings.deliveryTimeoutMs)
-    return await this.outcomes.of(topic, offset, this.signalOf('cancel', options))
+    return await this.outcomes.of(topic, offset, signal)
   }
 
   init(): Promise<never> {
@@ -370,7 +374,9 @@ export class BatchingProducer implements Producer {
       return
     }
     const lane = laneOf(topic, partition, this.cluster, this.onSettled)
-    const sizeMax = topic.isScheduleLog ? scheduleBatchBytes(record, batchBytesMax) : batchBytesMax
+    const sizeMax = topic.isScheduleLog
+      ? scheduleBatchBytes(record, this.cluster.lastPolicyOf(targetName(name)), batchBytesMax)
+      : batchBytesMax
     let batch = lane.queue.open ?? this.openBatch(lane)
     if (!batch.append(record, sizeMax)) {
       this.closeBatch(lane)

@@ -35,7 +35,7 @@ export interface Scheduler<K, V> {
    */
   schedule(record: ScheduledRecord<K, V>, options?: SendOptions): Promise<ScheduleResult>
   /**
-   * 'cancelled': the record will not be delivered, and a recurring schedule has no further tick.
+   * 'cancelled': the record will not be delivered, and a recurring schedule fires no further tick.
    * 'too-late': it has been or is being delivered. 'unknown': nothing waits under the id, and nothing
    * has ended under it in the last ten minutes.
    */

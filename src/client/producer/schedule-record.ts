@@ -2,13 +2,19 @@
 // what it can, because the broker refuses whole batches.
 
 import { types } from 'node:util'
-import { equalBytes, utf8 } from '../../base/bytes.ts'
+import { equalBytes, fromUtf8, utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { invalidSchedule, isScheduleHeader, SCHEDULE_HEADER } from '../../model/schedule/headers.ts'
+import {
+  checkSpelling,
+  invalidSchedule,
+  isScheduleHeader,
+  SCHEDULE_HEADER,
+} from '../../model/schedule/headers.ts'
 import { SCHEDULE_BATCH_BYTES } from '../../model/schedule/limits.ts'
 import { scheduleLogName } from '../../model/schedule/log.ts'
 import { cancelHeaders, scheduleHeaders } from '../../model/schedule/options.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
+import { isCompacted, type TopicPolicy } from '../../model/topic/policy.ts'
 import { copyOf } from '../record-conversion.ts'
 import type { ProducerRecord } from '../types.ts'
 import {
@@ -38,6 +44,8 @@ const FIELDS: readonly (keyof ScheduledRecord)[] = [
   'scheduleId',
 ]
 const CRON_KEY = utf8(SCHEDULE_HEADER.cron)
+const CANCEL_KEY = utf8(SCHEDULE_HEADER.cancel)
+const PARTITION_KEY = utf8(SCHEDULE_HEADER.partition)
 
 /** Throws INVALID_ARGUMENT, INVALID_ACKS or INVALID_SCHEDULE. */
 export function scheduleRecord(
@@ -57,6 +65,7 @@ export function scheduleRecord(
   const taken = own.find((header) => isScheduleHeader(header.key))
   if (taken !== undefined)
     throw invalidSchedule(`schedule sets the header ${taken.key} itself, from the record's fields`)
+  checkSpelling(own)
   const { delayMs, deliverAt: at, cron, timeZone, scheduleId } = input
   const deliverAt = types.isDate(at) ? at.getTime() : at
   const options = { delayMs, deliverAt, cron, timeZone, scheduleId, partition }
@@ -80,10 +89,23 @@ export function cancelRecord(
   return { topic: log, partition: 0, value: null, headers: cancelHeaders(scheduleId) }
 }
 
-/** A recurring schedule gets a batch of its own, so that a wrong expression fails no other record. */
-export function scheduleBatchBytes({ headers }: RecordBytes, bytesMax: number): number {
-  const recurs = headers.some(({ key }) => typeof key !== 'string' && equalBytes(key, CRON_KEY))
-  return recurs ? 0 : Math.min(bytesMax, SCHEDULE_BATCH_BYTES)
+/**
+ * A record that the broker may refuse gets a batch of its own, so that it fails no other: a recurring
+ * schedule, or one that breaks a rule of its topic's last known policy.
+ */
+export function scheduleBatchBytes(
+  { key, headers }: RecordBytes,
+  target: TopicPolicy | undefined,
+  bytesMax: number,
+): number {
+  const find = (wanted: Uint8Array): RecordBytes['headers'][number] | undefined =>
+    headers.find((header) => typeof header.key !== 'string' && equalBytes(header.key, wanted))
+  const partition = find(PARTITION_KEY)?.value
+  const breaksRule =
+    target !== undefined &&
+    ((key === null && isCompacted(target) && find(CANCEL_KEY) === undefined) ||
+      (partition instanceof Uint8Array && Number(fromUtf8(partition)) >= target.partitions))
+  return breaksRule || find(CRON_KEY) !== undefined ? 0 : Math.min(bytesMax, SCHEDULE_BATCH_BYTES)
 }
 
 function logOf(topic: unknown, { acks = 'all' }: ProducerSettings): string {

@@ -1,4 +1,4 @@
-// Advice for names that people bring from kafkajs, or that need a consumer group.
+// Advice for names that people bring from kafkajs or BullMQ, or that need a consumer group.
 
 import type { ClientLog } from '../api.ts'
 
@@ -31,9 +31,22 @@ const GROUP_OPTIONS = [
   'onRevoked',
 ]
 
-const ANY_SEND: Advice = Object.fromEntries(
-  ['acks', 'codec', 'deliveryTimeoutMs'].map((name) => [name, 'it is an option of producer()']),
-)
+const ANY_SEND = each(['acks', 'codec', 'deliveryTimeoutMs'], 'it is an option of producer()')
+
+const SCHEDULE_FIELDS = ['delay', 'delayMs', 'deliverAt', 'cron', 'timeZone', 'scheduleId']
+
+const ANY_SCHEDULE: Advice = {
+  delay: 'give the record delayMs',
+  jobId:
+    'give the record a scheduleId, which replaces a waiting record, or a deduplicationId, which keeps the first',
+  repeat: 'give the record cron and timeZone',
+  pattern: 'give the record cron',
+  tz: 'give the record timeZone',
+}
+
+function each(names: readonly string[], advice: string): Advice {
+  return Object.fromEntries(names.map((name) => [name, advice]))
+}
 
 /** By the owner that error messages name. */
 const ADVICE: Readonly<Record<string, Advice>> = {
@@ -49,14 +62,17 @@ const ADVICE: Readonly<Record<string, Advice>> = {
   'a producer': { compression: 'use codec', createPartitioner: 'use partitioner' },
   send: ANY_SEND,
   sendBatch: ANY_SEND,
+  schedule: { ...each(SCHEDULE_FIELDS, 'it is a field of the record'), ...ANY_SCHEDULE },
+  'a scheduled record': ANY_SCHEDULE,
   'a record': {
+    ...each(SCHEDULE_FIELDS, 'use producer.schedule to deliver it later'),
     messages: 'send takes one record, and sendBatch a list of them, each with its topic',
     acks: 'it is an option of the producer',
     compression: "use the producer's option codec",
   },
   'a consumer': {
     ...ANY_CONSUMER,
-    ...Object.fromEntries(GROUP_OPTIONS.map((name) => [name, NEEDS_GROUP])),
+    ...each(GROUP_OPTIONS, NEEDS_GROUP),
     partition: 'use partitions, a list',
   },
   'a group consumer': { ...ANY_CONSUMER, partitions: 'the group assigns them' },

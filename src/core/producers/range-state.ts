@@ -53,7 +53,7 @@ import {
 } from './partition-transactions.ts'
 import { mix, type Producer, ProducerTable, WINDOW_STRIDE } from './producer-table.ts'
 import { Sections } from './sections.ts'
-import { SOURCES_BYTES_MAX, SourceChecker } from './source-positions.ts'
+import { OWN_SOURCES_BYTES_MAX, SourceChecker } from './source-positions.ts'
 import { StateSnapshot } from './state-snapshot.ts'
 import type { ProducerStatus, Verdict } from './types.ts'
 
@@ -72,7 +72,7 @@ export const RANGE_STATE_BYTES_MAX: number =
   PRODUCER_BYTES_MAX * RANGE_PRODUCERS_MAX +
   Math.max(
     SYSTEM_PARTITIONS * (SECTION_BYTES_MAX + SECTION_USERS_BYTES_MAX + SECTION_PROGRESS_BYTES_MAX),
-    SOURCES_BYTES_MAX + TRANSACTIONS_BYTES_MAX + ID_TABLE_BYTES_MAX,
+    OWN_SOURCES_BYTES_MAX + TRANSACTIONS_BYTES_MAX + ID_TABLE_BYTES_MAX,
   )
 const PRODUCERS_PER_STEP = 1000
 const ENTRIES_PER_STEP = 1000

@@ -22,7 +22,9 @@ import type { Sections } from './sections.ts'
 import type { Verdict } from './types.ts'
 
 /** Divided evenly among a topic's partitions. Every roll transfers the positions. */
-export const SOURCES_BYTES_MAX: number = 8 * MIB
+const SOURCES_BYTES_MAX: number = 8 * MIB
+/** With the room that is kept for scheduled deliveries, whose refusal nobody could act on. */
+export const OWN_SOURCES_BYTES_MAX: number = 2 * SOURCES_BYTES_MAX
 const POSITION_BYTES = 14
 const POSITIONS_PER_STEP = 1000
 
@@ -86,7 +88,12 @@ export class SourceChecker {
     this.sections = sections
   }
 
-  check(partition: number, batch: Uint8Array, topicPartitions: number): Verdict {
+  check(
+    partition: number,
+    batch: Uint8Array,
+    topicPartitions: number,
+    bytesMax: number = SOURCES_BYTES_MAX,
+  ): Verdict {
     const span = spanOf(batch)
     if (span === undefined) return 'CORRUPT_BATCH'
     const committed = this.sections.get(SOURCES_SECTION, partition)
@@ -96,7 +103,7 @@ export class SourceChecker {
       let bytes = committed.encodedBytes
       for (const source of [span.source, ...(this.pending.get(partition)?.keys() ?? [])])
         if (!committed.bySource.has(source)) bytes += POSITION_BYTES + utf8(source).length
-      return bytes * topicPartitions > SOURCES_BYTES_MAX ? 'TOO_MANY_SOURCES' : 'accept'
+      return bytes * topicPartitions > bytesMax ? 'TOO_MANY_SOURCES' : 'accept'
     }
     if (isAfter(span.first, stored)) return 'accept'
     if (isAfter(span.last, stored)) return 'PARTIAL_DUPLICATE'

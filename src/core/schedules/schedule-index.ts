@@ -122,6 +122,11 @@ export class ScheduleIndex {
     return this.slots.size + 2 * this.allSeries.size
   }
 
+  /** The records and cancellations that are only remembered. */
+  get endedCount(): number {
+    return this.slots.size - this.due.size - this.allSeries.size + this.cancelOffsets.size
+  }
+
   get memoryBytes(): number {
     return (
       this.slots.size * INDEX_BYTES_PER_RECORD +
@@ -211,8 +216,8 @@ export class ScheduleIndex {
       const slot = this.firstEnded
       const endedAt = slot === NO_SLOT ? Infinity : slots.float(slot, TIME)
       const oldest = Math.min(endedAt, cancelOffsets.peek() ?? Infinity)
-      const ended = slots.size - this.due.size - this.allSeries.size + cancelOffsets.size
-      const wanted = Math.min(limit, ended > endedMax ? Math.max(offset, oldest + 1) : offset)
+      const isFull = this.endedCount > endedMax
+      const wanted = Math.min(limit, isFull ? Math.max(offset, oldest + 1) : offset)
       // One command may have ended many records, and they are forgotten together.
       const isPaused = left <= 0 && oldest >= this.horizon
       if (oldest >= Math.max(wanted, this.horizon) || isPaused) {

@@ -2,6 +2,7 @@
 
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { nearestName } from '../../base/nearest-name.ts'
 import type { StoredRecord } from '../batch/decode.ts'
 import { SCHEDULE_LOG_PREFIX } from '../topic/name.ts'
 import { SCHEDULE_ID_BYTES_MAX } from './limits.ts'
@@ -30,6 +31,8 @@ const ACTION_KEYS = ACTIONS.map((field) => utf8(SCHEDULE_HEADER[field]))
 const FIELDS = new Map<string, Field>(
   Object.entries(SCHEDULE_HEADER).map(([field, key]) => [key, field as Field]),
 )
+/** Those that a record brings from a pipeline, deduplication, a dead letter or an earlier delivery. */
+const UNRELATED_HEADER = /^eastguard\.(source$|scheduled-for$|deduplication-|dead-letter\.)/
 const TEXT_BYTES_MAX = 256
 const QUOTED_MAX = 40
 
@@ -72,6 +75,19 @@ export function misplacedHeader(key: Uint8Array, topic: string): EastGuardError 
   return invalidSchedule(
     `the header ${fromUtf8(key)} has no effect on the topic itself; send the record to ${SCHEDULE_LOG_PREFIX}${topic}, or use producer.schedule`,
   )
+}
+
+/** Throws INVALID_SCHEDULE for a header that was evidently meant to schedule, and would be ignored. */
+export function checkSpelling(headers: readonly { readonly key: string }[]): void {
+  const isCopy = (): boolean => headers.some(({ key }) => key === DELIVERED_HEADER.dueMs)
+  for (const { key } of headers) {
+    if (FIELDS.has(key) || !key.startsWith('eastguard.') || UNRELATED_HEADER.test(key)) continue
+    if (key === DELIVERED_HEADER.scheduleId && isCopy()) continue
+    const meant = nearestName(key.slice(0, QUOTED_MAX), FIELDS.keys())
+    const advice =
+      meant === undefined ? `use ${[...FIELDS.keys()].join(', ')}` : `did you mean ${meant}?`
+    throw invalidSchedule(`the header ${quoted(key)} is unknown; ${advice}`)
+  }
 }
 
 /** A record without an id can be cancelled by this one. */

@@ -101,6 +101,15 @@ test('a handler continues the trace and the baggage of the send, by the conventi
     assert.equal(point('client.consumed.messages').value, 1)
   }))
 
+test('the handler of a scheduled record continues the trace of its scheduling', () =>
+  withTraced(async (client, c) => {
+    await inSpan('request', () => client.producer().schedule({ topic: 't', value: '', delayMs: 5 }))
+    await c.sleep(2000)
+    await client.consumer(GROUP).run({ eachRecord: () => {} })
+    const path = collected.pathOf(collected.only('process t'))
+    assert.equal(path, 'request > send __eastguard_schedule.t > process t')
+  }))
+
 test('a client without the option makes no span and adds no header', () =>
   withTraced(async (_traced, { client }) => {
     await sendEach(client, ['request'])

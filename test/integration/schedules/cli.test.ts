@@ -72,6 +72,8 @@ test('produce takes each schedule id from a field, and says where to resume afte
     const resumed = await produce(c, `${flags} --jsonl --values --literal-ids --start-at 2`, lines)
     assertEnded(resumed, 0, /2 records/)
     assert.deepEqual(await ids(c), ['a/1', 'a/2', 'b', '12345678901234567890', 'NULL', 'c'])
+    const repeated = await produce(c, `${flags} --csv`, 'order\nd\nd\n')
+    assertEnded(repeated, 0, /several records have the id "d"/)
   }))
 
 test('produce refuses what could be misread, and stores nothing', () =>

@@ -165,6 +165,9 @@ test('bad schedules are refused with their cause, and fail no other record', () 
       [{ cron: '0 21 * * *' }, /needs a scheduleId/],
       [{ ...recurring, cron: '61 * * * *' }, /minute: 61/],
       [{ ...recurring, cron: '0 0 31 2 *' }, /no future time/],
+      [{ ...recurring, cron: '0 2 * * ? *' }, /as on AWS/],
+      [{ ...recurring, cron: '0 2 ? * MON *' }, /as on AWS/],
+      [{ delayMs: 1, headers: { 'eastguard.delay': '5' } }, /did you mean eastguard.delay-ms/],
       [{ ...recurring, cron: '21:00' }, /five fields/],
       [{ ...recurring, timeZone: 'Asia/Bangalore' }, /unknown or ambiguous/],
       [{ ...recurring, timeZone: 'IST' }, /unknown or ambiguous/],
@@ -197,11 +200,38 @@ test('bad schedules are refused with their cause, and fail no other record', () 
       producer.send({ topic: LOG, value: Uint8Array.of(1, 3) }),
       /exactly one of the headers/,
     )
+    for (const key of ['eastguard.timezone', 'eastguard.scheduleId', 'eastguard.scheduled-id'])
+      await assert.rejects(
+        producer.send({
+          topic: LOG,
+          value: '',
+          headers: { 'eastguard.delay-ms': '5', [key]: 'a' },
+        }),
+        /did you mean eastguard.(time-zone|schedule-id)/,
+      )
+    const later = { topic, value: 'bad', delayMs: 5 }
+    await assert.rejects(producer.send(later), /use producer.schedule/)
+    await assert.rejects(
+      producer.schedule(later, { jobId: 'a' } as object),
+      /schedule has no 'jobId'; give the record a scheduleId/,
+    )
     await assert.rejects(c.client.producer({ acks: 1 }).cancel(topic, 'x'), {
       code: 'INVALID_ACKS',
     })
     await untilDelivered(c)
     assert.deepEqual((await values(c)).sort(), numbered(cases.length).sort())
+  }))
+
+test('a delivered record can be scheduled again with its headers', () =>
+  simulate(ALONE, async (c) => {
+    await c.admin.createTopic(topic, { policy: { partitions: 1 } })
+    const producer = c.client.producer()
+    await producer.schedule({ topic, value: 'v', delayMs: 0, scheduleId: 'a' })
+    await untilDelivered(c)
+    for (const { value, headers } of await readAll(c.client, topic))
+      await producer.schedule({ topic, value, headers, delayMs: 0 })
+    await untilDelivered(c)
+    assert.deepEqual(await values(c), ['v', 'v'])
   }))
 
 test('waiting records are counted, and listed by due time or by id', () =>

@@ -288,8 +288,10 @@ test("the target's grants apply, including the rule for critical topics", () =>
         ),
       ].map((code) => code.replace('NOT_AUTHORIZED', 'no'))
     }
+    await outcomes('reader')
+    assert.ok(!(await c.admin.listTopics({ internal: true })).includes(LOG))
     assert.deepEqual(await outcomes('writer'), ['ok', 'ok', 'ok', 'no', 'no', 'no'])
-    assert.deepEqual(await outcomes('reader'), ['no', 'no', 'ok', 'ok', 'ok', 'ok'])
+    assert.deepEqual(await outcomes('reader'), ['no', 'no', 'ok', 'ok', 'ok', 'no'])
     assert.deepEqual(await outcomes('other'), ['no', 'no', 'no', 'no', 'no', 'no'])
     await c.admin.alterTopic(topic, { tier: 'critical' })
     await c.sleep(2000)

@@ -68,3 +68,17 @@ export async function replicasOf(c: Cluster, name: string): Promise<number[]> {
 
 export const numbered = (count: number): string[] =>
   Array.from({ length: count }, (_, i) => `v${i}`)
+
+/** Creates a topic with one replica, on another broker than its log. Returns that broker. */
+export async function apartFromItsLog(c: Cluster): Promise<{ name: string; broker: number }> {
+  for (let i = 0; ; i++) {
+    const name = `${topic}${i}`
+    await c.admin.createTopic(name, { policy: { partitions: 1, replicationFactor: 1 } })
+    await c.client.producer().cancel(name, 'creates the log')
+    const [[broker = 0], [log]] = [
+      await replicasOf(c, name),
+      await replicasOf(c, scheduleLogName(name)),
+    ]
+    if (broker !== log) return { name, broker }
+  }
+}

@@ -52,6 +52,7 @@ test('the budget table of the sizing page has the values that a broker uses', ()
     consume: ({ pools }) => [pools.streams],
     unsent: ({ pools }) => [pools.responses],
     file: (limits) => [limits.fileReadBytes, limits.indexCacheBytes, limits.compactionBytes],
+    'the index': ({ scheduleBytes }) => [scheduleBytes],
     one: (limits) => [limits.decodedRequestBytes, limits.decompressedBytes],
   }
   const page = readFileSync('docs/reference/platforms.md', 'utf8')
