@@ -16,7 +16,7 @@ import type { Measured } from './beside-bullmq.ts'
 import { eastguardDelays, scattered, scheduleAll } from './queues.ts'
 
 const BURST = 1_000_000
-const BURST_LEAD_MS = 50_000
+const BURST_LEAD_MS = 90_000
 const BASELINE_MS = 10_000
 const WRITES_PER_SECOND = 500
 const DAY_MS = 86_400_000
