@@ -23,6 +23,8 @@ export const SCAN_BYTES: number = 128 * 1024
 const DENSE_RECORDS = 8
 const DENSE_OFFSETS = 512
 const READS_AT_ONCE = 4
+/** A write takes several turns of the event loop, and a backlog must not make each of them long. */
+const RECORDS_PER_TURN = 64
 
 export interface LogReaderDeps extends Uses<'scope' | 'ports' | 'store'> {
   readonly sealedReads: SealedReads
@@ -44,6 +46,7 @@ export interface Scanned {
 export class LogReader {
   private readonly deps: LogReaderDeps
   private readonly runtime: TopicRuntime
+  private skimmed = 0
   private unpaced = { readBytes: 0, usedBytes: 0 }
 
   constructor(deps: LogReaderDeps, runtime: TopicRuntime) {
@@ -137,7 +140,7 @@ export class LogReader {
   private visitRest(reader: RecordReader, from: number, visit: Visit): Promise<void> | undefined {
     for (let record = reader.skim(); record !== undefined; record = reader.skim()) {
       if (record.offset >= from) visit(record, reader)
-      if (reader.shouldYield())
+      if (++this.skimmed % RECORDS_PER_TURN === 0 || reader.shouldYield())
         return nextTurn(this.deps.ports.clock).then(() => this.visitRest(reader, from, visit))
     }
     return undefined
