@@ -3,7 +3,7 @@
 import { fromUtf8 } from '../../base/bytes.ts'
 import type { Deadline } from '../../base/timing.ts'
 import { LISTED_SCHEDULES_MAX, SCHEDULE_ID_BYTES_MAX } from '../../model/schedule/limits.ts'
-import type { ListedSchedule } from '../../model/schedule/messages.ts'
+import { type ListedSchedule, timingOf } from '../../model/schedule/messages.ts'
 import * as wire from '../../wire/native/schedules.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { Bytes } from '../types.ts'
@@ -46,12 +46,7 @@ export async function* listSchedules(
 
 function waitingOf(record: ListedSchedule): WaitingSchedule {
   return {
-    scheduleId: record.scheduleId,
-    dueMs: record.dueMs ?? null,
-    cron: record.recurrence?.cron ?? null,
-    timeZone: record.recurrence?.timeZone ?? null,
-    scheduledAtMs: record.scheduledAtMs,
-    partition: record.partition ?? null,
+    ...timingOf(record),
     key: bytesOf(record.key),
     value: bytesOf(record.value),
     headers: record.headers.map(({ key, value }) => ({

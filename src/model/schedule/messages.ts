@@ -22,6 +22,20 @@ const LISTED = s.struct({
 })
 export type ListedSchedule = s.ValueOf<typeof LISTED>
 
+/** The fields that the SDK and the HTTP API both show as they are. */
+export function timingOf(record: ListedSchedule): {
+  readonly scheduleId: string
+  readonly dueMs: number | null
+  readonly cron: string | null
+  readonly timeZone: string | null
+  readonly scheduledAtMs: number
+  readonly partition: number | null
+} {
+  const { scheduleId, dueMs = null, recurrence, scheduledAtMs, partition = null } = record
+  const { cron = null, timeZone = null } = recurrence ?? {}
+  return { scheduleId, dueMs, cron, timeZone, scheduledAtMs, partition }
+}
+
 export const DESCRIBE_SCHEDULES = {
   request: s.struct({ topic: s.text, upcoming: LIMIT }),
   response: s.struct({

@@ -10,7 +10,7 @@ import type { ApiCancelled, ApiSchedule, ApiScheduled } from '../../../model/htt
 import { idOfOffset } from '../../../model/schedule/headers.ts'
 import { LISTED_SCHEDULES_MAX, SCHEDULE_ID_BYTES_MAX } from '../../../model/schedule/limits.ts'
 import { scheduleLogName } from '../../../model/schedule/log.ts'
-import type { ListedSchedule } from '../../../model/schedule/messages.ts'
+import { type ListedSchedule, timingOf } from '../../../model/schedule/messages.ts'
 import { IDEMPOTENCY_KEY_HELP } from '../idempotency-key.ts'
 import { toJsonBytes } from '../json-bytes.ts'
 import { authorizeProduce, produce } from '../produce.ts'
@@ -74,12 +74,7 @@ async function cancel(call: Call, ids: readonly string[]): Promise<ApiCancelled>
 
 function scheduleOf(record: ListedSchedule): ApiSchedule {
   return {
-    scheduleId: record.scheduleId,
-    dueMs: record.dueMs ?? null,
-    cron: record.recurrence?.cron ?? null,
-    timeZone: record.recurrence?.timeZone ?? null,
-    scheduledAtMs: record.scheduledAtMs,
-    partition: record.partition ?? null,
+    ...timingOf(record),
     key: toJsonBytes(record.key ?? null),
     value: toJsonBytes(record.value ?? null),
     headers: record.headers.map(({ key, value }) => ({
