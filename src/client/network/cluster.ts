@@ -21,6 +21,7 @@ import type { ClientPorts } from '../ports.ts'
 import { RetryClock } from '../retry-clock.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
 import { CallOptionsReader } from '../validation/call-options.ts'
+import { BrokerConnections } from './broker-connections.ts'
 import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
 import { FailoverWatch } from './failover-watch.ts'
 import { FailedAttempts, isInterrupted, mostInformative, retriesTimedOut } from './failures.ts'
@@ -36,24 +37,11 @@ import {
   BROKER_LIST_TIMEOUT_MS,
   ROUTE_AGE_MS_MAX,
   SECOND_BROKER_MS,
-  SECOND_CONNECTION_RETRY_MS,
   SEED_HELLO_MS,
 } from './timings.ts'
 import { changeOf, UnansweredChanges } from './unanswered-changes.ts'
 
 const KNOWN_TOPIC_IDS_MAX = 20_000
-
-const GROUP_OPERATIONS: ReadonlySet<number> = new Set([
-  OPERATION.GROUP_PUBLISH,
-  OPERATION.GROUP_WATCH,
-  OPERATION.CLAIM_OFFSETS,
-  OPERATION.CLAIM_PROGRESS,
-  OPERATION.COMMIT_OFFSETS,
-  OPERATION.FETCH_OFFSETS,
-  OPERATION.COMMIT_PROGRESS,
-  OPERATION.FETCH_PROGRESS,
-  OPERATION.FETCH_RECORD_REQUESTS,
-])
 
 export interface ClusterSettings extends ConnectionSettings {
   readonly seeds: readonly Address[]
@@ -737,55 +725,6 @@ export class Cluster {
   private fail({ topic, reject }: Lookup, error: unknown): void {
     this.lookups.delete(topic)
     reject(error)
-  }
-}
-
-/**
- * A client's connections to one broker. There is one, unless it carries both records and group
- * requests. Heartbeats and commits cannot wait behind records on a slow line, nor while the broker
- * stops reading a producer, so they take a second one, unless the broker refuses that.
- */
-class BrokerConnections {
-  readonly shared: BrokerConnection
-  private readonly clock: Clock
-  private readonly create: () => BrokerConnection
-  private forGroups: BrokerConnection | undefined
-  private carriesRecords = false
-  private hasUsedGroups = false
-  private nextOpenMs = Number.NEGATIVE_INFINITY
-
-  constructor(clock: Clock, create: () => BrokerConnection) {
-    this.clock = clock
-    this.create = create
-    this.shared = create()
-  }
-
-  get all(): readonly BrokerConnection[] {
-    return this.forGroups === undefined ? [this.shared] : [this.shared, this.forGroups]
-  }
-
-  /** A second connection that is not open may only have been refused, at a limit for example. */
-  get isSuspect(): boolean {
-    const { shared, forGroups } = this
-    return shared.isSuspect || (forGroups?.ready === true && forGroups.isSuspect)
-  }
-
-  for(operation: number): BrokerConnection {
-    if (operation === OPERATION.PRODUCE || operation === OPERATION.CONSUME) {
-      if (this.hasUsedGroups && !this.carriesRecords) (this.forGroups ??= this.create()).connect()
-      this.carriesRecords = true
-    }
-    if (!GROUP_OPERATIONS.has(operation)) return this.shared
-    this.hasUsedGroups = true
-    if (!this.carriesRecords) return this.shared
-    this.forGroups ??= this.create()
-    if (!this.forGroups.isRefused) return this.forGroups
-    const nowMs = this.clock.monotonic()
-    if (this.shared.ready && nowMs >= this.nextOpenMs) {
-      this.nextOpenMs = nowMs + SECOND_CONNECTION_RETRY_MS
-      this.forGroups.connect()
-    }
-    return this.shared
   }
 }
 
