@@ -8,7 +8,7 @@ import { readZonedTime } from '../../model/schedule/zoned-time.ts'
 import type { Acks } from '../../model/topic/policy.ts'
 import { UsageError } from '../failure.ts'
 import type { InputOptions } from '../input/types.ts'
-import { type Output, showDuration } from '../output.ts'
+import { showDuration } from '../output.ts'
 import { duration } from './arguments.ts'
 import type { OutgoingRecord } from './produce-refusals.ts'
 
@@ -66,11 +66,7 @@ function dueTime(typed: string): number {
 }
 
 /** Undefined if the records are written at once. */
-export function scheduling(
-  topic: string,
-  flags: ScheduleFlags,
-  out: Output,
-): Scheduling | undefined {
+export function scheduling(topic: string, flags: ScheduleFlags): Scheduling | undefined {
   const { delay: delayMs, deliverAt, cron, timeZone, scheduleId, scheduleIdField, acks } = flags
   const hasIds = (scheduleId ?? scheduleIdField) !== undefined
   if (timeZone !== undefined && cron === undefined)
@@ -91,12 +87,11 @@ export function scheduling(
   } catch (error) {
     throw new UsageError(messageOf(error))
   }
-  const when = dueText(flags)
   if ((deliverAt ?? nowMs) < nowMs)
-    out.warn('--deliver-at has passed, so the records are due at once')
+    throw new UsageError('--deliver-at has passed; correct it, or use --delay 0 to deliver now')
   const log = scheduleLogName(topic)
   return {
-    when,
+    when: dueText(flags),
     toLog: (record, id = scheduleId) => ({
       ...record,
       topic: log,

@@ -96,8 +96,8 @@ async function produce(
   options: ProduceOptions,
 ): Promise<void> {
   const { out, client, signal, call } = context
-  const later = scheduling(topic, options, out)
-  const read = withScheduleIds(recordReader(options, out), options, (text) => out.warn(text))
+  const later = scheduling(topic, options)
+  const read = withScheduleIds(recordReader(options, out), options)
   const hasIds = options.idField !== undefined
   const acks = producerAcks(later ? 'all' : options.acks, hasIds)
   if (hasIds && options.codec !== 'none')

@@ -10,28 +10,23 @@ import type { InputOptions, InputRecord, RecordChunk, RecordReader } from './typ
 /** Only so many ids are compared, to bound the memory. */
 const COMPARED_IDS_MAX = 1_000_000
 
-export function withScheduleIds(
-  read: RecordReader,
-  options: InputOptions,
-  warn: (message: string) => void,
-): RecordReader {
+export function withScheduleIds(read: RecordReader, options: InputOptions): RecordReader {
   const { scheduleId, scheduleIdField: field } = options
   if (scheduleId !== undefined) return onlyRecord(read)
   if (field === undefined) return read
   if (!options.jsonl && !options.csv)
     throw new UsageError('--schedule-id-field needs --jsonl or --csv')
-  let seen: Set<string> | undefined = new Set()
-  const warnOnce = (id: string): void => {
-    if (seen?.has(id) === true) {
-      warn(`several records have the id ${quoted(id)}; of each such id, only the last one waits`)
-      seen = undefined
-    } else if (seen !== undefined && seen.size < COMPARED_IDS_MAX) seen.add(id)
-  }
+  const seen = new Set<string>()
   const withId = (record: InputRecord): InputRecord => {
     const id = idOfValue(record, field, options, 'schedule-id')
-    warnOnce(id)
-    if (offsetOfId(id) === undefined) return { scheduleId: id, ...record }
-    throw new UsageError(`the id ${id} is reserved for a record without an id`)
+    if (offsetOfId(id) !== undefined)
+      throw new UsageError(`the id ${id} is reserved for a record without an id`)
+    if (seen.has(id))
+      throw new UsageError(
+        `the id ${quoted(id)} is repeated, so this record would replace an earlier one; choose a field that is unique`,
+      )
+    if (seen.size < COMPARED_IDS_MAX) seen.add(id)
+    return { scheduleId: id, ...record }
   }
   return async function* (input, partitions) {
     for await (const chunk of read(input, partitions)) {

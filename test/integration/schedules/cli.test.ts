@@ -73,7 +73,7 @@ test('produce takes each schedule id from a field, and says where to resume afte
     assertEnded(resumed, 0, /2 records/)
     assert.deepEqual(await ids(c), ['a/1', 'a/2', 'b', '12345678901234567890', 'NULL', 'c'])
     const repeated = await produce(c, `${flags} --csv`, 'order\nd\nd\n')
-    assertEnded(repeated, 0, /several records have the id "d"/)
+    assertEnded(repeated, 2, /the id "d" is repeated/)
   }))
 
 test('produce refuses what could be misread, and stores nothing', () =>
@@ -84,6 +84,7 @@ test('produce refuses what could be misread, and stores nothing', () =>
       ['--delay -5s', /a duration such as/],
       ['--delay 5000d', /at most 3660/],
       ['--deliver-at 2030-01-31T09:00', /needs a zone/],
+      ['--deliver-at 2020-01-31T09:00Z', /has passed.*--delay 0/],
       ['--deliver-at 2030-01-31', /needs a time of day/],
       ['--deliver-at @1900000000', /write 1900000000000/],
       ['--deliver-at 203001310900', /a time such as/],
@@ -103,7 +104,6 @@ test('produce refuses what could be misread, and stores nothing', () =>
     for (const [flags, message, code = 2] of cases)
       assertEnded(await produce(c, flags, '{"a":1}\n', '{"a":2}\n'), code, message)
     assert.deepEqual([await ids(c), await values(c)], [[], []])
-    assertEnded(await produce(c, '--deliver-at 2020-01-31T09:00Z', 'a\n'), 0, /has passed/)
   }))
 
 test('list-schedules counts, shows the next records as text, and lists all on request', () =>
