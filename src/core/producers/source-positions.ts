@@ -23,7 +23,7 @@ import type { Verdict } from './types.ts'
 
 /** Divided evenly among a topic's partitions. Every roll transfers the positions. */
 const SOURCES_BYTES_MAX: number = 8 * MIB
-/** With the room that is kept for scheduled deliveries, whose refusal nobody could act on. */
+/** The higher limit for scheduled deliveries. Pipelines that reach theirs must not block these. */
 export const OWN_SOURCES_BYTES_MAX: number = 2 * SOURCES_BYTES_MAX
 const POSITION_BYTES = 14
 const POSITIONS_PER_STEP = 1000

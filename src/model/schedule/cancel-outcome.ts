@@ -1,4 +1,4 @@
-// What a cancellation has done. The protocol encodes it by position.
+// The results of cancelling a scheduled record. The native protocol sends the index in this list.
 
 /** 'unknown': no record waits under the id, and none has lately been delivered or cancelled. */
 export const CANCEL_OUTCOMES = ['unknown', 'cancelled', 'too-late'] as const
