@@ -37,8 +37,10 @@ function withTopic(body: (c: Cluster) => Promise<void>): Promise<void> {
   })
 }
 
-test('produce delivers after a delay, at a time and at each tick', () =>
+test('produce delivers after a delay, at a time and at each tick', (t) =>
   withTopic(async (c) => {
+    // The command compares the due time with the machine's clock.
+    t.mock.method(Date, 'now', () => wall(c))
     const atMs = wall(c) + 5000
     const at = new Date(atMs).toISOString()
     assertEnded(
