@@ -21,7 +21,7 @@ import type { OwnedPartition } from './owned-partition.ts'
 import { type RebalanceEvents, Rebalancer } from './rebalancer.ts'
 import { GroupSession } from './session.ts'
 import type { GroupSettings } from './settings.ts'
-import { findTopics, sameTopics } from './subscription.ts'
+import { Subscription, sameTopics } from './subscription.ts'
 import {
   EVENT_LOOP_BLOCK_MS_MAX,
   LEAVE_TIMEOUT_MS,
@@ -60,6 +60,7 @@ export class Member {
   private readonly settings: GroupSettings
   private readonly events: MemberEvents
   private readonly channel: GroupChannel
+  private readonly subscription: Subscription
   private profile: MemberProfile
   private readonly closed = new AbortController()
   private topics: readonly SubscribedTopic[] = []
@@ -72,6 +73,7 @@ export class Member {
     this.cluster = cluster
     this.settings = settings
     this.events = events
+    this.subscription = new Subscription(cluster, settings)
     this.channel = new GroupChannel(cluster, settings)
     this.offsets = new MemberOffsets(cluster, settings)
     this.profile = {
@@ -135,7 +137,7 @@ export class Member {
       async (deadline) => {
         await cluster.discover(what, deadline)
         await cluster.checkSeeds(what, deadline)
-        this.topics = await findTopics(cluster, settings.subscription, true, deadline)
+        this.topics = await this.subscription.topics(true, deadline)
       },
     )
     this.initialTopics = this.topics
@@ -261,12 +263,7 @@ export class Member {
     for (;;) {
       await sleep(cluster.ports.clock, settings.metadataRefreshMs, session.signal)
       try {
-        this.topics = await findTopics(
-          cluster,
-          settings.subscription,
-          false,
-          this.deadline(session.signal),
-        )
+        this.topics = await this.subscription.topics(false, this.deadline(session.signal))
       } catch (error) {
         if (!isTransient(error)) throw error
       }
