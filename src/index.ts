@@ -74,6 +74,7 @@ export type {
 } from './client/producer/schedule-api.ts'
 export type * from './client/run/api.ts'
 export { RetryAfter, type RetryAfterOptions } from './client/run/retry-after.ts'
+export type { Search, SearchOptions } from './client/search/api.ts'
 export * from './client/serialization.ts'
 export type * from './client/table/api.ts'
 export type { TlsOptions } from './client/tls-options.ts'

@@ -640,6 +640,14 @@ export const ERRORS = {
       'the topic, or a broker that holds its schedule log, has no room for more scheduled records',
     hint: 'cancel some, or use another topic; see docs/operate/alerts.md#schedulesfilling',
   },
+
+  // Previews.
+  PREVIEW_OUTDATED: {
+    number: 150,
+    retriable: false,
+    meaning: 'a confirmed change would now drop something that its preview did not show',
+    hint: 'preview the change again',
+  },
 } as const
 
 export type ErrorCode = keyof typeof ERRORS

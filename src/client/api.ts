@@ -10,6 +10,7 @@ import type { Consumer, ConsumerOptions } from './consumer/api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
 import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
 import type { Scheduler } from './producer/schedule-api.ts'
+import type { Search, SearchOptions } from './search/api.ts'
 import type { AsyncDeserializers, AsyncSerializers } from './serialization.ts'
 import type { Table, TableOptions } from './table/api.ts'
 import type { TlsOptions } from './tls-options.ts'
@@ -107,6 +108,8 @@ export interface Client extends AsyncDisposable {
   ): Pipeline
   /** A live view of the newest value of each key. */
   table<K = Bytes, V = Bytes>(topic: string, options?: TableOptions<K, V>): Table<K, V>
+  /** Finds records by key and time in all partitions, and returns them in the order of time. */
+  search<K = Bytes, V = Bytes>(options: SearchOptions & AsyncDeserializers<K, V>): Search<K, V>
   admin(): Admin
   /** Manages users, grants and tokens. The options apply to each of its calls. */
   access(options?: CallOptions): Access

@@ -38,6 +38,8 @@ import type { ClientPorts } from './ports.ts'
 import { BatchingProducer, type ProducerOwner } from './producer/producer.ts'
 import { isTransactional, producerSettings } from './producer/settings.ts'
 import { RunningConsumer } from './run/running-consumer.ts'
+import type { Search, SearchOptions } from './search/api.ts'
+import { TopicSearch } from './search/search.ts'
 import type { AsyncDeserializers, AsyncSerializers } from './serialization.ts'
 import type { Table, TableOptions } from './table/api.ts'
 import { TopicTable } from './table/table.ts'
@@ -163,6 +165,11 @@ export class EastGuardClient implements Client {
       this.untrack(table),
     )
     return this.track(table)
+  }
+
+  search<K = Bytes, V = Bytes>(options: SearchOptions & AsyncDeserializers<K, V>): Search<K, V> {
+    this.checkOpenToHandlers()
+    return new TopicSearch((reading) => this.consumer(reading), options) as Search<K, V>
   }
 
   admin(): Admin {

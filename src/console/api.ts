@@ -1,7 +1,7 @@
 // Calls the HTTP API of the broker that served the page.
 
 import { messageOf } from '../base/errors.ts'
-import type { ApiError, ApiRecordPage, ApiTopic } from '../model/http-api.ts'
+import type { ApiError, ApiTopic } from '../model/http-api.ts'
 
 const STORAGE_KEY = 'eastguard-token'
 const TIMEOUT_MS = 40_000
@@ -85,18 +85,29 @@ export const post = <T>(path: string, body: unknown): Promise<T> => call('POST',
 export const patch = <T>(path: string, body: unknown): Promise<T> => call('PATCH', path, body)
 export const remove = <T>(path: string): Promise<T> => call('DELETE', path)
 
-/** Reads server-sent events with `fetch`, because EventSource cannot send credentials. */
-export async function* tail(path: string, signal: AbortSignal): AsyncIterable<ApiRecordPage> {
+/**
+ * Reads JSON lines, or the data of server-sent events. It uses `fetch`, because EventSource cannot send
+ * credentials.
+ */
+export async function* lines<Item extends object>(
+  path: string,
+  signal: AbortSignal,
+): AsyncIterable<Item> {
   const { body } = await send(path, { signal })
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader()
   let rest = ''
-  for (let read = await reader?.read(); read?.done === false; read = await reader?.read()) {
-    const lines = (rest + read.value).split('\n')
-    rest = lines.pop() ?? ''
-    for (const line of lines.filter((each) => each.startsWith('data: '))) {
-      const data = JSON.parse(line.slice('data: '.length)) as ApiRecordPage | { error: ApiError }
-      if ('error' in data) throw new ApiFailure(data.error)
-      yield data
+  try {
+    for (let read = await reader?.read(); read?.done === false; read = await reader?.read()) {
+      const texts = (rest + read.value).split('\n')
+      rest = texts.pop() ?? ''
+      for (const text of texts.map((each) => each.replace(/^data: /, ''))) {
+        if (!text.startsWith('{')) continue
+        const data = JSON.parse(text) as Item | { error: ApiError }
+        if ('error' in data) throw new ApiFailure(data.error)
+        yield data
+      }
     }
+  } finally {
+    reader?.cancel().catch(() => {})
   }
 }

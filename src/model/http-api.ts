@@ -5,7 +5,8 @@ import type { Grant, Quota, TokenInfo } from './access/types.ts'
 import type { Alert, BrokerResources, BrokerSample } from './cluster/monitoring.ts'
 import type { MoveProgress } from './cluster/moves.ts'
 import type { ListedBroker } from './cluster/servers.ts'
-import type { DroppedRecords, GroupProgress, WaitingRecord } from './group/summary.ts'
+import type { GroupProgress, WaitingRecord } from './group/summary.ts'
+import type { OffsetReset, PolicyPreview, RemovalPreview, TrimPlan } from './plan/types.ts'
 import type { CancelOutcome } from './schedule/cancel-outcome.ts'
 import type { RemoteStorageStatus } from './topic/remote-storage.ts'
 import type { TopicUsage } from './topic/usage.ts'
@@ -117,17 +118,12 @@ export interface ApiPartition {
   readonly heldBack: number | null
 }
 
-export interface ApiTrimmed {
-  /**
-   * `start` is the first offset before the change, and `offset` after it. `heldBack` is present if an
-   * open transaction stopped the trim, and counts the records that it kept.
-   */
-  readonly partitions: readonly {
-    partition: number
-    start: number
-    offset: number
-    heldBack?: number | undefined
-  }[]
+/** Only a dry run has the fields of a preview. */
+export interface ApiTrimmed extends TrimPlan, Partial<RemovalPreview> {}
+
+export interface ApiAltered extends ApiTopic {
+  /** Only from a dry run. */
+  readonly preview?: Omit<PolicyPreview, 'policy'>
 }
 
 export interface ApiResized {
@@ -182,6 +178,24 @@ export interface ApiRecordPage {
   readonly atEnd: boolean
   /** Where the read has reached an open transaction that holds back acknowledged records. */
   readonly openTransactions?: readonly ApiHeldBack[] | undefined
+}
+
+/** What a search may have missed. */
+export interface ApiSearchGaps
+  extends Pick<ApiRecordPage, 'undecoded' | 'lost' | 'openTransactions'> {
+  /** The partitions that could not be read to their end. */
+  readonly unsearched?: readonly { partition: number; error: ApiError }[] | undefined
+}
+
+/** Only the last line of a search, which has `atEnd`, has gaps or `next`. */
+export interface ApiSearchLine
+  extends ApiSearchGaps,
+    Pick<ApiRecordPage, 'records' | 'scanned' | 'atEnd'> {
+  /** So far, including those beyond the limit. */
+  readonly matched: number
+  /** The part of the offsets that has been examined, from 0 to 1. */
+  readonly progress: number
+  readonly next?: string | undefined
 }
 
 export interface ApiLostOffsets {
@@ -296,7 +310,7 @@ export interface ApiGroupProgress extends Omit<GroupProgress, 'waitingRecords'> 
 
 export interface ApiReset {
   readonly topicId: string
-  readonly partitions: readonly (ApiCommit & { offset: number; dropped?: DroppedRecords })[]
+  readonly partitions: readonly (ApiCommit & Omit<OffsetReset, 'topicId' | 'previous'>)[]
 }
 
 export interface ApiTransaction extends Omit<TransactionSummary, 'phase'> {

@@ -130,6 +130,8 @@ export interface TopicsApi {
    * leader or quorum. A request for n topics may get figures that are n milliseconds old.
    */
   usage(context: RequestContext, topics: readonly NamedTopic[]): Promise<readonly TopicUsage[]>
+  /** For an estimate: the bytes that count towards retention, by `range/segment`. */
+  segmentSizes(context: RequestContext, topicId: TopicId): Promise<ReadonlyMap<string, number>>
   /**
    * By partition, for display. Unlike `findOffsets`, it gives null instead of waiting for a leader.
    * `forLag` leaves out trailing markers.

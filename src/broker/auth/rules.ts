@@ -100,6 +100,7 @@ export const TOPIC_RULES: Rules<TopicsApi> = {
   },
   // By name, because a check by id would fetch each topic.
   usage: requires(([topics]) => topics.map(({ name }) => onTopic('describe', name))),
+  segmentSizes: requires(([topicId]) => [onTopic('describe', { topicId })]),
   endOffsets: requires(([topicId]) => [onTopic('describe', { topicId })]),
   resolvePolicy: requiresSync(() => []),
   list: (call, guard, name) => async (context, page) => {

@@ -18,13 +18,12 @@ import {
 } from '../../core/offsets/offset-store.ts'
 import {
   type GroupState,
-  groupActive,
   otherKindActive,
   positionKey,
   positionOf,
-  unknownGroup,
 } from '../../core/offsets/rules.ts'
 import { FEATURE_LEVEL_6 } from '../../model/cluster/versions.ts'
+import { groupActive, unknownGroup } from '../../model/group/errors.ts'
 import { hasBacklog } from '../../model/group/lag.ts'
 import { GROUP_PARTITIONS_MAX } from '../../model/group/membership.ts'
 import { checkGroupName, isProducerGroup } from '../../model/group/name.ts'

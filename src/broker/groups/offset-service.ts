@@ -1,6 +1,7 @@
 // Implements OffsetsApi by calling the group's coordinator, which may be this broker.
 
-import { type GroupState, unknownGroup } from '../../core/offsets/rules.ts'
+import { type GroupState } from '../../core/offsets/rules.ts'
+import { unknownGroup } from '../../model/group/errors.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import type { GroupMember, GroupSummary } from '../../model/group/summary.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'

@@ -2,7 +2,8 @@
 
 import { EMPTY } from '../../base/bytes.ts'
 import type { OffsetStore } from '../../core/offsets/offset-store.ts'
-import { positionOf, unknownGroup } from '../../core/offsets/rules.ts'
+import { positionOf } from '../../core/offsets/rules.ts'
+import { unknownGroup } from '../../model/group/errors.ts'
 import type { ClaimRequest, ClaimResult } from '../../model/group/offsets.ts'
 import { decodeProgress, isDetailed } from '../../model/group/progress-codec.ts'
 import type {

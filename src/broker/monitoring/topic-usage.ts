@@ -8,6 +8,7 @@ import { openOf } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { PartitionEnd } from '../../model/group/lag.ts'
 import type { TopicId } from '../../model/ids.ts'
+import { ENVELOPE_BYTES } from '../../model/segment/entry.ts'
 import { storageNumber } from '../../model/segment/key.ts'
 import { type TopicUsage, UNKNOWN_USAGE } from '../../model/topic/usage.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -79,6 +80,20 @@ export class TopicUsageMeter {
     const add = (sum: number, { segment }: WantedSegment): number =>
       sum + (recordedBytes(segment) ?? reports.get(segment)?.bytes ?? 0)
     return lists.map((segments) => segments.reduce(add, 0))
+  }
+
+  /** By `range/segment`, without the envelopes of sealed entries. Leaves out those that no broker reports. */
+  async segmentSizes(topic: Topic): Promise<Map<string, number>> {
+    const reports = await this.reports.collect(unrecordedSegments(topic), 'sum')
+    const sizes = new Map<string, number>()
+    for (const { range, segments } of topic.ranges) {
+      for (const segment of segments) {
+        const bytes = recordedBytes(segment) ?? reports.get(segment)?.bytes
+        if (bytes !== undefined)
+          sizes.set(`${range}/${segment.segment}`, bytes - (segment.endEntry ?? 0) * ENVELOPE_BYTES)
+      }
+    }
+    return sizes
   }
 
   async endOffsets(

@@ -113,6 +113,8 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
     listLocal: () => deps.topicList.local(),
     heldBy: (_context, node) => deps.topicList.heldBy(node),
     usage: (_context, topics) => deps.clusterUsage(topics.map(({ topicId }) => topicId)),
+    segmentSizes: async (_context, topicId) =>
+      await deps.topicUsage.segmentSizes(await findKnown(metadata, { topicId })),
     endOffsets: async (_context, topicId, options) =>
       await deps.topicUsage.endOffsets(
         await findKnown(metadata, { topicId }),

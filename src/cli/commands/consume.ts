@@ -17,6 +17,7 @@ import type {
 } from '../../client/api.ts'
 import type { GroupConsumer } from '../../client/group/api.ts'
 import { ISOLATION_LEVELS } from '../../client/offsets/isolation.ts'
+import { selectorOf } from '../../model/search/filter.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
@@ -33,12 +34,13 @@ import {
   type SchemaOptions,
   withJson,
 } from './consume-schemas.ts'
+import { addSearchFlags, isSearch, keyOf, type SearchFlags, search } from './consume-search.ts'
 import { resolveWindow, type WindowOptions } from './consume-window.ts'
 import { compileFormat, showHeaders, showTime } from './record-format.ts'
 import { parseTimestamp } from './timestamp.ts'
 import { WaitNotice } from './wait-notice.ts'
 
-interface ConsumeOptions extends WindowOptions, SchemaOptions {
+interface ConsumeOptions extends WindowOptions, SchemaOptions, SearchFlags {
   readonly group?: string
   readonly format?: string
   readonly headers?: true
@@ -114,6 +116,8 @@ Without a count or --follow, consume stops at the end offsets as of its start, o
 ones if compaction replaces unread records meanwhile. It waits for open transactions that
 hold back records before those offsets. It fails if --timeout-ms
 expires before the count is reached, or if a partition cannot be read to its end.
+--key, --start and --end search all partitions, and print the matches in the order of time.
+With --follow, --last or an offset, --key only filters the read.
 With --group, [from] applies only to partitions without a committed offset.
 At the interactive prompt a count does not wait, unless latest, --follow or --timeout-ms is given.`,
     )
@@ -126,6 +130,7 @@ At the interactive prompt a count does not wait, unless latest, --follow or --ti
         await consume(context(), topic, withOffsetWord(from, counted)).catch(throwWithFlags)
       },
     )
+  addSearchFlags(command)
   addSchemaFlags(command)
 }
 
@@ -166,6 +171,10 @@ async function consume(
     onUnreadable: unreadableHandler(out, options),
     prefetchBytes: PREFETCH_BYTES,
   }
+  const print = async (records: readonly ConsumerRecord[]): Promise<void> =>
+    await (decoder === undefined ? write(records) : decoder.write(records, write, signal))
+  if (isSearch(options, reading)) return await search(context, reading, options, print)
+  const key = keyOf(options)
   const window = await resolveWindow(context, reading, options)
   const consumer = openConsumer(client, options, { ...reading, ...window })
   await using _closing = consumer
@@ -177,8 +186,11 @@ async function consume(
   try {
     for await (const batch of consumer.batches()) {
       notice.cancel()
-      const records = batch.records.slice(0, left)
-      await (decoder === undefined ? write(records) : decoder.write(records, write, signal))
+      const records = (key ? batch.records.filter(selectorOf({ key })) : batch.records).slice(
+        0,
+        left,
+      )
+      await print(records)
       if (records.length === left) await commitLast(consumer, records)
       left -= records.length
       done += records.length

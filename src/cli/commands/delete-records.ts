@@ -1,17 +1,16 @@
 // The delete-records command: trims a topic up to an offset or a time.
 
 import type { Command } from 'commander'
-import type { OffsetAt } from '../../client/api.ts'
+import type { TrimPreview } from '../../client/admin/preview-api.ts'
+import type { Admin, CallOptions, OffsetAt } from '../../client/api.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { type Output, plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 import { checkCanAsk, propose } from './consent.ts'
 import { impactJson, impactLines } from './impact.ts'
-import { previewOf } from './lookup.ts'
+import { startLookups } from './lookup.ts'
 import { parseUnambiguousTime } from './timestamp.ts'
-
-/** The present time may come from a machine whose clock is this far ahead. */
 
 interface Options {
   readonly partition?: number
@@ -42,20 +41,23 @@ async function deleteRecords(
   const { before, records } = parseBefore(out, text)
   checkCanAsk(context, flags, `delete-records ${topic}`)
   const only = partition === undefined ? {} : { partitions: [partition] }
-  const { impact } = await previewOf(context, (admin, dryRun) =>
-    admin.deleteRecords(topic, before, { ...dryRun, ...only }),
-  )
+  const preview = (admin: Admin, options: CallOptions): Promise<TrimPreview> =>
+    admin.deleteRecords(topic, before, { ...options, ...only, dryRun: true })
+  // The figures may be left out if they are slow, but the offsets may not.
+  const previewed = (await startLookups(context)(preview)) ?? (await preview(client.admin(), call))
+  const { impact } = previewed
   const scope = partition === undefined ? 'every partition' : `partition ${partition}`
   await propose(context, {
     consequences: [
       ...impactLines(impact, (count) => `this would delete ${count} of ${topic}`),
+      ...heldBackLines(previewed.partitions),
       'delete-records cannot be undone, even with an undo window',
     ],
     asks: yes !== true,
     question: `delete ${records} in ${scope} of topic ${topic}?`,
     declined: 'no records were deleted',
   })
-  const starts = await client.admin().deleteRecords(topic, before, { ...call, ...only })
+  const starts = await client.admin().deleteRecords(topic, { previewed }, call)
   const heldBack = starts.reduce((sum, each) => sum + (each.heldBack ?? 0), 0)
   if (heldBack > 0) {
     out.warn(
@@ -82,6 +84,15 @@ async function deleteRecords(
     ['partition', 'starts at offset'],
     starts.map((entry) => [entry.partition, entry.offset]),
   )
+}
+
+function heldBackLines(cuts: TrimPreview['partitions']): string[] {
+  const heldBack = cuts.reduce((sum, each) => sum + (each.heldBack ?? 0), 0)
+  const unstable = cuts.reduce((sum, each) => sum + (each.deletedUnstable ?? 0), 0)
+  return [
+    heldBack > 0 && `an open transaction stops it ${plural(heldBack, 'record')} early`,
+    unstable > 0 && `${unstable} of them are in or behind an open transaction`,
+  ].filter((line) => line !== false)
 }
 
 function parseBefore(out: Output, text: string): { before: number | OffsetAt; records: string } {

@@ -2,11 +2,11 @@
 
 import type { Command } from 'commander'
 import type { OffsetReset, ResetTarget } from '../../client/admin/groups-api.ts'
-import type { Lookup } from '../../client/admin/preview/lookup.ts'
 import { droppedLines } from '../../model/group/dropped-records.ts'
 import { formatOffsetLists, parseOffsetList } from '../../model/group/offset-list.ts'
 import { NO_OFFSET } from '../../model/group/offsets.ts'
 import type { DroppedRecords, GroupOffset } from '../../model/group/summary.ts'
+import { hasEffect, totalsOf } from '../../model/plan/reset-effect.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { type Json, type Output, plural } from '../output.ts'
@@ -27,11 +27,6 @@ interface ResetOptions {
   readonly partition?: readonly number[]
   readonly dryRun?: true
   readonly yes?: true
-}
-
-interface Movement {
-  readonly skipped: number
-  readonly repeated: number
 }
 
 export function addResetOffsetsCommand(program: Command, context: () => CommandContext): void {
@@ -62,51 +57,59 @@ async function resetOffsets(
   const to = parsePosition(out, position)
   const admin = client.admin()
   const selection = { topic, partitions, ...call }
-  const mayAsk = !yes && !dryRun
-  const agreed =
-    mayAsk &&
-    (await review(
-      context,
-      group,
-      await admin.resetOffsets(group, to, { ...selection, dryRun: true }),
-    ))
-  // Records that were written during the question are not skipped.
+  const preview = async (): Promise<ResetTarget | undefined> => {
+    const previewed = await admin.resetOffsets(group, to, { ...selection, dryRun: true })
+    await review(context, group, previewed)
+    return previewed.length === 0 ? undefined : { previewed }
+  }
+  const agreed = yes || dryRun || to === 'current' ? undefined : await preview()
   const resets = await (agreed
-    ? admin.resetOffsets(group, { offsets: agreed }, call)
+    ? admin.resetOffsets(group, agreed, call)
     : admin.resetOffsets(group, to, { ...selection, dryRun }))
   if (typeof to === 'object' && 'offsets' in to) warnOfRemoved(out, to.offsets, resets)
   await printResult(context, group, resets, dryRun)
 }
 
-/** Returns the offsets to which the user has agreed. Without a terminal, only going back needs no --yes. */
+/** Without a terminal, only going back needs no --yes. */
 async function review(
   context: CommandContext,
   group: string,
   planned: readonly OffsetReset[],
-): Promise<GroupOffset[] | undefined> {
-  const moved = planned.filter(isMoved)
-  if (moved.length === 0) return undefined
-  const movement = await movementOf(startLookups(context), moved)
-  if (context.confirm !== undefined || movement.skipped > 0) {
-    const where = `${plural(moved.length, 'partition')} of ${topicsIn(moved).join(', ')}`
-    await propose(context, {
-      consequences: consequences(`${group} would`, movement, moved),
-      asks: true,
-      question: `move ${group} in ${where}${droppedClause(moved)}?`,
-      declined: 'no offsets were changed',
-    })
-  }
-  return planned.map((each) => ({ ...each, offset: newOffset(each) }))
+): Promise<void> {
+  const changed = planned.filter(hasEffect)
+  if (context.confirm === undefined ? totalsOf(planned).skipped === 0 : changed.length === 0) return
+  const where = `${plural(changed.length, 'partition')} of ${topicsIn(changed).join(', ')}`
+  await propose(context, {
+    consequences: [
+      ...consequences(`${group} would`, planned),
+      ...(await runningNote(context, group)),
+    ],
+    asks: true,
+    question: `move ${group} in ${where}${droppedClause(changed)}?`,
+    declined: 'no offsets were changed',
+  })
 }
 
-function consequences(
-  subject: string,
-  movement: Movement,
-  moved: readonly OffsetReset[],
-): string[] {
-  const dropped = moved.flatMap(droppedLines).map((line) => `  ${line}`)
-  const heading = dropped.length > 0 ? [`${subject} never run these unfinished records:`] : []
-  return [`${subject} ${showMovement(movement)}`, ...heading, ...dropped]
+async function runningNote(context: CommandContext, group: string): Promise<string[]> {
+  const found = await startLookups(context)((admin, call) => admin.describeGroup(group, call))
+  if (found?.state !== 'active') return []
+  return [
+    `${group} has ${plural(found.members.length, 'member')}; the reset fails until they have stopped`,
+  ]
+}
+
+function consequences(subject: string, resets: readonly OffsetReset[]): string[] {
+  const { skipped, repeated, restarted, heldBack } = totalsOf(resets)
+  const skips = skipped === 0 ? 'skip no records' : `skip ${plural(skipped, 'unread record')}`
+  const dropped = resets.flatMap(droppedLines).map((line) => `  ${line}`)
+  return [
+    `${subject} ${skips}${repeated === 0 ? '' : ` and go back by ${plural(repeated, 'record')}`}`,
+    restarted > 0 && `${subject} try ${plural(restarted, 'waiting record')} again at once`,
+    heldBack > 0 &&
+      `an open transaction keeps the group ${plural(heldBack, 'record')} before that position`,
+    dropped.length > 0 && `${subject} never run these unfinished records:`,
+    ...dropped,
+  ].filter((line) => line !== false)
 }
 
 /** A question is one line, so it repeats only the first few of the records that precede it. */
@@ -133,23 +136,30 @@ async function printResult(
   const previous = dryRun ? [] : moved.map((each) => ({ ...each, offset: each.previous }))
   const wayBack = formatOffsetLists(previous, LIST_CHARS_MAX)
   if (out.json) {
-    const offsets = resets.map(({ dropped, ...each }) => ({
+    const offsets = resets.map(({ topicId: _id, heldBack, dropped, ...each }) => ({
       ...each,
+      ...(heldBack !== undefined && { held_back: heldBack }),
       ...(dropped && { dropped: droppedJson(dropped) }),
     }))
-    const movement = await movementOf(startLookups(context), moved)
-    return out.document({ group, dry_run: dryRun, offsets, ...movement, undo_positions: wayBack })
+    const { skipped, repeated } = totalsOf(resets)
+    return out.document({
+      group,
+      dry_run: dryRun,
+      offsets,
+      skipped,
+      repeated,
+      undo_positions: wayBack,
+    })
   }
   if (resets.length === 0)
     return out.note(`${group} has no committed offsets; name a topic with --topic`)
   const rows = resets.map((r) => [r.topic, r.partition, r.previous ?? '-', newOffset(r) ?? '-'])
   await out.table(['topic', 'partition', 'previous', 'new'], rows)
   out.note(dryRun ? 'dry run: nothing was changed' : `reset ${plural(rows.length, 'offset')}`)
-  if (moved.length === 0) return
-  const movement = await movementOf(startLookups(context), moved)
-  for (const line of consequences(`${group} ${dryRun ? 'would' : 'will'}`, movement, moved))
-    out.note(line)
-  if (!dryRun) out.note('to go back, run this with the same connection options:')
+  if (resets.some((each) => hasEffect(each) || each.heldBack !== undefined))
+    for (const line of consequences(`${group} ${dryRun ? 'would' : 'will'}`, resets)) out.note(line)
+  if (dryRun) for (const line of await runningNote(context, group)) out.note(line)
+  if (wayBack.length > 0) out.note('to go back, run this with the same connection options:')
   for (const list of wayBack) out.note(`  ${commandLine('reset-offsets', group, list)}`)
 }
 
@@ -165,25 +175,6 @@ function droppedJson({ records, waitingRecords, spans }: DroppedRecords): Json {
     })),
     spans: spans.map(({ kind, offset, lastOffset }) => ({ kind, offset, last_offset: lastOffset })),
   }
-}
-
-/** A partition without a commit counts from its start, and records that are gone do not count. */
-async function movementOf(lookUp: Lookup, moved: readonly OffsetReset[]): Promise<Movement> {
-  const views = await lookUp((admin, call) => admin.describeTopics(topicsIn(moved), call))
-  const starts = new Map(views?.map(({ name, logStartOffsets }) => [name, logStartOffsets]))
-  const movement = { skipped: 0, repeated: 0 }
-  for (const { topic, partition, previous, offset, dropped } of moved) {
-    const start = starts.get(topic)?.[partition] ?? 0
-    const distance = Math.max(offset, start) - Math.max(previous ?? 0, start)
-    if (distance < 0) movement.repeated -= distance
-    else movement.skipped += Math.min(distance, dropped?.records ?? distance)
-  }
-  return movement
-}
-
-function showMovement({ skipped, repeated }: Movement): string {
-  const skips = skipped === 0 ? 'skip no records' : `skip ${plural(skipped, 'unread record')}`
-  return repeated === 0 ? skips : `${skips} and go back by ${plural(repeated, 'record')}`
 }
 
 function warnOfRemoved(

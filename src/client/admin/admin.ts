@@ -7,6 +7,8 @@ import { type Deadline } from '../../base/timing.ts'
 import { FORCE_END_DRY_RUN } from '../../model/cluster/admin.ts'
 import type { GroupProgress, GroupSummary } from '../../model/group/summary.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
+import { checkPolicyBasis, previewPolicy } from '../../model/plan/policy.ts'
+import { planTrim, previewDeletion, previewTrim } from '../../model/plan/trim.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import { checkKeysMayMove } from '../../model/topic/added-partitions.ts'
 import type { CompactionProgress } from '../../model/topic/compaction.ts'
@@ -52,6 +54,7 @@ import type {
   PolicyChanges,
   TrimmedPartition,
   TrimOptions,
+  TrimTarget,
 } from '../api.ts'
 import {
   invalidArgument,
@@ -63,11 +66,11 @@ import {
   wholeArgument,
 } from '../validation/arguments.ts'
 import { checkNames } from '../validation/names.ts'
-import { checkTopicView, flagArgument, policyArgument } from './arguments.ts'
+import { basisArgument, checkTopicView, flagArgument, policyArgument } from './arguments.ts'
 import { CALL_OPTIONS, ClusterBrokers } from './brokers.ts'
 import { compactAndWait } from './compaction.ts'
-import { applyTrim, planTrim } from './delete-records.ts'
-import { deleteGroup, describeGroup, readersAmong, resetOffsets } from './groups.ts'
+import { applyTrim, trimPositionArgument } from './delete-records.ts'
+import { deleteGroup, describeGroup, readersAmong } from './groups.ts'
 import type {
   GroupDescription,
   OffsetReset,
@@ -77,11 +80,18 @@ import type {
   TopicReaders,
 } from './groups-api.ts'
 import { listOffsets } from './list-offsets.ts'
-import { type Lookup, lookupsWithin } from './preview/lookup.ts'
-import { previewDeletion, previewPolicy, previewTrim } from './preview/previews.ts'
-import type { ChangeOptions, DryRunOptions, PolicyPreview, RemovalPreview } from './preview-api.ts'
+import { planSource } from './plan-source.ts'
+import type {
+  AlterOptions,
+  ChangeOptions,
+  DryRunOptions,
+  PolicyPreview,
+  RemovalPreview,
+  TrimPreview,
+} from './preview-api.ts'
 import { endRemoval, listRemovals } from './removals.ts'
 import { queryReplicas } from './replicas.ts'
+import { resetOffsets } from './reset-offsets.ts'
 import { describeSchedules, listSchedules } from './schedules.ts'
 import type {
   DescribeSchedulesOptions,
@@ -134,7 +144,10 @@ export class ClusterAdmin extends ClusterBrokers implements Admin {
     const deadline = this.deadlineOf(input)
     topicArgument(name)
     if (!flagArgument('dryRun', input['dryRun'])) return await this.delete(name, deadline)
-    return await previewDeletion(this.lookups(deadline), await this.describe(name, deadline))
+    return await previewDeletion(
+      planSource(this.cluster, deadline),
+      await this.describe(name, deadline),
+    )
   }
 
   private async delete(name: string, deadline: Deadline): Promise<void> {
@@ -196,19 +209,24 @@ export class ClusterAdmin extends ClusterBrokers implements Admin {
   }
 
   alterTopic(name: string, changes: PolicyChanges, options: DryRunOptions): Promise<PolicyPreview>
-  alterTopic(name: string, changes: PolicyChanges, options?: ChangeOptions): Promise<TopicView>
+  alterTopic(name: string, changes: PolicyChanges, options?: AlterOptions): Promise<TopicView>
   async alterTopic(
     name: string,
     changes: PolicyChanges,
     options: unknown = {},
   ): Promise<PolicyPreview | TopicView> {
     const request = { name: topicArgument(name), changes: policyArgument(changes) }
-    const input = this.cluster.callOptions.check('alterTopic', options, DRY_RUN_OPTIONS)
+    const input = this.cluster.callOptions.check('alterTopic', options, [
+      ...DRY_RUN_OPTIONS,
+      'previewed',
+    ])
     const deadline = this.deadlineOf(input)
+    const basis = basisArgument(input['previewed'])
+    if (basis !== undefined)
+      checkPolicyBasis(await this.describe(name, deadline), request.changes, basis)
     if (flagArgument('dryRun', input['dryRun'])) {
       const topic = await this.describe(name, deadline)
-      const nowMs = this.cluster.ports.clock.wall()
-      return await previewPolicy(this.lookups(deadline), topic, request.changes, nowMs)
+      return await previewPolicy(planSource(this.cluster, deadline), topic, request.changes)
     }
     const what = `altering topic '${name}'`
     await this.change(what, alterTopic, request, deadline)
@@ -505,30 +523,28 @@ export class ClusterAdmin extends ClusterBrokers implements Admin {
     topic: string,
     before: number | OffsetAt,
     options: TrimOptions & DryRunOptions,
-  ): Promise<RemovalPreview>
+  ): Promise<TrimPreview>
   deleteRecords(
     topic: string,
-    before: number | OffsetAt,
+    before: TrimTarget,
     options?: TrimOptions & ChangeOptions,
   ): Promise<readonly TrimmedPartition[]>
   async deleteRecords(
     topic: string,
-    before: number | OffsetAt,
+    before: TrimTarget,
     options: unknown = {},
-  ): Promise<RemovalPreview | readonly TrimmedPartition[]> {
+  ): Promise<TrimPreview | readonly TrimmedPartition[]> {
     const input = optionalObject('the options argument of deleteRecords', options)
     checkNames('deleteRecords', input, [...DRY_RUN_OPTIONS, 'partitions'])
     const chosen = partitionsArgument(input['partitions'])
     const dryRun = flagArgument('dryRun', input['dryRun'])
     const deadline = this.deadlineOf(input)
-    const trim = await planTrim(this.cluster, topicArgument(topic), before, chosen, deadline)
-    if (!dryRun) return await applyTrim(this.cluster, trim, deadline)
-    const cuts = new Map(trim.cuts.map(({ partition, offset }) => [partition, offset]))
-    return await previewTrim(this.lookups(deadline), await this.describe(topic, deadline), cuts)
-  }
-
-  private lookups({ atMs, signal }: Deadline): Lookup {
-    return lookupsWithin(this, () => atMs - this.cluster.ports.clock.monotonic(), signal)
+    const position = trimPositionArgument(before)
+    await this.cluster.checkSeeds(`deleting records of '${topicArgument(topic)}'`, deadline)
+    const source = planSource(this.cluster, deadline)
+    const plan = await planTrim(source, await source.topic(topic), position, chosen)
+    if (!dryRun) return await applyTrim(this.cluster, topic, plan, deadline)
+    return await previewTrim(source, await this.describe(topic, deadline), plan)
   }
 
   private async describe(name: string, deadline: Deadline): Promise<TopicView> {

@@ -9,6 +9,7 @@ import type { RestartClaim, RestartLockHolder } from '../../model/cluster/restar
 import type { BrokerCore } from '../../model/cluster/servers.ts'
 import type { GroupProgress, GroupSummary } from '../../model/group/summary.ts'
 import type { NodeId } from '../../model/ids.ts'
+import type { Cut, TrimPlan } from '../../model/plan/types.ts'
 import type { Forceable } from '../../model/segment/ends.ts'
 import type { CompactionProgress } from '../../model/topic/compaction.ts'
 import type {
@@ -32,7 +33,14 @@ import type {
   ResetTarget,
   TopicReaders,
 } from './groups-api.ts'
-import type { ChangeOptions, DryRunOptions, PolicyPreview, RemovalPreview } from './preview-api.ts'
+import type {
+  AlterOptions,
+  ChangeOptions,
+  DryRunOptions,
+  PolicyPreview,
+  RemovalPreview,
+  TrimPreview,
+} from './preview-api.ts'
 import type { RecoveryAdmin } from './recovery-api.ts'
 import type { ScheduleAdmin } from './schedules-api.ts'
 import type { ScrubOptions, ScrubReport } from './scrub-api.ts'
@@ -84,15 +92,12 @@ export interface PartitionOffset {
 }
 
 /** `offset` is the partition's new start. */
-export interface TrimmedPartition extends PartitionOffset {
-  /** Present if an open transaction stopped a deletion up to a time or 'latest': the records kept. */
-  readonly heldBack?: number
-  /**
-   * Present if the given offset lay behind the start of an open transaction: the offsets deleted from
-   * there on. If that transaction commits, readers get only the rest of it.
-   */
-  readonly deletedUnstable?: number
-}
+/** `previewed` deletes exactly the records that a dry run counted, whatever was written since. */
+export type TrimTarget = number | OffsetAt | { readonly previewed: TrimPlan }
+
+export interface TrimmedPartition
+  extends PartitionOffset,
+    Pick<Cut, 'heldBack' | 'deletedUnstable'> {}
 
 /** Only the responding broker has a version and disk sizes. The others have `''` and 0. */
 export interface BrokerInfo extends BrokerView {
@@ -152,21 +157,21 @@ export interface Admin extends BackupAdmin, ConfigAdmin, RecoveryAdmin, Schedule
   /** Ends the topic's undo window now. Rejects with NO_PENDING_REMOVAL or TOPIC_PROTECTED. */
   purgeRemoval(topic: string, options?: CallOptions): Promise<PendingRemoval>
   alterTopic(name: string, changes: PolicyChanges, options: DryRunOptions): Promise<PolicyPreview>
-  alterTopic(name: string, changes: PolicyChanges, options?: ChangeOptions): Promise<TopicView>
+  alterTopic(name: string, changes: PolicyChanges, options?: AlterOptions): Promise<TopicView>
   /** Compacts everything written so far, except what `minCompactionLagMs` protects, and waits. */
   compactTopic(topic: string, options?: CompactOptions): Promise<CompactionProgress>
   deleteRecords(
     topic: string,
     before: number | OffsetAt,
     options: TrimOptions & DryRunOptions,
-  ): Promise<RemovalPreview>
+  ): Promise<TrimPreview>
   /**
    * Deletes the records before an offset, a time or the end. Returns the new start offsets. A time and
    * 'latest' stop at an open transaction.
    */
   deleteRecords(
     topic: string,
-    before: number | OffsetAt,
+    before: TrimTarget,
     options?: TrimOptions & ChangeOptions,
   ): Promise<readonly TrimmedPartition[]>
   /** Increases the partition count to `partitions`. Some keys then map to other partitions, so a compacted topic needs `moveKeys`. */
@@ -205,7 +210,7 @@ export interface Admin extends BackupAdmin, ConfigAdmin, RecoveryAdmin, Schedule
   giveUpRecord(group: string, record: RecordLocation, options?: CallOptions): Promise<void>
   /**
    * Sets where a group resumes. Given a `topic`, it creates an unknown group. Rejects with
-   * GROUP_ACTIVE, UNKNOWN_GROUP or OFFSET_OUT_OF_RANGE.
+   * GROUP_ACTIVE, UNKNOWN_GROUP, OFFSET_OUT_OF_RANGE or PREVIEW_OUTDATED.
    */
   resetOffsets(
     group: string,

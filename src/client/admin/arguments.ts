@@ -45,6 +45,12 @@ export function policyArgument(value: unknown): Partial<TopicPolicy> {
   return policy
 }
 
+export function basisArgument(previewed: unknown): string | undefined {
+  if (previewed === undefined) return undefined
+  if (hasFields(previewed) && typeof previewed['basis'] === 'string') return previewed['basis']
+  throw invalidArgument('previewed', previewed, 'the result of a dry run of alterTopic is needed')
+}
+
 export function flagArgument(name: string, value: unknown): boolean {
   if (value === true || value === 1 || value === 'true' || value === '1') return true
   if (isOmitted(value) || value === 0 || value === 'false' || value === '0') return false

@@ -1,11 +1,10 @@
 // Public types of group administration.
 
-import type {
-  DroppedRecords,
-  GroupMember,
-  GroupOffset,
-  GroupSummary,
-} from '../../model/group/summary.ts'
+import type { GroupMember, GroupSummary } from '../../model/group/summary.ts'
+import type { ResetPosition } from '../../model/plan/types.ts'
+
+export type { TopicReaders } from '../../model/group/summary.ts'
+export type { OffsetReset } from '../../model/plan/types.ts'
 
 export interface GroupPartition {
   readonly topic: string
@@ -33,42 +32,16 @@ export interface GroupDescription extends GroupSummary {
   readonly heldBack: number
 }
 
-export interface TopicReaders {
-  /** Sorted by name, each with its assigned or committed partitions of the topic. */
-  readonly groups: readonly (Pick<GroupDescription, 'group' | 'kind' | 'state'> & {
-    readonly offsets: readonly GroupOffset[]
-  })[]
-  /** The groups that could not be looked up in time, and may read the topic too. */
-  readonly unavailable: readonly string[]
-}
-
-export type ResetTarget =
-  | 'earliest'
-  | 'latest'
-  /** Moves nothing. A pipeline then uses added output partitions; NOT_READY unless it has caught up. */
-  | 'current'
-  | { readonly offset: number }
-  | { readonly timestampMs: number }
-  /** Null removes a commit. An offset whose record has been removed stands for the partition's start. */
-  | { readonly offsets: readonly GroupOffset[] }
+/** 'current' moves nothing. A pipeline then uses added output partitions; NOT_READY unless it has caught up. */
+export type ResetTarget = ResetPosition | 'current'
 
 export interface ResetOffsetsOptions {
   /** Default: every topic for which the group has committed. */
   readonly topic?: string | undefined
   /** Requires `topic`. Default: all partitions. */
   readonly partitions?: readonly number[] | undefined
-  /** Computes the result without storing it. */
+  /** Computes the result without storing it, even while the group has members. */
   readonly dryRun?: boolean | undefined
-}
-
-export interface OffsetReset {
-  readonly topic: string
-  readonly partition: number
-  readonly previous: number | null
-  /** -1 if the commit was removed. */
-  readonly offset: number
-  /** Present if a group that uses `run` moves forwards. */
-  readonly dropped?: DroppedRecords
 }
 
 export interface RecordLocation {

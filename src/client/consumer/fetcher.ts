@@ -11,6 +11,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { Backoff, deadlineIn } from '../../base/timing.ts'
+import { type LogRange } from '../../model/topic/partitions.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { ConsumeData } from '../../wire/native/consume-data.ts'
 import { OPERATION } from '../../wire/native/operations.ts'
@@ -25,7 +26,7 @@ import {
 } from '../network/route.ts'
 import { StallReporter } from '../network/stall-reporter.ts'
 import { unreachableError } from '../network/unreachable-error.ts'
-import { type LogRange, logRange } from '../offsets/lookup.ts'
+import { logRange } from '../offsets/lookup.ts'
 import {
   chooseReplica,
   type FetchState,

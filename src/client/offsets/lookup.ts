@@ -4,6 +4,7 @@ import { groupBy } from '../../base/collections/maps.ts'
 import { EastGuardError, ERRORS, type ErrorCode } from '../../base/errors.ts'
 import { Backoff, type Deadline, sleep } from '../../base/timing.ts'
 import type { TopicPartition } from '../../model/group/offsets.ts'
+import type { LogRange } from '../../model/topic/partitions.ts'
 import type { Address } from '../../ports/streams.ts'
 import {
   AT_EARLIEST,
@@ -83,11 +84,6 @@ export async function recordEndsOf(
   return ends
 }
 
-export interface LogRange {
-  readonly earliest: number
-  readonly latest: number
-}
-
 /** Where the log begins and ends, as its leader knows it. */
 export async function logRange(
   cluster: Cluster,
@@ -106,20 +102,6 @@ export async function logRange(
 }
 
 export const OFFSET_RESET = 'the consumer offset was out of range and has been reset'
-
-/** Builds an OFFSET_OUT_OF_RANGE error that includes the valid range. */
-export function outOfRange(
-  topic: string,
-  partition: number,
-  offset: number,
-  { earliest, latest }: LogRange,
-): EastGuardError {
-  return new EastGuardError(
-    'OFFSET_OUT_OF_RANGE',
-    `'${topic}', partition ${partition} has no offset ${offset}: earliest is ${earliest}, latest is ${latest}`,
-    { detail: { topic, partition, offset, earliest, latest } },
-  )
-}
 
 function atNumber(at: OffsetAt): number {
   if (at === 'earliest') return AT_EARLIEST

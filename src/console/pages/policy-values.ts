@@ -1,7 +1,7 @@
 // Policy values in human units, and whether they have an effect.
 
 import type { ApiTopic } from '../../model/http-api.ts'
-import { POLICY_ROWS, type PolicyKey } from '../../model/topic/policy.ts'
+import { type PolicyKey } from '../../model/topic/policy.ts'
 import { refusal } from '../api.ts'
 import { exactBytes, exactDuration } from '../format.ts'
 
@@ -57,55 +57,4 @@ export function whyIdle({ name }: PolicyKey, { cleanupPolicy, policy }: ApiTopic
 
 function hasWindow(policy: ApiTopic['policy']): boolean {
   return Number(policy['deduplication_window_ms'] ?? 0) > 0
-}
-
-function shortensRetention({ retention: was }: ApiTopic, { retention: is }: ApiTopic): boolean {
-  const shrinks = (old: number, next: number): boolean => next >= 0 && (old < 0 || next < old)
-  return shrinks(was.ms, is.ms) || shrinks(was.bytes, is.bytes)
-}
-
-function startsCompaction(before: ApiTopic, after: ApiTopic): boolean {
-  return before.cleanupPolicy === 'delete' && after.cleanupPolicy !== 'delete'
-}
-
-/** Whether the change has a loss that an undo window delays. */
-export function removesRecords(before: ApiTopic, after: ApiTopic): boolean {
-  return shortensRetention(before, after) || startsCompaction(before, after)
-}
-
-/** Warnings about data that a change of the policy can lose. */
-export function lossesOf(before: ApiTopic, after: ApiTopic): string[] {
-  const falls = (key: string): boolean => {
-    const fallback = POLICY_ROWS.find(({ name }) => name === key)?.default
-    return Number(after.policy[key] ?? fallback) < Number(before.policy[key] ?? fallback)
-  }
-  const isCompacted = after.cleanupPolicy !== 'delete'
-  const losses = [
-    shortensRetention(before, after) &&
-      'Retention becomes shorter. Records beyond the new limit will be deleted.',
-    startsCompaction(before, after) &&
-      'Compaction will delete all but the newest record of each key, and records without a key will be refused.',
-    isCompacted &&
-      falls('min_compaction_lag_ms') &&
-      'Compaction will delete overwritten records that this limit has kept so far.',
-    isCompacted &&
-      falls('delete_retention_ms') &&
-      'Tombstones will be removed sooner, so a slow consumer may miss a deletion.',
-    before.policy['acks_default'] === 'all' &&
-      after.policy['acks_default'] !== 'all' &&
-      'Producers that do not set acks can lose acknowledged records when a leader fails.',
-    falls('deduplication_window_ms') &&
-      (!hasWindow(after.policy)
-        ? 'Records with a deduplication id or an Idempotency-Key will be refused.'
-        : 'New ids will be forgotten sooner, so a late retry may be stored again.'),
-    before.policy['deduplication_mode'] !== 'id' &&
-      after.policy['deduplication_mode'] === 'id' &&
-      'Only ids will be compared, so a record that shares its id with another key or value can be dropped.',
-    (falls('replication_factor') || falls('min_insync_replicas')) &&
-      'Records will have fewer copies.',
-    before.tier === 'critical' &&
-      after.tier !== 'critical' &&
-      'Wildcard grants will allow writing to, changing and deleting this topic.',
-  ]
-  return losses.filter((loss) => loss !== false)
 }

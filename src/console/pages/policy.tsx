@@ -1,21 +1,14 @@
 // A topic's policy, and the dialog that changes a key.
 
 import type { VNode } from 'preact'
-import type { ApiTopic } from '../../model/http-api.ts'
+import type { ApiAltered, ApiTopic } from '../../model/http-api.ts'
 import { POLICY_ROWS, type PolicyKey } from '../../model/topic/policy.ts'
 import { changePath, get, patch, pathOf } from '../api.ts'
 import { Action, type Plan } from '../ui/action.tsx'
 import { Badge, Card } from '../ui/layout.tsx'
 import { Table } from '../ui/table.tsx'
-import {
-  EXAMPLES,
-  helpOf,
-  lossesOf,
-  removesRecords,
-  requireUnit,
-  valueText,
-  whyIdle,
-} from './policy-values.ts'
+import { impactText, Unread } from './impact.tsx'
+import { EXAMPLES, helpOf, requireUnit, valueText, whyIdle } from './policy-values.ts'
 import { findRemovals, undoText } from './removals.tsx'
 import { type TopicProps, typedIfCritical } from './topic-actions.tsx'
 
@@ -35,15 +28,18 @@ async function planChange(name: string, row: PolicyKey, text: string): Promise<P
   const policy = { [row.name]: text.trim() }
   const [before, after] = await Promise.all([
     get<ApiTopic>(path),
-    patch<ApiTopic>(path, { policy, dryRun: true }),
+    patch<ApiAltered>(path, { policy, dryRun: true }),
   ])
   const changed = POLICY_ROWS.filter((each) => valueText(each, before) !== valueText(each, after))
   if (changed.length === 0) return { summary: <p>{row.name} already has this value.</p> }
-  const losses = lossesOf(before, after)
+  const { risks, canRemoveRecords, impact, basis } = after.preview as NonNullable<
+    ApiAltered['preview']
+  >
+  const isRisky = canRemoveRecords || risks.length > 0
   const idle = whyIdle(row, after)
   const warnings = [
-    ...losses,
-    removesRecords(before, after) && undoText(await findRemovals(name)),
+    ...risks,
+    canRemoveRecords && undoText(await findRemovals(name)),
     idle && `This has no effect while ${idle}.`,
     before.tier !== 'critical' &&
       after.tier === 'critical' &&
@@ -63,6 +59,14 @@ async function planChange(name: string, row: PolicyKey, text: string): Promise<P
             New: (each) => <strong>{valueText(each, after)}</strong>,
           }}
         />
+        {canRemoveRecords && (
+          <p>
+            {impact
+              ? `As of now, this would remove ${impactText(impact)}.`
+              : 'The records that this would remove could not be counted.'}
+          </p>
+        )}
+        {canRemoveRecords && <Unread impact={impact} />}
         {warnings.map((warning) => (
           <p key={warning} class="notice warn">
             {warning}
@@ -70,10 +74,10 @@ async function planChange(name: string, row: PolicyKey, text: string): Promise<P
         ))}
       </>
     ),
-    danger: losses.length > 0 ? 'Change policy' : undefined,
-    typed: losses.length > 0 ? name : typedIfCritical(before),
+    danger: isRisky ? 'Change policy' : undefined,
+    typed: isRisky ? name : typedIfCritical(before),
     apply: () =>
-      patch(changePath(before), { policy }).then(
+      patch(changePath(before), { policy, previewed: { basis } }).then(
         () => `${row.name} is now ${valueText(row, after)}.`,
       ),
   }

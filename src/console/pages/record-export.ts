@@ -1,10 +1,16 @@
 // The files in which the record browser saves its records.
 
+import { groupBy } from '../../base/collections/maps.ts'
 import type { ApiRecord, JsonBytes } from '../../model/http-api.ts'
+import { oldestFirst } from '../../model/search/place.ts'
 
-/** Timestamps need not rise with offsets, so they cannot restore a partition's order. */
-function inLogOrder(records: readonly ApiRecord[]): ApiRecord[] {
-  return records.toSorted((a, b) => a.partition - b.partition || a.offset - b.offset)
+/** In the order of time, but each partition keeps its own order, so that a write-back restores it. */
+function ordered(records: readonly ApiRecord[]): ApiRecord[] {
+  const lastFirst = records.toSorted((a, b) => b.offset - a.offset)
+  const left = groupBy(lastFirst, ({ partition }) => partition)
+  return records
+    .toSorted(oldestFirst)
+    .map(({ partition }) => left.get(partition)?.pop() as ApiRecord)
 }
 
 function field(name: string, content: JsonBytes): Record<string, string | null> {
@@ -14,25 +20,21 @@ function field(name: string, content: JsonBytes): Record<string, string | null> 
 }
 
 /** As `eg-cli consume --json` prints them, and `eg-cli produce --jsonl` reads them. */
-export function asJsonLines(topic: string, records: readonly ApiRecord[]): string {
-  const lines = inLogOrder(records).map(
-    ({ partition, offset, timestamp, key, value, headers }) => ({
-      topic,
-      partition,
-      offset,
-      timestamp_ms: timestamp,
-      ...field('key', key),
-      ...field('value', value),
-      headers: headers.map((header) => ({ key: header.key, ...field('value', header.value) })),
-    }),
-  )
+export function asJsonLines(records: readonly ApiRecord[], topic: string): string {
+  const lines = ordered(records).map(({ partition, offset, timestamp, key, value, headers }) => ({
+    topic,
+    partition,
+    offset,
+    timestamp_ms: timestamp,
+    ...field('key', key),
+    ...field('value', value),
+    headers: headers.map((header) => ({ key: header.key, ...field('value', header.value) })),
+  }))
   return lines.map((line) => `${JSON.stringify(line)}\n`).join('')
 }
 
 /** The body of a produce request to the HTTP API. */
 export function asRequestBody(records: readonly ApiRecord[]): string {
-  const stored = inLogOrder(records).map(
-    ({ decodedKey: _key, decodedValue: _value, ...rest }) => rest,
-  )
+  const stored = ordered(records).map(({ decodedKey: _key, decodedValue: _value, ...rest }) => rest)
   return `${JSON.stringify({ records: stored }, null, 2)}\n`
 }

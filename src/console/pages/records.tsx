@@ -7,42 +7,16 @@ import { pathOf, queryOf } from '../api.ts'
 import { count, dateTime, sentence } from '../format.ts'
 import { type Fields, useChanges } from '../hooks.ts'
 import { hashWith, type Query, updateQuery, useRoute } from '../route.ts'
-import { download } from '../ui/export.tsx'
 import { Badge, Empty, Failure } from '../ui/layout.tsx'
-import { PositionFields, positionOf } from '../ui/position.tsx'
+import { PositionFields, positionOf, TimeField } from '../ui/position.tsx'
 import { Table } from '../ui/table.tsx'
 import { Preview, RecordDetail } from './record.tsx'
-import { asJsonLines, asRequestBody } from './record-export.ts'
-import { type Found, RECORDS_MAX, type Search, useRecords } from './record-search.ts'
+import { Downloads } from './record-download.tsx'
+import { Gaps } from './record-gaps.tsx'
+import { type Found, RECORDS_MAX, type Search, searchOf, useRecords } from './record-search.ts'
 import type { TopicProps } from './topic-actions.tsx'
 
-/** The broker's limit for one read. */
-const READ_PARTITIONS_MAX = 512
-
 const idOf = ({ partition, offset }: ApiRecord): string => `${partition}/${offset}`
-
-function searchOf({
-  from = '',
-  offset = '',
-  timestamp = '',
-  partition = '',
-  contains = '',
-  ignoreCase = '',
-  live,
-}: Query): Search {
-  const query = {
-    partition,
-    contains,
-    ignoreCase,
-    searchHeaders: 'true',
-    decode: 'true',
-    skipLost: 'true',
-  }
-  if (live) return { mode: 'live', query }
-  if (from + offset + timestamp === '')
-    return { mode: 'latest', query: { ...query, last: RECORDS_MAX } }
-  return { mode: 'forward', query: { ...query, from, offset, timestamp } }
-}
 
 function queryIn(form: HTMLFormElement): Record<string, string | number> {
   const data = new FormData(form)
@@ -51,7 +25,9 @@ function queryIn(form: HTMLFormElement): Record<string, string | number> {
   const from = start === 'latest' ? {} : typeof start === 'string' ? { from: start } : start
   return {
     ...from,
+    end: field('end') && new Date(field('end')).getTime(),
     partition: field('partition'),
+    key: field('exactKey'),
     contains: field('filter'),
     ignoreCase: field('ignoreCase'),
   }
@@ -68,7 +44,16 @@ function Filters({
   onSearch: (query: Record<string, string | number>) => void
   onStop: () => void
 }): VNode {
-  const { from, offset, timestamp, partition, contains = '', ignoreCase } = query
+  const {
+    from,
+    offset,
+    timestamp,
+    end = '',
+    partition,
+    key = '',
+    contains = '',
+    ignoreCase,
+  } = query
   const first = offset ? 'offset' : timestamp ? 'timestamp' : (from ?? 'latest')
   const onSubmit = (event: Event): void => {
     event.preventDefault()
@@ -82,6 +67,11 @@ function Filters({
         at={offset ?? timestamp}
         partition={partition}
       />
+      <TimeField label="End before (optional)" name="end" ms={end} />
+      <label class="wide">
+        Exact key
+        <input name="exactKey" type="search" defaultValue={key} />
+      </label>
       <label class="wide">
         Key, value or header contains
         <input name="filter" type="search" maxLength={200} defaultValue={contains} />
@@ -99,7 +89,7 @@ function Filters({
       <button
         type="button"
         onClick={({ currentTarget: { form } }) =>
-          form && !isLive ? onSearch({ ...queryIn(form), live: 'true' }) : onStop()
+          form && !isLive ? onSearch({ ...queryIn(form), end: '', live: 'true' }) : onStop()
         }
       >
         {isLive ? 'Stop tail' : 'Live tail'}
@@ -108,10 +98,11 @@ function Filters({
   )
 }
 
-function summaryOf({ records, matched, scanned }: Found, mode: Search['mode']): string {
+function summaryOf({ records, matched, scanned }: Found, { mode, query }: Search): string {
+  const first = mode === 'live' || query['order'] === 'newest' ? 'newest' : 'oldest'
   const shown =
     matched > records.length
-      ? `The newest ${count(records.length)} of ${count(matched)}`
+      ? `The ${first} ${count(records.length)} of ${count(matched)}`
       : count(records.length)
   const scope = mode === 'latest' ? ` (the last ${RECORDS_MAX} of each partition)` : ''
   return `${shown} shown, ${count(scanned)} scanned${scope}`
@@ -160,74 +151,41 @@ function RecordTable({
   )
 }
 
-function Notices({ found, isSearch }: { found: Found; isSearch: boolean }): VNode {
-  const partitions = new Set(found.lost?.map(({ partition }) => partition))
+function ViewChoice({ view }: { view: string }): VNode {
   return (
-    <>
-      {found.openTransactions !== undefined && (
-        <p class="notice muted">An open transaction holds back newer records until it ends.</p>
-      )}
-      {partitions.size > 0 && (
-        <p class="notice warn">
-          Offsets are lost between these records, in{' '}
-          {partitions.size === 1 ? 'partition' : 'partitions'}{' '}
-          {[...partitions].sort((a, b) => a - b).join(', ')}.
-        </p>
-      )}
-      {found.undecoded !== undefined && (
-        <p class="notice warn">
-          {count(found.undecoded.count)} of the scanned records could not be decoded
-          {isSearch ? ', so the search may have missed them' : ''}. One reason:{' '}
-          {found.undecoded.reason}.
-        </p>
-      )}
-    </>
+    <label class="inline">
+      Show as
+      <select
+        class="small"
+        value={view}
+        onChange={(event) => updateQuery({ view: event.currentTarget.value })}
+      >
+        <option value="">Automatic</option>
+        <option value="text">Text</option>
+        <option value="hex">Hex</option>
+      </select>
+    </label>
   )
 }
 
-/** How the records are shown, and their downloads. */
-function Output({
-  topic,
-  records,
-  view,
-}: {
-  topic: string
-  records: Found['records']
-  view: string
-}): VNode {
+function NoRecords({ found, mode }: { found: Found; mode: Search['mode'] }): VNode {
+  if (mode === 'latest' && found.scanned >= RECORDS_MAX) {
+    return (
+      <Empty title={`No match in the last ${RECORDS_MAX} records of each partition`}>
+        <button type="button" onClick={() => updateQuery({ from: 'earliest' })}>
+          Search from the earliest
+        </button>
+      </Empty>
+    )
+  }
+  if (!found.atEnd)
+    return <Empty title="No records found so far">Continue reading to search further.</Empty>
+  if (found.unsearched !== undefined)
+    return (
+      <Empty title="No match in the other partitions">Search again when all can be read.</Empty>
+    )
   return (
-    <>
-      <label class="inline">
-        Show as
-        <select
-          class="small"
-          value={view}
-          onChange={(event) => updateQuery({ view: event.currentTarget.value })}
-        >
-          <option value="">Automatic</option>
-          <option value="text">Text</option>
-          <option value="hex">Hex</option>
-        </select>
-      </label>
-      <button
-        type="button"
-        class="small"
-        disabled={records.length === 0}
-        title="JSON lines for eg-cli produce --jsonl"
-        onClick={() => download(`${topic}.jsonl`, asJsonLines(topic, records))}
-      >
-        Download these
-      </button>
-      <button
-        type="button"
-        class="small"
-        disabled={records.length === 0}
-        title="The body of a request that writes these records"
-        onClick={() => download(`${topic}.json`, asRequestBody(records))}
-      >
-        Download for the HTTP API
-      </button>
-    </>
+    <Empty title="No records found">Publish a record, start earlier or change the filter.</Empty>
   )
 }
 
@@ -243,28 +201,27 @@ function useForm(wanted: string): { key: number; submitted?: string } {
 }
 
 function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
-  const { view = '', ...given } = useRoute().query
-  const isWide = partitions > READ_PARTITIONS_MAX && given['partition'] === undefined
-  const query: Query = isWide ? { ...given, partition: '0' } : given
+  const { view = '', ...query }: Query = useRoute().query
   const wanted = queryOf(query)
+  const asked = searchOf(query, partitions)
   const [search, setSearch] = useState<Search | undefined>(undefined)
-  useEffect(() => setSearch(searchOf(query)), [wanted])
+  useEffect(() => setSearch(asked), [wanted])
   const changes = useChanges()
   useEffect(() => {
-    if (search?.mode === 'latest') setSearch(searchOf(query))
+    if (search?.mode === 'latest') setSearch(asked)
   }, [changes])
   const form = useForm(wanted)
   const onSearch = (next: Record<string, string | number>): void => {
     form.submitted = queryOf(next)
-    if (form.submitted === wanted) setSearch(searchOf(query))
+    if (form.submitted === wanted) setSearch(asked)
     else location.hash = hashWith({ ...next, view })
   }
   const found = useRecords(pathOf('topics', name), search)
-  const { records, cursor, atEnd, isLoading, error } = found
+  const { records, cursor, atEnd, isLoading, progress, error } = found
   const isLive = search?.mode === 'live' && isLoading
+  const isScanning = isLoading && progress !== undefined && !error
   const isPaused = search !== undefined && !isLoading && !atEnd && !error
-  const isEmpty = records.length === 0 && !isLoading && !error && Boolean(cursor)
-  const isPartial = search?.mode === 'latest' && found.scanned >= RECORDS_MAX && !isPaused
+  const isEmpty = records.length === 0 && !isLoading && !error && (atEnd || isPaused)
   return (
     <section class="card records" aria-label="Records">
       <Filters
@@ -274,25 +231,26 @@ function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
         onSearch={onSearch}
         onStop={() => setSearch(undefined)}
       />
-      {isWide && (
-        <p class="notice muted">
-          A topic with more than {READ_PARTITIONS_MAX} partitions is read one partition at a time.
-        </p>
-      )}
-      <Notices found={found} isSearch={Boolean(query['contains'])} />
+      <Gaps gaps={found} isSearch={Boolean(query['contains'])} />
       <Failure error={error} />
       <div class="bar">
         <span class="muted">
-          {summaryOf(found, searchOf(query).mode)}{' '}
-          {isPaused && (
-            <Badge tone="warn">
-              {search.mode === 'latest' ? 'paused: newer records may be missing' : 'more follow'}
-            </Badge>
+          {isScanning
+            ? `${count(found.matched)} found so far, ${Math.round(100 * progress)} % searched`
+            : summaryOf(found, asked)}{' '}
+          {isPaused && <Badge tone="warn">more follow</Badge>}
+          {search === undefined && progress !== undefined && !atEnd && (
+            <Badge tone="warn">stopped</Badge>
           )}
         </span>
         <span role="status">
           {isLoading && (isLive && cursor && !error ? <Badge tone="good">Live</Badge> : 'Loading…')}
         </span>
+        {isScanning && (
+          <button type="button" class="small" onClick={() => setSearch(undefined)}>
+            Stop search
+          </button>
+        )}
         {isPaused && (
           <button
             type="button"
@@ -302,7 +260,8 @@ function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
             Continue reading
           </button>
         )}
-        <Output topic={name} records={records} view={view} />
+        <ViewChoice view={view} />
+        <Downloads key={wanted} topic={name} search={asked} found={found} />
       </div>
       {records.length > 0 && (
         <RecordTable
@@ -315,20 +274,7 @@ function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
       {records.length === 0 && isLive && (
         <Empty title="Waiting for records">New records appear as they are written.</Empty>
       )}
-      {isEmpty && isPartial && (
-        <Empty title={`No match in the last ${RECORDS_MAX} records of each partition`}>
-          <button type="button" onClick={() => updateQuery({ from: 'earliest' })}>
-            Search from the earliest
-          </button>
-        </Empty>
-      )}
-      {isEmpty && !isPartial && (
-        <Empty title={isPaused ? 'No records found so far' : 'No records found'}>
-          {isPaused
-            ? 'Continue reading to search further.'
-            : 'Publish a record, start earlier or change the filter.'}
-        </Empty>
-      )}
+      {isEmpty && <NoRecords found={found} mode={asked.mode} />}
     </section>
   )
 }

@@ -16,8 +16,9 @@ import { bytes, count, plural } from '../format.ts'
 import { type Fields, pause } from '../hooks.ts'
 import type { Denied } from '../permissions.ts'
 import { Action, type Plan, type Progress } from '../ui/action.tsx'
-import { exactPosition, PositionFields, partitionOf, positionOf } from '../ui/position.tsx'
+import { PositionFields, partitionOf, positionOf } from '../ui/position.tsx'
 import { Table } from '../ui/table.tsx'
+import { impactText, Unread } from './impact.tsx'
 import { findRemovals, undoText } from './removals.tsx'
 import { recordsText } from './topic-figures.ts'
 
@@ -162,7 +163,7 @@ export function AddPartitions({ topic, denied }: TopicProps): VNode {
 }
 
 async function planTrim(topic: ApiTopic, field: Fields): Promise<Plan> {
-  const { name, cleanupPolicy } = topic
+  const { name } = topic
   const path = changePath(topic, 'trim')
   const preview = await post<ApiTrimmed>(path, {
     before: positionOf(field),
@@ -178,7 +179,7 @@ async function planTrim(topic: ApiTopic, field: Fields): Promise<Plan> {
   if (rows.length === 0)
     return { summary: warning || <p>There are no records before that position.</p> }
   const total = rows.reduce((sum, { start, offset }) => sum + offset - start, 0)
-  const records = `${cleanupPolicy === 'delete' ? '' : 'up to '}${plural(total, 'record')}`
+  const records = preview.impact ? impactText(preview.impact) : `up to ${plural(total, 'record')}`
   return {
     summary: (
       <>
@@ -187,6 +188,7 @@ async function planTrim(topic: ApiTopic, field: Fields): Promise<Plan> {
           whether or not consumers have read them? This cannot be undone. Disk space is freed in
           whole segments.
         </p>
+        <Unread impact={preview.impact} />
         {warning}
         <Table
           rows={rows}
@@ -203,7 +205,7 @@ async function planTrim(topic: ApiTopic, field: Fields): Promise<Plan> {
     danger: 'Delete records',
     typed: name,
     apply: () =>
-      post(path, { before: exactPosition(rows) }).then(
+      post(path, { before: { previewed: { topicId: preview.topicId, partitions: rows } } }).then(
         () => `Deleted ${records}.${heldBack > 0 ? ` Kept ${kept}.` : ''}`,
       ),
   }

@@ -17,6 +17,28 @@ interface PositionProps {
   readonly partition?: string | undefined
 }
 
+interface TimeProps {
+  readonly label: string
+  readonly name: string
+  readonly ms: string
+  readonly required?: boolean
+}
+
+export function TimeField({ label, name, ms, required }: TimeProps): VNode {
+  return (
+    <label>
+      {label}
+      <input
+        name={name}
+        type="datetime-local"
+        step={1}
+        defaultValue={ms && dateTime(Number(ms)).replace(' ', 'T')}
+        required={required}
+      />
+    </label>
+  )
+}
+
 export function PositionFields({
   label,
   first,
@@ -48,18 +70,7 @@ export function PositionFields({
           <input name="at" type="number" min={0} defaultValue={initial} required />
         </label>
       )}
-      {start === 'timestamp' && (
-        <label>
-          Local time
-          <input
-            name="at"
-            type="datetime-local"
-            step={1}
-            defaultValue={initial && dateTime(Number(initial)).replace(' ', 'T')}
-            required
-          />
-        </label>
-      )}
+      {start === 'timestamp' && <TimeField label="Local time" name="at" ms={initial} required />}
       <label>
         Partition{start !== 'offset' && ' (optional)'}
         <input
@@ -82,9 +93,4 @@ export function positionOf(field: Fields): string | Record<string, number> {
 
 export function partitionOf(field: Fields): { partition?: number } {
   return field('partition') === '' ? {} : { partition: Number(field('partition')) }
-}
-
-/** Exactly the previewed offsets, whatever has been written since. */
-export function exactPosition(rows: readonly { partition: number; offset: number }[]): object {
-  return { offsets: rows.map(({ partition, offset }) => ({ partition, offset })) }
 }

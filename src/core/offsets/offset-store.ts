@@ -27,6 +27,7 @@ import {
   FEATURE_LEVEL_5,
   FEATURE_LEVEL_6,
 } from '../../model/cluster/versions.ts'
+import { groupActive, unknownGroup } from '../../model/group/errors.ts'
 import {
   GROUP_BYTES_MAX,
   NO_LEADER_EPOCH,
@@ -52,11 +53,9 @@ import {
   decide,
   type GroupCommand,
   type GroupState,
-  groupActive,
   type Position,
   positionKey,
   positionOf,
-  unknownGroup,
 } from './rules.ts'
 
 /** The last active time and the position count. */

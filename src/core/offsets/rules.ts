@@ -2,6 +2,7 @@
 
 import { EMPTY } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { groupActive, unknownGroup } from '../../model/group/errors.ts'
 import {
   type AdvanceRequest,
   type ClaimRequest,
@@ -57,18 +58,6 @@ export function positionOf(state: GroupState | undefined, at: TopicPartition): P
   const { topicId, partition } = at
   const found = state?.positions.get(positionKey(at))
   return found ?? { topicId, partition, offset: NO_OFFSET, metadata: '', epoch: UNCLAIMED }
-}
-
-export function unknownGroup(group: string, hint?: string): EastGuardError {
-  return new EastGuardError(
-    'UNKNOWN_GROUP',
-    `there is no group named '${group}'`,
-    hint === undefined ? {} : { hint },
-  )
-}
-
-export function groupActive(group: string): EastGuardError {
-  return new EastGuardError('GROUP_ACTIVE', `group '${group}' has active members`)
 }
 
 /** The remedy is in the message too, because Kafka's responses have no hint. */

@@ -58,7 +58,7 @@ export function reportedEnds({ api, context }: Call): EndLookup {
   }
 }
 
-export function commitsOf(group: GroupOffsets | undefined, name: string): Map<number, number> {
+function commitsOf(group: GroupOffsets | undefined, name: string): Map<number, number> {
   const commits = group?.offsets.filter(({ topic }) => topic === name)
   return new Map(commits?.map(({ partition, offset }) => [partition, offset]))
 }

@@ -92,8 +92,11 @@ export class HttpApi {
           error: error.message,
         })
       }
-      const isStream = findRoute(this.router, request.method, request.rawPath)?.data.isStream
-      return (isStream && reconnectResponse(request, error)) || errorResponse(error)
+      const stream = findRoute(this.router, request.method, request.rawPath)?.data.stream
+      return (
+        (stream === 'text/event-stream' && reconnectResponse(request, error)) ||
+        errorResponse(error)
+      )
     })
     return { ...response, headers: { ...SECURITY_HEADERS, ...response.headers } }
   }
@@ -136,13 +139,13 @@ export class HttpApi {
   }
 
   private checkCapacity(route: Route, caller: string): void {
-    if (!route.isStream && this.active.size <= REQUESTS_MAX) return
+    if (!route.stream && this.active.size <= REQUESTS_MAX) return
     const admitted = [...this.active.values()].filter((each) => each.caller !== undefined)
-    const streams = route.isStream ? admitted.filter((each) => each.route.isStream) : []
+    const streams = route.stream ? admitted.filter((each) => each.route.stream) : []
     if (admitted.length < REQUESTS_MAX && streams.length < STREAMS_MAX) return
     const hasFew = admitted.filter((each) => each.caller === caller).length < FEW_REQUESTS
     if (hasFew && admitted.length < REQUESTS_MAX + RESERVED_REQUESTS) return
-    const message = `a broker serves ${REQUESTS_MAX} HTTP requests at a time, including at most ${STREAMS_MAX} tails`
+    const message = `a broker serves ${REQUESTS_MAX} HTTP requests at a time, including at most ${STREAMS_MAX} tails and searches`
     throw new EastGuardError('TOO_MANY_REQUESTS', message)
   }
 

@@ -24,7 +24,7 @@ function parametersOf(query: z.ZodType): [string, object][] {
 
 function operationOf(route: Route): object {
   const query = route.query ? parametersOf(route.query) : []
-  const result = content(route.response, route.isStream ? 'text/event-stream' : undefined)
+  const result = content(route.response, route.stream)
   return {
     operationId: route.id,
     summary: route.summary,
@@ -47,7 +47,7 @@ function operationOf(route: Route): object {
       requestBody: { required: true, content: content(route.body, undefined, route.example) },
     }),
     responses: {
-      200: { description: route.isStream ? 'The data of each event' : 'Success', content: result },
+      200: { description: route.stream ? 'Each event or line' : 'Success', content: result },
       ...('errorOf' in route && {
         424: {
           description: 'Only some items succeeded, and the request must not be repeated',

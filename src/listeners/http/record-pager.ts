@@ -7,6 +7,7 @@ import { disconnected, memoryOf } from '../../broker/api.ts'
 import { RecordReader, recordsSection, type StoredRecord } from '../../model/batch/decode.ts'
 import { batchCodec } from '../../model/batch/header.ts'
 import type { ApiLostOffsets, ApiRecord, ApiRecordPage } from '../../model/http-api.ts'
+import type { Selector } from '../../model/search/filter.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { isMarker } from '../../model/transaction/marker.ts'
 import type { SchemaDecoder } from '../../ports/schemas.ts'
@@ -49,6 +50,8 @@ interface Page {
 }
 
 interface PagerOptions {
+  /** The other records are neither searched nor decoded. */
+  readonly selects: Selector
   readonly limit: number
   readonly contains: string
   readonly ignoreCase: boolean
@@ -76,6 +79,7 @@ export class RecordPager {
   private readonly onOpenTransaction: PagerOptions['onOpenTransaction']
   private readonly limit: number
   private readonly skipsLost: boolean
+  private readonly selects: Selector
   private readonly filter: RecordFilter
   private readonly searchesHeaders: boolean
   private readonly decoder: SchemaDecoder | undefined
@@ -86,6 +90,7 @@ export class RecordPager {
     this.cursor = cursor
     this.onOpenTransaction = options.onOpenTransaction
     this.limit = options.limit
+    this.selects = options.selects
     this.skipsLost = options.skipLost
     this.filter = new RecordFilter(options.contains, options.ignoreCase)
     this.searchesHeaders = options.searchHeaders && !this.filter.isEmpty
@@ -244,10 +249,13 @@ export class RecordPager {
     for (let record = reader.skim(); record !== undefined; record = reader.skim()) {
       if (record.offset >= from) {
         if (this.isFull(page)) return record.offset
-        const headers = this.headersToInspect(reader)
-        const isMatch =
-          this.filter.isEmpty || (yield* this.filter.matches(this.searched(record, headers ?? [])))
-        if (!this.add(reader, record, { partition, headers, isMatch }, page)) return record.offset
+        if (this.selects(record)) {
+          const headers = this.headersToInspect(reader)
+          const isMatch =
+            this.filter.isEmpty ||
+            (yield* this.filter.matches(this.searched(record, headers ?? [])))
+          if (!this.add(reader, record, { partition, headers, isMatch }, page)) return record.offset
+        } else page.scanned++
       }
       if (reader.shouldYield()) yield
     }

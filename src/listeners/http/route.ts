@@ -69,8 +69,8 @@ interface Definition<Query, Body, Result> {
 }
 
 export interface Route extends Definition<unknown, unknown, unknown> {
-  /** The response is a stream of server-sent events. */
-  readonly isStream?: boolean
+  /** The content type, if the response is a stream. `response` then describes each of its items. */
+  readonly stream?: 'text/event-stream' | 'application/x-ndjson'
   respond(call: Call): Promise<HttpResponse>
 }
 

@@ -5,6 +5,7 @@ import { SCHEMA_FORMATS } from '../../base/schema-frame.ts'
 import { ACCESS_OPERATIONS, RESOURCE_TYPES } from '../../model/access/types.ts'
 import type { Margin } from '../../model/cluster/margin.ts'
 import { RECORD_ACTIONS, RECORD_STATES } from '../../model/group/progress.ts'
+import { GROUP_KINDS } from '../../model/group/summary.ts'
 import type * as Api from '../../model/http-api.ts'
 import { CANCEL_OUTCOMES } from '../../model/schedule/cancel-outcome.ts'
 import { TRANSACTION_PHASES } from '../../model/transaction/types.ts'
@@ -228,14 +229,52 @@ export const PARTITIONS: z.ZodType<Api.ApiList<Api.ApiPartition>> = listOf(
   }),
 )
 
+const impact = z
+  .object({
+    records: int,
+    precision: z.enum(['exact', 'estimate', 'upper-bound']),
+    groups: z.array(
+      z.object({
+        group: text,
+        kind: z.enum(GROUP_KINDS),
+        state: z.enum(['active', 'empty']),
+        unread: int,
+      }),
+    ),
+    hasAllGroups: z.boolean(),
+  })
+  .nullable()
+  .describe(
+    'The records that would go now, and the groups that have not read them. Null if unknown.',
+  )
+const undoWindowMs = int
+  .nullable()
+  .describe('For how long the change could be undone. Null if unknown.')
+
+export const ALTERED: z.ZodType<Api.ApiAltered> = topic.extend({
+  preview: z
+    .object({
+      impact,
+      undoWindowMs,
+      canRemoveRecords: z.boolean(),
+      risks: z.array(text),
+      basis: text,
+    })
+    .exactOptional()
+    .describe('Only from a dry run.'),
+})
+
 export const TRIMMED: z.ZodType<Api.ApiTrimmed> = z.object({
+  topicId: text,
+  impact: impact.exactOptional(),
+  undoWindowMs: undoWindowMs.exactOptional(),
   partitions: z.array(
     z.object({
       partition: int,
       start: int.describe('The first offset before the change.'),
       offset: int.describe('The first offset after it.'),
       heldBack: int
-        .optional()
+        .exactOptional()
         .describe('If an open transaction stopped the trim: the records that it kept.'),
     }),
   ),
@@ -255,7 +294,7 @@ const DECODED = z.union([
   z.object({ schemaId, error: text }),
 ])
 
-export const RECORD_PAGE: z.ZodType<Api.ApiRecordPage> = z.object({
+const recordPage = z.object({
   records: z.array(
     z.object({
       partition: int,
@@ -282,6 +321,19 @@ export const RECORD_PAGE: z.ZodType<Api.ApiRecordPage> = z.object({
   openTransactions: z
     .array(z.object({ partition: int, offset: int, highWatermark: int }))
     .optional(),
+})
+
+export const RECORD_PAGE: z.ZodType<Api.ApiRecordPage> = recordPage
+
+export const SEARCH_LINE: z.ZodType<Api.ApiSearchLine> = recordPage.omit({ cursor: true }).extend({
+  matched: int.describe('The matches so far, including those beyond `limit`.'),
+  progress: z.number().describe('The part of the offsets that has been examined, from 0 to 1.'),
+  atEnd: z.boolean().describe('True in the last line. Without such a line, the search has failed.'),
+  next: text.optional().describe('If `limit` has left matches out: the `after` that returns them.'),
+  unsearched: z
+    .array(z.object({ partition: int, error: ERROR }))
+    .optional()
+    .describe('The partitions that could not be read to their end.'),
 })
 
 export const PRODUCED: z.ZodType<Api.ApiProduced> = z.object({
@@ -447,7 +499,20 @@ const dropped = z
 
 export const RESET: z.ZodType<Api.ApiReset> = z.object({
   topicId: text,
-  partitions: z.array(commit.extend({ offset: int, dropped: dropped.exactOptional() })),
+  partitions: z.array(
+    commit.extend({
+      offset: int,
+      skipped: int.describe('The unfinished records that the group passes over.'),
+      repeated: int.describe('The finished records that it reads again.'),
+      restarted: int.describe('The waiting records that are tried again at once.'),
+      heldBack: int
+        .exactOptional()
+        .describe(
+          'If an open transaction keeps `offset` before the position: the records in between.',
+        ),
+      dropped: dropped.exactOptional(),
+    }),
+  ),
 })
 
 export const DELETED: z.ZodType<{ deleted: string }> = z.object({ deleted: text })

@@ -4,6 +4,8 @@
 export const HTTP_PRODUCE_TIMEOUT_MS = 30_000
 /** In a list of groups, those that are not described in this time have no status. */
 export const GROUP_STATUSES_TIMEOUT_MS = 3000
+/** A preview goes on without the figures that it cannot get in this time. */
+export const PREVIEW_LOOKUPS_MS = 3000
 /**
  * An empty page before the end of a partition waits at least this long, so that a client's loop
  * does not spin.
@@ -17,3 +19,9 @@ export const TAIL_HEARTBEAT_MS = 15_000
 export const TAIL_LINGER_MS = 50
 /** The delay that the broker asks of an HTTP client before it reopens a failed stream. */
 export const TAIL_RECONNECT_MS = 1000
+/** A search that finds nothing to return reports its progress this often. */
+export const SEARCH_PROGRESS_MS = 250
+/** A search tries a partition again after this long. */
+export const SEARCH_RETRY_MS = 250
+/** A search waits this long in all for partitions that stop answering, which allows for a fail-over. */
+export const SEARCH_STALL_MS = 15_000

@@ -8,25 +8,12 @@ import type { DroppedRecords, UnfinishedSpan } from './summary.ts'
 interface Move {
   readonly topic: string
   readonly partition: number
-  /** The new committed offset. */
-  readonly offset: number
+  readonly dropped?: DroppedRecords
 }
 
 type Offsets = Omit<UnfinishedSpan, 'kind'>
 
-/** Returns a function that adds `dropped` to a move that passes over unfinished records of `run`. */
-export function withDropped(
-  described: DescribedProgress,
-): <Item extends Move>(move: Item) => Item & { readonly dropped?: DroppedRecords } {
-  const byName = new Map(described.map((each) => [`${each.topic}/${each.partition}`, each]))
-  return (move) => {
-    const partition = byName.get(`${move.topic}/${move.partition}`)
-    const dropped = partition && droppedBefore(partition, move.offset)
-    return dropped === undefined ? move : { ...move, dropped }
-  }
-}
-
-function droppedBefore(
+export function droppedBefore(
   partition: DescribedProgress[number],
   end: number,
 ): DroppedRecords | undefined {
@@ -54,11 +41,7 @@ function droppedBefore(
 }
 
 /** One line for each waiting record and each span, for a person who is asked to confirm. */
-export function droppedLines({
-  topic,
-  partition,
-  dropped,
-}: Move & { dropped?: DroppedRecords }): string[] {
+export function droppedLines({ topic, partition, dropped }: Move): string[] {
   const { waitingRecords = [], spans = [] } = dropped ?? {}
   const where = ({ offset, lastOffset }: Offsets): string =>
     `${topic}, partition ${partition}, ${offset === lastOffset ? `offset ${offset}` : `offsets ${offset} to ${lastOffset}`}`

@@ -19,6 +19,16 @@ export interface GroupOffset {
   readonly offset: number | null
 }
 
+export interface TopicReaders {
+  /** Sorted by name, each with its assigned or committed partitions of the topic. */
+  readonly groups: readonly (GroupSummary & {
+    readonly state: 'active' | 'empty'
+    readonly offsets: readonly GroupOffset[]
+  })[]
+  /** The groups that could not be looked up in time, and may read the topic too. */
+  readonly unavailable: readonly string[]
+}
+
 export interface GroupMember {
   readonly memberId: string
   /** The client's name or static instance id; may be empty. */

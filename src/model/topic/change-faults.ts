@@ -1,6 +1,6 @@
 // Why a topic cannot be changed. The metadata refuses a command with these, and so does a preview.
 
-import type { ErrorCode } from '../../base/errors.ts'
+import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import type { TopicView } from './metadata.ts'
 import { isSystemTopic } from './name.ts'
 import { POLICY_ROWS, type TopicPolicy } from './policy.ts'
@@ -18,6 +18,11 @@ export function refuse(
   detail: Readonly<Record<string, unknown>> = {},
 ): Refusal {
   return { ok: false, code, message, detail }
+}
+
+export function throwFault(fault: Refusal | undefined): void {
+  if (fault !== undefined)
+    throw new EastGuardError(fault.code, fault.message, { detail: fault.detail })
 }
 
 export function protectionFault(

@@ -1,5 +1,5 @@
-// Checks the time to which a group is reset, or before which records are deleted. A time in another
-// unit would repeat, skip or delete everything.
+// Checks the time of a reset, a trim or a search. A time in another unit would repeat, skip, delete or
+// miss everything.
 
 import { EastGuardError } from '../../base/errors.ts'
 
@@ -10,12 +10,12 @@ const SECONDS_MAX = 1e10
 const FINER_UNIT_MIN = 1e14
 const CLOCK_SKEW_MS = 60_000
 
-export function checkPositionTime(timestampMs: number): void {
+export function checkPositionTime(timestampMs: number, forTheEnd: string = "write 'latest'"): void {
   const isSeconds = timestampMs >= SECONDS_MIN && timestampMs < SECONDS_MAX
   if (!isSeconds && timestampMs < FINER_UNIT_MIN) return
   const hint = isSeconds
     ? `if it is in seconds, write ${timestampMs}000`
-    : "convert it to milliseconds, or write 'latest' for the end"
+    : `convert it to milliseconds, or ${forTheEnd} for the end`
   const message = `${timestampMs} is not a likely time in milliseconds since 1970`
   throw new EastGuardError('INVALID_ARGUMENT', message, { hint })
 }

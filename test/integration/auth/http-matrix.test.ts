@@ -69,6 +69,7 @@ const CASES: Record<string, HttpCase> = {
   listSchedules: { needs: ['consume topic'] },
   read: { needs: ['consume topic'] },
   tail: { needs: ['consume topic'] },
+  search: { needs: ['consume topic'] },
   listGroups: { needs: ['describe group'] },
   'listGroups with status': { needs: ['describe group'], query: '?status=true' },
   'listGroups of a topic': { needs: ['describe group', 'describe topic'], query: `?topic=${NAME}` },

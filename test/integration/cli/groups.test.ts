@@ -48,7 +48,7 @@ test('groups are listed, described, reset and deleted', async () => {
     assert.deepEqual(await json(`reset-offsets g ${position} --dry-run`), {
       group: 'g',
       dry_run: true,
-      offsets: [{ ...at, previous: 1, offset }],
+      offsets: [{ ...at, previous: 1, offset, skipped, repeated, restarted: 0 }],
       skipped,
       repeated,
       undo_positions: [],

@@ -128,5 +128,5 @@ test('reset-offsets names the unfinished records that it would drop', () =>
       /"dropped":{"records":2,"waiting_records":\[{"offset":1,/,
     )
     const [back] = await c.admin.resetOffsets('g', 'earliest', { dryRun: true })
-    assert.deepEqual(back, { topic: 't', partition: 0, previous: 1, offset: 0 })
+    assert.deepEqual([back?.previous, back?.offset, back?.dropped], [1, 0, undefined])
   }))

@@ -173,7 +173,7 @@ test('the commands show the records that an open transaction holds back', async 
         assert.match(await cli.ok(`${line} --json`), /"held_back":2/)
       assert.match(
         await cli.warnings('delete-records t latest --yes'),
-        /^this would delete no records of t\n.*cannot be undone.*\n[^\n]*kept 2 records .* open transaction.*\n$/,
+        /^this would delete no records of t\nan open transaction stops it 2 records early\n.*cannot be undone.*\n[^\n]*kept 2 records .* open transaction.*\n$/,
       )
       assert.match(
         await cli.warnings('delete-records t 1 --yes'),

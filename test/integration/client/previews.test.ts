@@ -44,7 +44,7 @@ test('a dry run says what a change would remove, and changes nothing', () =>
   simulate(unsecured(1, { undoWindowMs: 86_400_000 }), async (c) => {
     await filledTopic(c, 't', 5)
     await c.admin.resetOffsets('g', { offset: 2 }, { topic: 't' })
-    const { policy } = await c.admin.describeTopic('t')
+    const { policy, topicId } = await c.admin.describeTopic('t')
     const impact = (records: number, precision: string): object => {
       const groups = [{ group: 'g', kind: 'native', state: 'empty', unread: records - 2 }]
       return { records, precision, groups, hasAllGroups: true }
@@ -55,10 +55,18 @@ test('a dry run says what a change would remove, and changes nothing', () =>
       undoWindowMs: 86_400_000,
     })
     assert.deepEqual(await c.admin.deleteRecords('t', 3, DRY_RUN), {
+      topicId,
+      partitions: [{ partition: 0, start: 0, offset: 3 }],
       impact: impact(3, 'exact'),
       undoWindowMs: 0,
     })
-    assert.deepEqual(await c.admin.alterTopic('t', { retentionMs: 1000 }, DRY_RUN), {
+    const { basis: _basis, ...shorter } = await c.admin.alterTopic(
+      't',
+      { retentionMs: 1000 },
+      DRY_RUN,
+    )
+    assert.deepEqual(shorter, {
+      risks: ['Retention becomes shorter. Records beyond the new limit will be deleted.'],
       policy: { ...policy, retentionMs: 1000 },
       canRemoveRecords: true,
       impact: impact(5, 'estimate'),

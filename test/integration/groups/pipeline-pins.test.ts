@@ -280,8 +280,18 @@ test('a reset to current leaves the metadata of other groups, and named producer
     })
     const producer = c.client.producer({ name: 'app' })
     await producer.send({ topic: 't', value: 'v' })
+    const { topicId } = await c.admin.describeTopic('t')
     assert.deepEqual(await c.admin.resetOffsets('k', 'current'), [
-      { topic: 't', partition: 0, previous: 2, offset: 2 },
+      {
+        topic: 't',
+        topicId,
+        partition: 0,
+        previous: 2,
+        offset: 2,
+        skipped: 0,
+        repeated: 0,
+        restarted: 0,
+      },
     ])
     await c.admin.resetOffsets('producer:app', 'current')
     assert.equal((await c.admin.describeGroup('k')).partitions[0]?.metadata, 'mine')

@@ -4,7 +4,6 @@
 import assert from 'node:assert/strict'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { policyArgument } from '../../../src/client/admin/arguments.ts'
-import { NO_IMPACT } from '../../../src/client/admin/preview/impact.ts'
 import type {
   Admin,
   BrokerInfo,
@@ -24,8 +23,9 @@ import type {
   RecordPlace,
 } from '../../../src/client/api.ts'
 import type { GroupConsumerOptions } from '../../../src/client/group/api.ts'
-import { unknownGroup } from '../../../src/core/offsets/rules.ts'
+import { unknownGroup } from '../../../src/model/group/errors.ts'
 import { type NodeId, topicId } from '../../../src/model/ids.ts'
+import { NO_IMPACT } from '../../../src/model/plan/impact.ts'
 import { LOST_SEALED, OFFSET_GAP } from '../../../src/model/segment/lost.ts'
 import type { TopicView } from '../../../src/model/topic/metadata.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../../src/model/topic/policy.ts'
@@ -155,6 +155,10 @@ export class FakeClient implements Client {
 
   pipeline(): never {
     throw new Error('the CLI runs no pipelines')
+  }
+
+  search(): never {
+    throw new Error('the fake client cannot search')
   }
 
   admin(): Admin {

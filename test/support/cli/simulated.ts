@@ -45,9 +45,10 @@ export async function runCli(
   const ran = { code: 0, out: '', err: '' }
   const stream = (name: 'out' | 'err'): PassThrough =>
     Object.assign(new PassThrough(), {
-      write(text: string) {
+      write(text: string, done?: () => void) {
         ran[name] += text
         if (name === 'err') onNote?.(text)
+        done?.()
         return true
       },
     })

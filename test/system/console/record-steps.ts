@@ -111,13 +111,41 @@ export async function recordSteps(t: TestContext, { ui, client, cluster }: Scene
     await viewer('Key').getByText('00 00 00 2a').waitFor()
   })
 
-  await t.test('a topic with very many partitions opens on one of them, and says so', async () => {
-    await client.admin().createTopic('wide', { policy: { partitions: 513 } })
-    await produce(client, 'wide', 2, 2)
-    await ui.open('topics/wide')
-    await ui.see('read one partition at a time')
-    await ui.see('1 shown')
-  })
+  await t.test(
+    "one key's hour is found in 600 partitions, and a download has every match",
+    async () => {
+      await client.admin().createTopic('wide', { policy: { partitions: 600 } })
+      const noonMs = new Date('2026-03-01T12:00:00').getTime()
+      await client.producer().sendBatch(
+        Array.from({ length: 1200 }, (_, i) => ({
+          topic: 'wide',
+          partition: (7 * i) % 600,
+          key: i % 2 === 0 ? 'ada' : 'adam',
+          value: String(i),
+          timestamp: noonMs + (i - 200) * 10_000,
+        })),
+      )
+      await ui.open('topics/wide')
+      await ui.see('The newest 100 of 1,200 shown')
+      await page.getByLabel('Start at').selectOption('timestamp')
+      await page.getByLabel('Local time').fill('2026-03-01T12:00')
+      await page.getByLabel('End before').fill('2026-03-01T13:00')
+      await page.getByLabel('Exact key').fill('ada')
+      await ui.press('Search')
+      await ui.see('The oldest 100 of 180 shown, 1,000 scanned')
+      await ui.screenshot('search')
+      const expected = Array.from({ length: 180 }, (_, i) => String(200 + 2 * i))
+      const file = await downloaded(() => ui.press('Download all 180'))
+      const lines = file.toString().trim().split('\n')
+      assert.deepEqual(
+        lines.map((line) => (JSON.parse(line) as { value: string }).value),
+        expected,
+      )
+      await ui.press('Continue reading')
+      await ui.see(/^180 shown/)
+      assert.deepEqual(await page.locator('.expand').allInnerTexts(), expected)
+    },
+  )
 
   await t.test(
     'the publish confirmation shows the partition and headers that are stored',

@@ -52,6 +52,7 @@ const NAMES: Record<string, readonly string[]> = {
   listSchedules: ['full'],
   read: ['full', 'bomb', 'headers'],
   tail: ['full', 'bomb', 'headers'],
+  search: ['full', 'bomb', 'headers'],
   describeTopic: ['wide'],
   listPartitions: ['wide'],
   listBrokerRanges: ['1'],

@@ -1,19 +1,17 @@
-// Consumer groups: lag and offset resets.
+// Consumer groups: their state and lag.
 
 import * as z from 'zod'
 import { forEachConcurrently } from '../../../base/concurrently.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { deadlineIn, remainingMs, within } from '../../../base/timing.ts'
-import { withDropped } from '../../../model/group/dropped-records.ts'
-import type { ApiGroup, ApiList, ApiListedGroup, ApiReset } from '../../../model/http-api.ts'
-import { commitsOf, currentEnds, groupPartitions, reportedEnds, statusOf } from '../group-lag.ts'
-import { POSITION, resolvePosition } from '../offsets.ts'
+import type { ApiGroup, ApiList, ApiListedGroup } from '../../../model/http-api.ts'
+import { currentEnds, groupPartitions, reportedEnds, statusOf } from '../group-lag.ts'
 import { matching, PAGE, pageOf } from '../paging.ts'
-import { type Call, ENCODED, jsonRoute, PLAIN, QUERY, type Route, STATUS } from '../route.ts'
-import { findSameTopic, SAME_TOPIC, type SameTopic } from '../same-topic.ts'
-import { DELETED, GROUP, GROUPS, RESET } from '../schemas.ts'
+import { type Call, jsonRoute, PLAIN, QUERY, type Route, STATUS } from '../route.ts'
+import { DELETED, GROUP, GROUPS } from '../schemas.ts'
 import { GROUP_STATUSES_TIMEOUT_MS } from '../timings.ts'
 import { FLAG } from '../validation.ts'
+import { RESET_ROUTE } from './reset.ts'
 
 const CONCURRENT_GROUPS = 8
 
@@ -24,13 +22,6 @@ const LIST_QUERY = z.strictObject({
     .optional()
     .describe('Only the groups that read this topic, and their lag in it.'),
   status: FLAG.describe("Adds each listed group's state, member count and lag."),
-})
-
-const RESET_BODY = z.strictObject({
-  topic: z.string(),
-  partition: z.int().min(0).optional().describe('Default: all partitions.'),
-  to: POSITION,
-  dryRun: z.boolean().default(false),
 })
 
 async function listGroups(
@@ -76,38 +67,6 @@ async function describeGroup(call: Call): Promise<ApiGroup> {
   return { group, kind, ...statusOf(found, partitions), members, partitions }
 }
 
-async function resetOffsets(
-  call: Call,
-  query: SameTopic,
-  body: z.infer<typeof RESET_BODY>,
-): Promise<ApiReset> {
-  const { api, context, name: group } = call
-  const topic = await findSameTopic(call, body.topic, query)
-  const stored = await api.offsets.fetch(context, group)
-  const commits = commitsOf(stored, topic.name)
-  const progress =
-    stored?.kind === 'native' ? await api.offsets.describeProgress(context, group) : []
-  const startOf = (partition: number): number => topic.logStartOffsets[partition] ?? 0
-  const found = await resolvePosition(call, topic, body.to, body.partition, startOf)
-  const partitions = Array.from(found, ([partition, offset]) => ({
-    topic: topic.name,
-    partition,
-    committed: commits.get(partition) ?? null,
-    offset,
-  }))
-  if (!body.dryRun) {
-    const { topicId } = topic
-    const offsets = partitions.map(({ partition, offset }) => ({
-      topicId,
-      partition,
-      offset,
-      metadata: '',
-    }))
-    await api.offsets.reset(context, { group, kind: 'native', offsets })
-  }
-  return { topicId: topic.topicId, partitions: partitions.map(withDropped(progress)) }
-}
-
 export const GROUP_ROUTES: readonly Route[] = [
   jsonRoute(
     {
@@ -132,20 +91,7 @@ export const GROUP_ROUTES: readonly Route[] = [
     },
     describeGroup,
   ),
-  jsonRoute(
-    {
-      id: 'resetOffsets',
-      method: 'POST',
-      path: '/v1/groups/:name/reset',
-      summary: 'Set the offsets of an inactive group, creating it if needed',
-      cost: ENCODED,
-      query: SAME_TOPIC,
-      body: RESET_BODY,
-      example: { topic: 'orders', to: 'earliest', dryRun: true },
-      response: RESET,
-    },
-    resetOffsets,
-  ),
+  RESET_ROUTE,
   jsonRoute(
     {
       id: 'deleteGroup',

@@ -5,62 +5,40 @@ import { EMPTY, utf8 } from '../../../base/bytes.ts'
 import { sleep } from '../../../base/timing.ts'
 import { toEastGuardError } from '../../../broker/api.ts'
 import type { ApiRecordPage } from '../../../model/http-api.ts'
+import { selectorOf } from '../../../model/search/filter.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { eventStream, failureEvent } from '../event-stream.ts'
-import type { ReadTopic } from '../fetch-entries.ts'
 import { startOfLast } from '../last-records.ts'
-import { offsetsAt, partitionsOf } from '../offsets.ts'
+import { offsetsAt } from '../offsets.ts'
 import { type Positions, parseCursor, type ReadCursor } from '../read-cursor.ts'
 import { RecordPager } from '../record-pager.ts'
+import { keyOf, queriedPartitions, RECORD_QUERY, readTopicOf } from '../record-query.ts'
 import { invalid } from '../responses.ts'
 import { type Call, jsonRoute, PLAIN, type Route } from '../route.ts'
 import { RECORD_PAGE } from '../schemas.ts'
 import { TAIL_HEARTBEAT_MS, TAIL_LINGER_MS } from '../timings.ts'
 import { parseQuery, quantity, wholeNumber } from '../validation.ts'
+import { SEARCH_ROUTE } from './search.ts'
 
 /** Keeps a cursor within the size limit of request headers. */
 const PARTITIONS_MAX = 512
 
-const SWITCH = z.stringbool({ truthy: ['true'], falsy: ['false'] }).default(false)
-
 const QUERY = z.strictObject({
-  partition: wholeNumber(0).optional().describe('Default: all partitions.'),
+  ...RECORD_QUERY,
   from: z.enum(['earliest', 'latest']).optional(),
-  offset: wholeNumber(0).optional().describe('Start at this offset of `partition`.'),
   timestamp: wholeNumber(0).optional().describe('Start at this time, in ms since 1970.'),
-  last: wholeNumber(1)
-    .optional()
-    .describe('Start this many records before the end of each partition.'),
   cursor: z.string().optional().describe('Continue a read. Overrides the start and `partition`.'),
-  contains: z
-    .string()
-    .max(200)
-    .default('')
-    .describe('Only records with this text in the key or value.'),
-  ignoreCase: SWITCH.describe('With `true`, `contains` ignores case.'),
-  searchHeaders: SWITCH.describe('With `true`, `contains` also searches header names and values.'),
-  decode: SWITCH.describe(
-    'With `true` and `schema_registry_url`, adds the JSON of records that name a schema. `contains` searches it too.',
-  ),
-  skipLost: SWITCH.describe(
-    'With `true`, lost offsets are listed in `lost` and do not fail the page.',
-  ),
   limit: wholeNumber(1, 10_000).default(500).describe('Records per page.'),
-  isolation: z
-    .enum(['read-committed', 'read-uncommitted'])
-    .default('read-committed')
-    .describe('`read-uncommitted` also returns the records of open and aborted transactions.'),
 })
 type Query = z.infer<typeof QUERY> & { readonly onOpenTransaction?: 'wait' | 'stop' }
 type Edge = 'earliest' | 'latest'
 
 function checkPartitionCount(count: number): void {
   if (count <= PARTITIONS_MAX) return
-  throw invalid(`one read covers at most ${PARTITIONS_MAX} partitions`, 'choose a partition')
-}
-
-function readTopicOf({ topicId }: TopicView, { isolation }: Query): ReadTopic {
-  return { topicId, isolation: isolation === 'read-committed' ? 'committed' : 'uncommitted' }
+  throw invalid(
+    `one read covers at most ${PARTITIONS_MAX} partitions`,
+    'choose a partition, or search the topic',
+  )
 }
 
 async function startOf(call: Call, topic: TopicView, query: Query, edge: Edge): Promise<Positions> {
@@ -71,13 +49,9 @@ async function startOf(call: Call, topic: TopicView, query: Query, edge: Edge): 
       'each of them sets the start',
     )
   }
-  const partitions = partitionsOf(topic, query.partition)
+  const partitions = queriedPartitions(topic, query)
   checkPartitionCount(partitions.length)
-  if (offset !== undefined) {
-    if (partitions.length > 1)
-      throw invalid('an offset needs a partition', 'add a parameter such as partition=0')
-    return new Map(partitions.map((partition) => [partition, offset]))
-  }
+  if (offset !== undefined) return new Map(partitions.map((partition) => [partition, offset]))
   const read = readTopicOf(topic, query)
   if (last === undefined)
     return offsetsAt(call, topic, partitions, timestamp ?? from ?? edge, false, read.isolation)
@@ -105,7 +79,8 @@ async function openPager(call: Call, query: Query, edge: Edge): Promise<RecordPa
       : parseCursor(query.cursor, topic.topicId)
   includeAdded(cursor, topic)
   checkPartitionCount(cursor.positions.size)
-  return new RecordPager(call, readTopicOf(topic, query), cursor, query)
+  const selects = selectorOf({ key: keyOf(query) })
+  return new RecordPager(call, readTopicOf(topic, query), cursor, { ...query, selects })
 }
 
 interface PageEvent {
@@ -168,7 +143,7 @@ export const READ_ROUTES: readonly Route[] = [
     cost: PLAIN,
     query: QUERY,
     response: RECORD_PAGE,
-    isStream: true,
+    stream: 'text/event-stream',
     async respond(call) {
       const query = parseQuery(QUERY, call.request.query)
       const cursor = call.request.headers['last-event-id'] ?? query.cursor
@@ -177,4 +152,5 @@ export const READ_ROUTES: readonly Route[] = [
       return eventStream(events(call, pager, eventOf(await pager.next(0))))
     },
   },
+  SEARCH_ROUTE,
 ]

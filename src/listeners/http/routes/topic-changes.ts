@@ -2,24 +2,21 @@
 
 import * as z from 'zod'
 import { toHex } from '../../../base/bytes.ts'
-import { EastGuardError } from '../../../base/errors.ts'
-import { backlogOf } from '../../../model/group/lag.ts'
-import type { ApiResized, ApiTrimmed } from '../../../model/http-api.ts'
+import type { ApiAltered, ApiResized, ApiTrimmed } from '../../../model/http-api.ts'
+import { checkPolicyBasis, previewPolicy } from '../../../model/plan/policy.ts'
+import { planTrim, previewTrim } from '../../../model/plan/trim.ts'
 import { checkKeysMayMove } from '../../../model/topic/added-partitions.ts'
 import { COMPACTION_PHASES } from '../../../model/topic/compaction.ts'
-import { defaultMode } from '../../../model/topic/deduplication-mode.ts'
-import type { TopicView } from '../../../model/topic/metadata.ts'
-import { isSystemTopic } from '../../../model/topic/name.ts'
+import { outOfRange } from '../../../model/topic/partitions.ts'
 import { PARTITIONS_MAX } from '../../../model/topic/policy.ts'
-import { checkTrimTime } from '../../../model/topic/position-time.ts'
 import type { ResizeRequest } from '../../../model/topic/resize.ts'
-import { alteredPolicy } from '../../../model/topic/stored-policy.ts'
-import { POSITION, partitionsOf, resolvePosition } from '../offsets.ts'
+import { planSource } from '../plan-source.ts'
 import { POLICY, policyOf } from '../policy-body.ts'
+import { NATURAL, positionWith } from '../position.ts'
 import { invalid } from '../responses.ts'
 import { type Call, ENCODED, jsonRoute, PLAIN, type Route } from '../route.ts'
-import { findSameTopic, refOf, SAME_TOPIC, type SameTopic } from '../same-topic.ts'
-import { DELETED, RESIZED, TOPIC, TRIMMED } from '../schemas.ts'
+import { refOf, SAME_TOPIC, type SameTopic } from '../same-topic.ts'
+import { ALTERED, DELETED, RESIZED, TOPIC, TRIMMED } from '../schemas.ts'
 import { detailsOf } from '../topic-json.ts'
 import { boundedArray } from '../validation.ts'
 
@@ -30,68 +27,58 @@ const RANGE = z
   .max(2 ** 32 - 1)
 
 const TRIM_BODY = z.strictObject({
-  before: POSITION,
-  partition: z.int().min(0).optional().describe('Default: all partitions.'),
+  before: positionWith(z.object({ partition: NATURAL, start: NATURAL, offset: NATURAL })),
+  partition: NATURAL.optional().describe('Default: all partitions.'),
   dryRun: DRY_RUN,
 })
-
-/** By partition, where a trim would stop if it ignored open transactions. */
-async function uncommittedOffsets(
-  { api, context }: Call,
-  topic: TopicView,
-  { before, partition: only }: z.infer<typeof TRIM_BODY>,
-): Promise<Map<number, number>> {
-  const at = typeof before === 'object' && 'timestamp' in before ? before.timestamp : before
-  if (typeof at === 'object' || at === 'earliest') return new Map()
-  const { topicId } = topic
-  const partitions = partitionsOf(topic, only)
-  const found = await api.records.findOffsets(
-    context,
-    partitions.map((partition) => ({ topicId, partition, at, isolation: 'uncommitted' })),
-  )
-  return new Map(
-    found.map((each, i) => {
-      if (each instanceof EastGuardError) throw each
-      return [partitions[i] as number, each.offset]
-    }),
-  )
-}
 
 async function trim(
   call: Call,
   query: SameTopic,
-  body: z.infer<typeof TRIM_BODY>,
+  { before, partition: only, dryRun }: z.infer<typeof TRIM_BODY>,
 ): Promise<ApiTrimmed> {
-  const { api, context, name } = call
-  const { before, partition: only } = body
-  if (typeof before === 'object' && 'timestamp' in before)
-    checkTrimTime(before.timestamp, call.ports.clock.wall())
-  const topic = await findSameTopic(call, name, query)
-  if (isSystemTopic(name))
-    throw new EastGuardError('TOPIC_PROTECTED', `the system topic '${name}' cannot be trimmed`)
-  const isOffset = typeof before === 'object' && 'offset' in before
-  if (isOffset && only === undefined && topic.policy.partitions > 1)
-    throw invalid('each partition has its own offsets', 'name the partition')
-  const startOf = (partition: number): number => topic.logStartOffsets[partition] ?? 0
-  let limits = new Map<number, number>()
-  // Looked up first, so that records which arrive meanwhile do not count as held back.
-  const findLimits = async (): Promise<void> => {
-    limits = await uncommittedOffsets(call, topic, body)
+  const source = planSource(call, query)
+  const topic = await source.topic(call.name)
+  const plan = await planTrim(source, topic, before, only === undefined ? undefined : [only])
+  for (const { partition, start, offset, deletedUnstable } of plan.partitions) {
+    if (deletedUnstable === undefined) continue
+    const range = { earliest: start, latest: offset - deletedUnstable, isHeldBack: true }
+    throw outOfRange(topic.name, partition, offset, range)
   }
-  const found = await resolvePosition(call, topic, before, only, () => 0, findLimits)
-  const wanted = Array.from(found, ([partition, offset]) => ({
-    partition,
-    offset: Math.max(offset, startOf(partition)),
-  }))
-  const starts = body.dryRun
-    ? wanted
-    : await api.topics.deleteRecords(context, { topicId: topic.topicId }, wanted)
-  return {
-    partitions: starts.map(({ partition, offset }) => {
-      const { heldBack } = backlogOf({ offset, highWatermark: limits.get(partition) })
-      return { start: startOf(partition), partition, offset, ...(heldBack > 0 && { heldBack }) }
-    }),
-  }
+  if (dryRun) return await previewTrim(source, topic, plan)
+  const { topicId } = topic
+  const starts = await call.api.topics.deleteRecords(call.context, { topicId }, plan.partitions)
+  return { topicId, partitions: plan.partitions.map((cut, i) => ({ ...cut, ...starts[i] })) }
+}
+
+const ALTER_BODY = z.strictObject({
+  policy: POLICY,
+  dryRun: DRY_RUN,
+  previewed: z
+    .object({ basis: z.string() })
+    .optional()
+    .describe('The `preview` of a dry run. The change fails if the policy has changed since.'),
+})
+
+async function alter(
+  call: Call,
+  query: SameTopic,
+  { policy: given, dryRun, previewed }: z.infer<typeof ALTER_BODY>,
+): Promise<ApiAltered> {
+  const { api, context } = call
+  const changes = policyOf(given)
+  if (changes.partitions !== undefined)
+    throw invalid('partitions cannot be altered', 'POST /v1/topics/NAME/partitions adds some')
+  const ref = await refOf(call, query)
+  if (!dryRun && previewed === undefined)
+    return detailsOf(await api.topics.alter(context, ref, changes))
+  await api.topics.checkAlter(context, ref, changes)
+  const topic = await api.topics.describe(context, ref)
+  if (previewed !== undefined) checkPolicyBasis(topic, changes, previewed.basis)
+  if (!dryRun)
+    return detailsOf(await api.topics.alter(context, { topicId: topic.topicId }, changes))
+  const { policy, ...preview } = await previewPolicy(planSource(call, query), topic, changes)
+  return { ...detailsOf({ ...topic, policy }), preview }
 }
 
 async function resize(call: Call, query: SameTopic, request: ResizeRequest): Promise<ApiResized> {
@@ -130,23 +117,11 @@ export const TOPIC_CHANGE_ROUTES: readonly Route[] = [
       summary: "Change keys of a topic's policy",
       cost: ENCODED,
       query: SAME_TOPIC,
-      body: z.strictObject({ policy: POLICY, dryRun: DRY_RUN }),
+      body: ALTER_BODY,
       example: { policy: { retention_ms: '30d' } },
-      response: TOPIC,
+      response: ALTERED,
     },
-    async (call, query, { policy, dryRun }) => {
-      const { api, context } = call
-      const changes = policyOf(policy)
-      if (changes.partitions !== undefined)
-        throw invalid('partitions cannot be altered', 'POST /v1/topics/NAME/partitions adds some')
-      const ref = await refOf(call, query)
-      if (!dryRun) return detailsOf(await api.topics.alter(context, ref, changes))
-      await api.topics.checkAlter(context, ref, changes)
-      const topic = await api.topics.route(context, ref)
-      const after = alteredPolicy(topic.policy, changes)
-      const mode = defaultMode(topic.policy, after, api.cluster.featureLevels(context).current)
-      return detailsOf({ ...topic, policy: { ...after, ...mode } })
-    },
+    alter,
   ),
   jsonRoute(
     {

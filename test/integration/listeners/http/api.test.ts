@@ -230,7 +230,12 @@ test('an invalid HTTP request gets an error that names the cause, and stores not
       [`${READ}?cursor=x`, '', 400, /malformed/],
       [`${READ}?cursor=ab.0-0`, '', 400, /another topic/],
       ['POST /v1/topics', { name: 'u', policy: { colour: 1 } }, 400, /colour/],
-      ['POST /v1/groups/g/reset', { topic: 't', to: { offset: 6 } }, 400, /0 to 5, not 6/],
+      [
+        'POST /v1/groups/g/reset',
+        { topic: 't', to: { offset: 6 } },
+        400,
+        /no offset 6: earliest is 0, latest is 5/,
+      ],
       ['GET /v1/topics/missing', '', 404, /missing/],
       ['GET /v1/nothing', '', 404, /no route/],
       ['PUT /v1/topics', '', 405, /no route/],

@@ -107,10 +107,11 @@ export function httpWithToken(cluster: Cluster, token: string): HttpClient {
   return new HttpClient(cluster, { tls: {}, headers: { authorization: `Bearer ${token}` } })
 }
 
-/** The data of the next server-sent event. */
+/** The data of the next server-sent event, or the next JSON line. */
 export async function nextEvent({ body }: HttpResponse): Promise<string> {
   const next = await (body as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]().next()
   return (
-    /^data: (.*)$/m.exec(fromUtf8(next.value ?? EMPTY))?.[1] ?? assert.fail('the stream has ended')
+    /^(?:data: )?(\{.*)$/m.exec(fromUtf8(next.value ?? EMPTY))?.[1] ??
+    assert.fail('the stream has ended')
   )
 }

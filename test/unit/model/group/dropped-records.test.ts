@@ -11,7 +11,7 @@ function linesOf(waiting: readonly (readonly [number, number])[], span: Unfinish
       ({ offset, lastOffset, state: 'waiting', attempts: 1 }) as WaitingRecord,
   )
   const dropped = { records: 0, waitingRecords, spans: [span] }
-  return droppedLines({ topic: 't', partition: 0, offset: 20, dropped }).map((line) =>
+  return droppedLines({ topic: 't', partition: 0, dropped }).map((line) =>
     line.replace('t, partition 0, ', '').replace(', 1 failed attempt', ''),
   )
 }

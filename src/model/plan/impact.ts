@@ -1,11 +1,13 @@
 // How many records a change would remove from a topic, and which groups have not read them.
 
-import { countUnfinished } from '../../../model/group/lag.ts'
-import { hasLostSegments } from '../../../model/segment/lost.ts'
-import { mayHaveCompactionGaps, type TopicView } from '../../../model/topic/metadata.ts'
-import type { TopicReaders } from '../groups-api.ts'
-import type { Impact } from '../preview-api.ts'
-import type { Lookup } from './lookup.ts'
+import { countUnfinished } from '../group/lag.ts'
+import { summariseProgress } from '../group/progress-summary.ts'
+import type { TopicReaders } from '../group/summary.ts'
+import { hasLostSegments } from '../segment/lost.ts'
+import { mayHaveCompactionGaps, type TopicView } from '../topic/metadata.ts'
+import { selectPartitions } from '../topic/partitions.ts'
+import type { PlanSource } from './source.ts'
+import type { Impact } from './types.ts'
 
 export const NO_IMPACT: Impact = { records: 0, precision: 'exact', groups: [], hasAllGroups: true }
 
@@ -22,20 +24,20 @@ type Reader = TopicReaders['groups'][number]
 
 /** Undefined if the records cannot be counted. */
 export async function impactOf(
-  lookUp: Lookup,
+  source: PlanSource,
   topic: TopicView,
   cuts: Cuts | 'all',
   precision: Impact['precision'] = 'exact',
 ): Promise<Impact | undefined> {
-  const spans = await spansOf(lookUp, topic, cuts)
+  const spans = await spansOf(source, topic, cuts)
   if (spans === undefined) return undefined
   const records = spans.reduce((sum, { start, end }) => sum + end - start, 0)
   if (records === 0) return NO_IMPACT
-  const readers = await lookUp((admin, call) => admin.listReaders(topic.name, call))
+  const readers = await source.optional(() => source.readers(topic))
   const groups = await Promise.all(
     (readers?.groups ?? []).map(async (reader) => {
       const { group, kind, state } = reader
-      return { group, kind, state, unread: await countUnread(lookUp, topic.name, reader, spans) }
+      return { group, kind, state, unread: await countUnread(source, topic.name, reader, spans) }
     }),
   )
   return {
@@ -47,31 +49,27 @@ export async function impactOf(
 }
 
 async function spansOf(
-  lookUp: Lookup,
-  { name, logStartOffsets }: TopicView,
+  source: PlanSource,
+  topic: TopicView,
   cuts: Cuts | 'all',
 ): Promise<Span[] | undefined> {
   if (cuts !== 'all' && cuts.size === 0) return []
-  const ends = await lookUp((admin, call) =>
-    admin.listOffsets(name, 'latest', {
-      ...call,
-      ...(cuts !== 'all' && { partitions: [...cuts.keys()] }),
-      isolation: 'read-uncommitted',
-      beforeMarkers: true,
-    }),
+  const partitions = selectPartitions(topic, cuts === 'all' ? undefined : [...cuts.keys()])
+  const ends = await source.optional(() =>
+    source.offsets(topic, partitions, 'latest', 'uncommitted'),
   )
   return ends
-    ?.map(({ partition, offset }) => ({
-      partition,
-      start: logStartOffsets[partition] ?? 0,
-      end: cuts === 'all' ? offset : Math.min(offset, cuts.get(partition) ?? 0),
-    }))
+    ?.map(({ offset, recordsEnd = offset }, i) => {
+      const partition = partitions[i] as number
+      const end = cuts === 'all' ? recordsEnd : Math.min(recordsEnd, cuts.get(partition) ?? 0)
+      return { partition, start: topic.logStartOffsets[partition] ?? 0, end }
+    })
     .filter(({ start, end }) => start < end)
 }
 
 /** A partition without a commit counts as unread. Records that a worker has finished out of order do not. */
 async function countUnread(
-  lookUp: Lookup,
+  source: PlanSource,
   topic: string,
   { group, kind, offsets }: Reader,
   spans: readonly Span[],
@@ -83,6 +81,6 @@ async function countUnread(
   })
   const total = lags.reduce((sum, { lag }) => sum + lag, 0)
   if (total === 0 || kind !== 'native') return total
-  const progress = await lookUp((admin, call) => admin.describeProgress(group, call))
-  return countUnfinished(lags, progress?.partitions ?? []) ?? total
+  const progress = await source.optional(() => source.progress(group))
+  return countUnfinished(lags, summariseProgress(progress ?? []).partitions) ?? total
 }

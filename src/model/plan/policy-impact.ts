@@ -1,45 +1,43 @@
 // Estimates what a topic's new policy would remove if it applied now. The brokers' own rules are in
 // broker/maintenance/retention.ts.
 
-import { ENVELOPE_BYTES } from '../../../model/segment/entry.ts'
-import type { TopicView } from '../../../model/topic/metadata.ts'
-import { rangeLimitBytes, retentionLimits, type TopicPolicy } from '../../../model/topic/policy.ts'
-import { compactsMore } from '../../../model/topic/removal.ts'
-import type { Impact } from '../preview-api.ts'
+import type { TopicView } from '../topic/metadata.ts'
+import { selectPartitions } from '../topic/partitions.ts'
+import { rangeLimitBytes, retentionLimits, type TopicPolicy } from '../topic/policy.ts'
+import { compactsMore } from '../topic/removal.ts'
 import { type Cuts, impactOf } from './impact.ts'
-import type { Lookup } from './lookup.ts'
+import type { PlanSource } from './source.ts'
+import type { Impact } from './types.ts'
 
 export async function policyImpact(
-  lookUp: Lookup,
+  source: PlanSource,
   topic: TopicView,
   after: TopicPolicy,
-  nowMs: number,
 ): Promise<Impact | undefined> {
-  if (compactsMore(topic.policy, after)) return await impactOf(lookUp, topic, 'all', 'upper-bound')
+  if (compactsMore(topic.policy, after)) return await impactOf(source, topic, 'all', 'upper-bound')
   const [byAge, bySize] = await Promise.all([
-    cutsByAge(lookUp, topic, after, nowMs),
-    cutsBySize(lookUp, topic, after),
+    cutsByAge(source, topic, after),
+    cutsBySize(source, topic, after),
   ])
   if (byAge === undefined || bySize === undefined) return undefined
-  return await impactOf(lookUp, topic, highest([...byAge, ...bySize]), 'estimate')
+  return await impactOf(source, topic, highest([...byAge, ...bySize]), 'estimate')
 }
 
 /** Retention ignores the timestamps that producers set, so those decide only within a segment. */
 async function cutsByAge(
-  lookUp: Lookup,
+  source: PlanSource,
   topic: TopicView,
   after: TopicPolicy,
-  nowMs: number,
 ): Promise<Cuts | undefined> {
   const { retentionMs } = retentionLimits(after)
-  const timestampMs = nowMs - retentionMs
+  const timestampMs = source.nowMs() - retentionMs
   if (retentionMs < 0 || timestampMs < topic.createdAtMs) return new Map()
   // Retention does not stop at an open transaction.
-  const found = await lookUp((admin, call) =>
-    admin.listOffsets(topic.name, { timestampMs }, { ...call, isolation: 'read-uncommitted' }),
+  const found = await source.optional(() =>
+    source.offsets(topic, selectPartitions(topic, undefined), timestampMs, 'uncommitted'),
   )
   if (found === undefined) return undefined
-  const cuts = new Map(found.map(({ partition, offset }) => [partition, offset]))
+  const cuts = new Map(found.map(({ offset }, partition) => [partition, offset]))
   for (const { segment, starts } of segmentsOf(topic)) {
     const bound = segment.openedAtMs <= timestampMs ? Math.max : Math.min
     for (const [partition, start] of starts)
@@ -50,21 +48,15 @@ async function cutsByAge(
 
 /** The records before a segment go once it and the newer segments hold the limit. */
 async function cutsBySize(
-  lookUp: Lookup,
+  source: PlanSource,
   topic: TopicView,
   after: TopicPolicy,
 ): Promise<Cuts | undefined> {
   const { retentionBytes } = retentionLimits(after)
   if (retentionBytes < 0) return new Map()
   if (topic.isPartial) return undefined
-  const views = await lookUp((admin, call) => admin.describeReplicas(topic, call))
-  const sizes = highest(
-    [topic, ...(views?.values() ?? [])]
-      .flatMap(segmentsOf)
-      .flatMap(({ key, segment: { held } }) =>
-        held === undefined ? [] : [[key, held.bytes - held.entries * ENVELOPE_BYTES] as const],
-      ),
-  )
+  const sizes = await source.optional(() => source.segmentSizes(topic))
+  if (sizes === undefined) return undefined
   const newestFirst = segmentsOf(topic)
     .reverse()
     .sort((a, b) => b.segment.openedAtMs - a.segment.openedAtMs)

@@ -1,0 +1,170 @@
+// Implements Client.search with consumers that stop at the end.
+
+import { Buffer } from 'node:buffer'
+import * as z from 'zod'
+import { type Selector, selectorOf } from '../../model/search/filter.ts'
+import type { Spans } from '../../model/search/match-index.ts'
+import { oldestFirst } from '../../model/search/place.ts'
+import { inTimeOrder } from '../../model/search/time-order.ts'
+import { MIB } from '../../model/topic/policy.ts'
+import type { Bytes, Consumer, ConsumerOptions, ConsumerRecord } from '../api.ts'
+import { consumerSettings, TRANSACTION_READ_OPTIONS } from '../consumer/settings.ts'
+import {
+  type AnyDeserializers,
+  type AnyRecord,
+  DESERIALIZER_OPTIONS,
+  deserializeRecord,
+  hasDeserializer,
+} from '../record-conversion.ts'
+import { invalidArgument, timeArgument } from '../validation/arguments.ts'
+import { callback, checkOptions, whole } from '../validation/options.ts'
+import type { Search, SearchOptions } from './api.ts'
+
+/** For the matches that wait to be sorted. A search that has more reads them twice. */
+const KEPT_BYTES: number = 64 * MIB
+const RECORD_OVERHEAD_BYTES = 400
+const BATCH_RECORDS = 1000
+
+/** Each is checked by the consumer, or below. */
+const UNCHECKED = [
+  'topic',
+  'partitions',
+  'onUnreadable',
+  'unavailableTimeoutMs',
+  'signal',
+  ...TRANSACTION_READ_OPTIONS,
+  'key',
+  'start',
+  'end',
+] as const
+
+const OPTIONS = z.object({
+  ...(Object.fromEntries(UNCHECKED.map((name) => [name, z.unknown().optional()])) as Record<
+    (typeof UNCHECKED)[number],
+    z.ZodOptional<z.ZodUnknown>
+  >),
+  ...DESERIALIZER_OPTIONS,
+  limit: whole(1, Number.MAX_SAFE_INTEGER).optional(),
+  onProgress: callback<SearchOptions['onProgress']>().optional(),
+})
+
+export class TopicSearch implements Search<unknown, unknown> {
+  private readonly open: (options: ConsumerOptions) => Consumer
+  private readonly reading: ConsumerOptions
+  private readonly selects: Selector
+  private readonly limit: number | undefined
+  private readonly onProgress: SearchOptions['onProgress']
+  private readonly deserializers: AnyDeserializers
+
+  /** Throws INVALID_ARGUMENT. */
+  constructor(open: (options: ConsumerOptions) => Consumer, options: unknown) {
+    const { key, start, end, limit, onProgress, keyDeserializer, valueDeserializer, ...reading } =
+      checkOptions('a search', OPTIONS, options)
+    const startMs = timeIn('start', start)
+    this.selects = selectorOf({ key: keyIn(key), start: startMs, end: timeIn('end', end) })
+    this.reading = {
+      ...(reading as ConsumerOptions),
+      from: startMs === undefined ? 'earliest' : { timestampMs: startMs },
+      stopAtEnd: true,
+      // Retention may remove records during a long search.
+      onOffsetOutOfRange: 'earliest',
+    }
+    consumerSettings(this.reading)
+    this.open = open
+    this.limit = limit
+    this.onProgress = onProgress
+    this.deserializers = { keyDeserializer, valueDeserializer } as AnyDeserializers
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<AnyRecord> {
+    for await (const records of this.sorted())
+      for (const record of records) yield deserializeRecord(record, this.deserializers)
+  }
+
+  async *batches(): AsyncGenerator<readonly AnyRecord[]> {
+    const { deserializers } = this
+    for await (const records of this.sorted()) {
+      yield hasDeserializer(deserializers)
+        ? await Promise.all(
+            records.map(async (each) => await deserializeRecord(each, deserializers)),
+          )
+        : records
+    }
+  }
+
+  private async *sorted(): AsyncGenerator<readonly ConsumerRecord[]> {
+    const progress = { scanned: 0 }
+    const source = {
+      read: (spans: Spans | undefined) => this.read(spans, progress),
+      sizeOf,
+      detach,
+    }
+    const order = { compare: oldestFirst, bytesMax: KEPT_BYTES, limit: this.limit }
+    for await (const { records, matched } of inTimeOrder(source, order)) {
+      this.onProgress?.({ scanned: progress.scanned, matched })
+      for (let at = 0; at < records.length; at += BATCH_RECORDS)
+        yield records.slice(at, at + BATCH_RECORDS)
+    }
+  }
+
+  private async *read(
+    spans: Spans | undefined,
+    progress: { scanned: number },
+  ): AsyncGenerator<readonly ConsumerRecord[]> {
+    await using consumer = this.open({ ...this.reading, ...(spans && withinSpans(spans)) })
+    for await (const { records } of consumer.batches()) {
+      if (spans === undefined) progress.scanned += records.length
+      yield records.filter(this.selects)
+    }
+  }
+}
+
+function timeIn(name: string, value: unknown): number | undefined {
+  return value === undefined ? undefined : timeArgument(name, value, Number.MAX_SAFE_INTEGER)
+}
+
+function keyIn(key: unknown): Uint8Array | undefined {
+  if (typeof key === 'string') return Buffer.from(key)
+  if (key === undefined || key instanceof Uint8Array) return key
+  throw invalidArgument('key', key, 'a string or a Uint8Array is needed')
+}
+
+function withinSpans(spans: Spans): Partial<ConsumerOptions> {
+  const all = [...spans]
+  return {
+    partitions: [...spans.keys()],
+    from: { offsets: Object.fromEntries(all.map(([partition, { from }]) => [partition, from])) },
+    endOffsets: Object.fromEntries(all.map(([partition, { to }]) => [partition, to])),
+  }
+}
+
+function sizeOf({ key, value, headers }: ConsumerRecord): number {
+  let size = RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
+  for (const header of headers)
+    size += RECORD_OVERHEAD_BYTES / 2 + header.key.length + (header.value?.length ?? 0)
+  return size
+}
+
+function detach({
+  topic,
+  partition,
+  offset,
+  timestamp,
+  key,
+  value,
+  headers,
+}: ConsumerRecord): ConsumerRecord {
+  return {
+    topic,
+    partition,
+    offset,
+    timestamp,
+    key: copyOf(key),
+    value: copyOf(value),
+    headers: headers.map((header) => ({ key: header.key, value: copyOf(header.value) })),
+  }
+}
+
+function copyOf(bytes: Bytes | null): Bytes | null {
+  return bytes && Buffer.from(bytes)
+}
