@@ -12,6 +12,7 @@ import { RepairClient, RepairServer } from './repair/repair-transfer.ts'
 import { Replacements } from './repair/replacements.ts'
 import type { Channels } from './replication/channels.ts'
 import { ReplicationReceiver } from './replication/replication-receiver.ts'
+import { byNumber } from './rpc/broker-name.ts'
 import { PeerCalls } from './rpc/peer-calls.ts'
 import { SnapshotReceiver, SnapshotSender } from './staging/snapshot-transfer.ts'
 
@@ -36,7 +37,7 @@ export class DataPlane {
     const { links } = channels
     const bulk = links.bulk ?? links
     this.channels = channels
-    this.calls = new PeerCalls(context.nodeId, scope, links)
+    this.calls = new PeerCalls(context.nodeId, scope, links, byNumber(context.metadata))
     this.snapshotSender = new SnapshotSender(context, links)
     this.repairClient = new RepairClient(context, bulk)
     this.replicationReceiver = new ReplicationReceiver(context, runtimes, links)

@@ -11,6 +11,9 @@ import type { RemoteStorageStatus } from './topic/remote-storage.ts'
 import type { TopicUsage } from './topic/usage.ts'
 import type { TransactionPhase, TransactionSummary } from './transaction/types.ts'
 
+/** A broker refuses a change that repeats the value of this header. */
+export const REQUEST_ID_HEADER = 'eastguard-request-id'
+
 /** Text if the bytes are valid UTF-8, otherwise base64. */
 export type JsonBytes = string | { readonly base64: string } | null
 
@@ -253,12 +256,14 @@ export interface ApiGroupSummary {
 
 export interface ApiGroupStatus {
   readonly state: 'active' | 'empty'
-  /** The sum over partitions with a commit. Null if an end is unknown, and for a named producer. */
+  /** The sum over partitions with a commit. Null if an end is unknown or a topic hidden, and for a named producer. */
   readonly lag: number | null
   /** The further records that wait for an open transaction. Null when `lag` is. */
   readonly heldBack: number | null
   /** The partitions that `lag` leaves out although they hold records, and those records. */
   readonly uncommitted: { readonly partitions: number; readonly records: number }
+  /** The group also reads topics that the caller may not describe. */
+  readonly hasHiddenTopics?: true | undefined
 }
 
 export interface ApiListedGroup extends ApiGroupSummary {

@@ -7,7 +7,7 @@ import type { CompactionStatus } from '../../model/topic/compaction.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import { type RemoteStorageStatus } from '../../model/topic/remote-storage.ts'
-import type { PendingRemovals, RemovalRef } from '../../model/topic/removal.ts'
+import type { DescribedRemovals, RemovalRef } from '../../model/topic/removal.ts'
 import type { StoredChanges, StoredPolicy } from '../../model/topic/stored-policy.ts'
 import type { HeldTopic, NamedTopic, TopicSummary } from '../../model/topic/summary.ts'
 import type { TopicUsage } from '../../model/topic/usage.ts'
@@ -44,7 +44,7 @@ export interface TopicsApi {
   /** Like `list`, for the topics with a pending removal, including deleted ones. */
   listWithRemovals(context: RequestContext): Promise<readonly NamedTopic[]>
   /** A linearizable read. It leaves out the topics without one. */
-  describeRemovals(context: RequestContext, names: readonly string[]): Promise<PendingRemovals>
+  describeRemovals(context: RequestContext, names: readonly string[]): Promise<DescribedRemovals>
   /** Rejects with NO_PENDING_REMOVAL. */
   undo(context: RequestContext, name: string, removal: RemovalRef): Promise<void>
   /** Rejects with NO_PENDING_REMOVAL or TOPIC_PROTECTED. */

@@ -1,8 +1,11 @@
 // The permissions for groups and their committed offsets.
 
+import { EastGuardError } from '../../base/errors.ts'
 import { waitAtMost } from '../../base/timing.ts'
 import { positionKey } from '../../core/offsets/rules.ts'
 import { JOIN_EPOCH } from '../../model/group/consumer-group.ts'
+import { withVisibleTopics } from '../../model/group/hidden-topics.ts'
+import type { GroupUpdate, SubscribedTopic } from '../../model/group/membership.ts'
 import { isProducerGroup } from '../../model/group/name.ts'
 import {
   type GroupOffsets,
@@ -96,7 +99,7 @@ async function readPreviousIfAvailable(
   return previous
 }
 
-/** Leaves out the offsets of topics that the caller may not describe. */
+/** Leaves out the offsets and assignments of topics that the caller may not describe. */
 function describing<Result extends GroupOffsets | undefined>(
   call: (context: RequestContext, group: string) => Promise<Result>,
   guard: Guard,
@@ -110,10 +113,7 @@ function describing<Result extends GroupOffsets | undefined>(
   return async (context, group) => {
     const found = await checked(context, group)
     if (found === undefined) return found
-    const offsets = found.offsets.filter(({ topic }) =>
-      guard.allows(context, onTopic('describe', topic)),
-    )
-    return { ...found, offsets }
+    return withVisibleTopics(found, (topic) => guard.allows(context, onTopic('describe', topic)))
   }
 }
 
@@ -197,6 +197,25 @@ export const OFFSET_RULES: Rules<OffsetsApi> = {
   ),
 }
 
+function topicsIn(update: GroupUpdate): readonly SubscribedTopic[] {
+  if ('members' in update) return update.members.flatMap(({ topics }) => topics)
+  return update.changes.flatMap(({ message }) => ('topics' in message ? message.topics : []))
+}
+
+/** Members compute the assignment from all subscriptions, as in Kafka. Other users need not see them. */
+const hidingSubscriptions: Rules<GroupsApi>['watch'] =
+  (call, guard) => async (context, request) => {
+    const update = await call(context, request)
+    const { group } = request
+    if (
+      guard.allows(context, onGroup('consume', group)) ||
+      topicsIn(update).every(({ name }) => guard.allows(context, onTopic('describe', name)))
+    )
+      return update
+    const message = `group '${group}' reads a topic that the user may not describe`
+    throw new EastGuardError('NOT_AUTHORIZED', message)
+  }
+
 export const GROUP_RULES: Rules<GroupsApi> = {
   publish: inOrder(
     requires(([{ group }]) => [onGroup('consume', group)]),
@@ -204,7 +223,10 @@ export const GROUP_RULES: Rules<GroupsApi> = {
       message.kind === 'join' ? { group, topics: message.topics } : undefined,
     ),
   ),
-  watch: requires(([{ group }]) => [onGroup('describe', group)]),
+  watch: inOrder(
+    requires(([{ group }]) => [onGroup('describe', group)]),
+    hidingSubscriptions,
+  ),
 }
 
 export const GROUP_CONFIG_RULES: Rules<GroupConfigsApi> = {

@@ -160,7 +160,15 @@ export class Guard {
     // No valid name is longer.
     const action = { ...found, name: found.name.slice(0, GROUP_NAME_MAX) }
     const tier = ifPresent(this.deps.metadata.topicNamed(action.name))?.policy.tier
-    return this.deny(context, call, action, explain(user, action, tier).reason)
+    const denial = this.deny(context, call, action, explain(user, action, tier).reason)
+    if (!('topicId' in permission) || this.allows(context, { ...action, operation: 'describe' }))
+      return denial
+    // The audit log has the name, which a caller who knows only the id must not learn.
+    const { operation, topicId } = permission
+    const message = `user '${user.name}' has no grant for ${operation} on topic id ${topicId}`
+    return new EastGuardError('NOT_AUTHORIZED', message, {
+      detail: { operation, resource: 'topic', topicId },
+    })
   }
 
   /** The caller's grants that allow the permissions, for the audit log. */

@@ -66,7 +66,7 @@ export class OutputWriter implements BatchSink {
     if ((await this.calls.call(node, SEAL_OUTPUT, this.key, timeoutMs)) === digest) return
     throw new EastGuardError(
       'DAMAGED',
-      `the compacted copy on broker ${node} differs from what was sent to it`,
+      `the compacted copy on ${this.calls.nameOf(node)} differs from what was sent to it`,
     )
   }
 

@@ -222,7 +222,10 @@ export class RoutedReader implements PartitionReader {
           this.readFrom(node, bytes, timeoutMs, giveUp),
         )
         if (entries.length > 0 || offset >= end || (await this.isBlocked())) return entries
-        throw new EastGuardError('NOT_REPLICA', `the replica on broker ${node} is behind`)
+        throw new EastGuardError(
+          'NOT_REPLICA',
+          `the replica on ${this.remote.router.calls.nameOf(node)} is behind`,
+        )
       },
     })
     const found = await read.catch((error: unknown) => {

@@ -56,7 +56,10 @@ export class StableOffsets implements StableOffsetSource {
         attempt: async (node, timeoutMs, giveUp) => {
           const index = await calls.call(node, ABORT_INDEX, request, timeoutMs, giveUp)
           if (index.highWatermark < sealedEnd)
-            throw new EastGuardError('NOT_REPLICA', `the replica on broker ${node} is behind`)
+            throw new EastGuardError(
+              'NOT_REPLICA',
+              `the replica on ${calls.nameOf(node)} is behind`,
+            )
           this.raise(ref, index.stableOffset)
         },
       })

@@ -121,7 +121,10 @@ export class TransactionOutcomes implements OutcomeSource {
           const [entry] = (await this.router.calls.call(node, READ, request, timeoutMs, giveUp))
             .entries
           if (entry !== undefined) return entry
-          throw new EastGuardError('NOT_REPLICA', `the replica on broker ${node} is behind`)
+          throw new EastGuardError(
+            'NOT_REPLICA',
+            `the replica on ${this.router.calls.nameOf(node)} is behind`,
+          )
         },
       })
       const page = isMarker(batch) ? decodeMarker(batch).index?.page : undefined

@@ -1,8 +1,10 @@
 // Serves the progress of `run` for the groups whose offsets partition this broker leads.
 
 import { EMPTY } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
 import type { OffsetStore } from '../../core/offsets/offset-store.ts'
 import { positionOf, unknownGroup } from '../../core/offsets/rules.ts'
+import { givenUpIn } from '../../model/group/given-up.ts'
 import type { ClaimRequest, ClaimResult } from '../../model/group/offsets.ts'
 import { decodeProgress, isDetailed } from '../../model/group/progress-codec.ts'
 import type {
@@ -125,7 +127,26 @@ export class ProgressCoordinator {
 
   async addRequest(request: NewRecordRequest): Promise<void> {
     await this.offsets.checkPartitions([request])
+    if (request.action === 'retry') await this.refuseIfGivenUp(request)
     await this.offsets.append({ type: 'request', ...request })
+  }
+
+  /** The log's `apply` cannot decide this, because replicas of the previous release accept the retry. */
+  private async refuseIfGivenUp(request: NewRecordRequest): Promise<void> {
+    const { group, partition, offset } = request
+    const entry = await this.offsets.read(group, (_state, { progress }) =>
+      progress.get(group, request),
+    )
+    if (entry === undefined) return
+    const givenUp = (decodeProgress(entry.progress)?.progress.records ?? [])
+      .filter((record) => record.offset <= offset && offset <= record.lastOffset)
+      .map((record) => givenUpIn(record, entry.requests))
+      .find((each) => each !== undefined)
+    if (givenUp === undefined) return
+    const message = `the record at offset ${givenUp} of partition ${partition} was given up, so group '${group}' will not try it again`
+    throw new EastGuardError('RECORD_NOT_WAITING', message, {
+      hint: 'send the record again if it is still needed; the rest of a batch is retried without a request',
+    })
   }
 }
 

@@ -66,6 +66,8 @@ export class ShardTally {
     if (isInternalTopic(topic.name)) return
     const { minInsyncReplicas: minInsync } = topic.policy
     this.topicsByMinInsync[minInsync] = (this.topicsByMinInsync[minInsync] ?? 0) + sign
+    // A deleted topic's replicas are still repaired for an undo, but clients no longer see it.
+    if (topic.deletion !== undefined) return
     this.topics += sign
     this.ranges += sign * topic.active.length
     for (const { segments } of topic.ranges) this.segments += sign * segments.length

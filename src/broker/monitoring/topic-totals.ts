@@ -22,7 +22,7 @@ type Metadata = Pick<
 >
 
 interface Totals {
-  /** Topics, active ranges and all segments, without system topics. */
+  /** Topics, active ranges and all segments, without system topics and deleted ones. */
   readonly topics: number
   readonly ranges: number
   readonly segments: number

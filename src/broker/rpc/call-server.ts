@@ -10,6 +10,7 @@ import { replyFrame } from '../../wire/data/codec.ts'
 import type { Call, Reply } from '../../wire/data/messages.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { Flow, Lane } from '../transport/data/types.ts'
+import { type BrokerNamer, byNodeId } from './broker-name.ts'
 import { type CallInfo, ERROR_CODEC, encodeBody, type PeerHandler } from './method.ts'
 
 /** The largest request or response. */
@@ -29,10 +30,12 @@ interface PeerCallState {
 
 export class CallServer {
   private readonly links: Lane
+  private readonly nameOf: BrokerNamer
   private readonly handlers = new Map<string, PeerHandler<Uint8Array, Uint8Array>>()
   private readonly peers = new Map<NodeId, PeerCallState>()
 
-  constructor(links: Lane) {
+  constructor(links: Lane, nameOf: BrokerNamer = byNodeId) {
+    this.nameOf = nameOf
     this.links = links
   }
 
@@ -75,7 +78,7 @@ export class CallServer {
     const { method, body, timeoutMs } = call
     const bytes = state.requestBytes + state.replyBytes
     if (state.running >= CALLS_MAX || bytes >= CALL_BYTES_MAX) {
-      throw new EastGuardError('TOO_MANY_REQUESTS', `too many calls from broker ${from}`)
+      throw new EastGuardError('TOO_MANY_REQUESTS', `too many calls from ${this.nameOf(from)}`)
     }
     state.running++
     state.requestBytes += body.length

@@ -11,6 +11,7 @@ import type { Call, Reply } from '../../wire/data/messages.ts'
 import { brokerStopping, throwIfStopped, toEastGuardError } from '../common/errors.ts'
 import { PEER_CALL_TIMEOUT_MS_MAX, PEER_CONNECT_MS } from '../common/timings.ts'
 import type { Flow, Lane } from '../transport/data/types.ts'
+import { type BrokerNamer, byNodeId } from './broker-name.ts'
 import { CALL_BYTES_MAX, CALLS_MAX, CallServer, checkBodySize } from './call-server.ts'
 import { decodeBody, ERROR_CODEC, encodeBody, type PeerHandler, type PeerMethod } from './method.ts'
 
@@ -39,6 +40,7 @@ interface Target {
 
 export class PeerCalls {
   readonly nodeId: NodeId
+  readonly nameOf: BrokerNamer
   private readonly scope: Scope
   private readonly links: Lane
   private readonly server: CallServer
@@ -47,12 +49,13 @@ export class PeerCalls {
   private readonly connected = new Set<NodeId>()
   private nextId = 0
 
-  constructor(nodeId: NodeId, scope: Scope, links: Lane) {
+  constructor(nodeId: NodeId, scope: Scope, links: Lane, nameOf: BrokerNamer = byNodeId) {
+    this.nameOf = nameOf
     this.nodeId = nodeId
     this.scope = scope
     this.links = links
-    this.server = new CallServer(links)
-    this.bulk = links.bulk && new PeerCalls(nodeId, scope, links.bulk)
+    this.server = new CallServer(links, nameOf)
+    this.bulk = links.bulk && new PeerCalls(nodeId, scope, links.bulk, nameOf)
     links.onLink((node, direction, up) => {
       if (direction === 'in') this.server.onLinkChanged(node)
       else if (up) this.connected.add(node)
@@ -91,7 +94,7 @@ export class PeerCalls {
     if (busy !== undefined && (busy.calls.size >= CALLS_MAX || busy.bytes >= CALL_BYTES_MAX)) {
       throw new EastGuardError(
         'TOO_MANY_REQUESTS',
-        `too many calls to broker ${to} are waiting for a response`,
+        `too many calls to ${this.nameOf(to)} are waiting for a response`,
       )
     }
     const body = encodeBody(method.request, request)
@@ -131,7 +134,7 @@ export class PeerCalls {
     const target = this.targets.get(to) ?? this.addTarget(to)
     const deadline = this.scope.clock.monotonic() + timeoutMs
     const timer = this.scope.after(timeoutMs, () => {
-      const message = `broker ${to} did not respond to ${method} within ${timeoutMs} ms`
+      const message = `${this.nameOf(to)} did not respond to ${method} within ${timeoutMs} ms`
       this.settle(to, id, new EastGuardError('TIMEOUT', message))
     })
     return new Promise((resolve) => {
@@ -187,8 +190,8 @@ export class PeerCalls {
     const call = target?.calls.get(id)
     if (target === undefined || call === undefined) return
     const error = target.unsent.has(call)
-      ? new EastGuardError('CONNECTION_FAILED', `broker ${node} is unreachable`)
-      : new EastGuardError('CONNECTION_LOST', `lost the connection to broker ${node}`)
+      ? new EastGuardError('CONNECTION_FAILED', `${this.nameOf(node)} is unreachable`)
+      : new EastGuardError('CONNECTION_LOST', `lost the connection to ${this.nameOf(node)}`)
     this.settle(node, id, error)
   }
 

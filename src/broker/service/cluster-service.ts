@@ -77,7 +77,8 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
     if (earlier !== undefined) return earlier
     validateResize(topic, request)
     const started = control.resize(topic, request)
-    if ('coordinator' in started) throw notCoordinator(topic.name, started, reach)
+    if ('coordinator' in started)
+      throw notCoordinator(topic.name, started, reach, deps.calls.nameOf)
     return await started
   }
   const describe = sharedDescription(deps)

@@ -22,6 +22,7 @@ import type { ClusterApi } from '../api/cluster.ts'
 import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
+import { byNumber } from '../rpc/broker-name.ts'
 import { notCoordinator } from './not-coordinator.ts'
 import { FORCE_END_WAIT_MS } from './timings.ts'
 import { findFresh, findKnown } from './topic-lookup.ts'
@@ -42,7 +43,7 @@ export function forceEndCall(deps: ForceEndDeps): ClusterApi['forceEnd'] {
     const forceEnd = (end: number | undefined): ForceEndResponse => {
       const known = control.forceEnd(key, end)
       if ('answers' in known) return { segment: key.segment, ...known }
-      throw notCoordinator(topic.name, known, reach)
+      throw notCoordinator(topic.name, known, reach, byNumber(metadata))
     }
     const report = forceEnd(undefined)
     if (request.end === FORCE_END_DRY_RUN) return report

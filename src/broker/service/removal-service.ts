@@ -1,6 +1,7 @@
 // Opens undo windows, and lists, undoes and purges the removals that wait in them.
 
 import {
+  expiredAfterUndo,
   noPendingRemoval,
   pendingRemovalOf,
   undonePolicy,
@@ -59,6 +60,7 @@ export function removalCalls(
         deadlineMs,
         bytes: sizes[i] ?? 0,
         previous: kind === 'policy' ? previousValues(topic) : {},
+        expired: expiredAfterUndo(topic, deps.wallClocks.latest()),
       }))
       return { windowMs: deps.config.undoWindowMs, removals }
     },

@@ -4,6 +4,7 @@
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Risk } from '../../model/cluster/margin.ts'
+import { showRisks } from '../../model/cluster/margin.ts'
 import { SMALL_CLUSTER_VOTERS } from '../../model/cluster/quorums.ts'
 import {
   coresBeside,
@@ -20,7 +21,7 @@ import { brokerNamed } from './broker-names.ts'
 import { isLive } from './broker-survey.ts'
 import { ClusterWatch, type View, type Wait } from './cluster-watch.ts'
 import { requireConsent } from './consent.ts'
-import { marginIfAvailable, marginLine, showRisks } from './margin.ts'
+import { marginIfAvailable, marginLine } from './margin.ts'
 import { movesIfAvailable } from './moves.ts'
 import { uncheckedDeletions } from './removals.ts'
 import {

@@ -74,11 +74,11 @@ function isEmpty({ end, committed, heldBack }: GroupPartition): boolean {
   return end === 0 && (heldBack ?? 0) === 0 && (committed ?? 0) === 0
 }
 
-function lagCell({ partitions, lag }: GroupDescription): Cell {
+function lagCell({ partitions, lag, hasHiddenTopics }: GroupDescription): Cell {
   const used = partitions.filter((each) => !isEmpty(each))
   const unknown = used.filter((each) => each.lag === null).length
   if (partitions.length === 0 || (unknown > 0 && unknown === used.length)) return '-'
-  return unknown === 0 ? lag : `${lag}+`
+  return unknown === 0 && !hasHiddenTopics ? lag : `${lag}+`
 }
 
 async function watchGroup(context: CommandContext, group: string, all: boolean): Promise<void> {
@@ -121,13 +121,16 @@ async function printGroup(
   unfinished: number | null,
   all: boolean,
 ): Promise<void> {
-  const { group, kind, state, members, partitions, lag, heldBack } = description
+  const { group, kind, state, members, partitions, lag, heldBack, hasHiddenTopics } = description
   const unknown = partitions.filter((each) => each.lag === null && !isEmpty(each)).length
   const note = unknown === 0 ? '' : ` (unknown for ${plural(unknown, 'partition')})`
   const part = unfinished === null || unfinished === lag ? '' : `, ${unfinished} unfinished`
+  const total = hasHiddenTopics ? 'unknown' : `${lag}${note}${part}`
   await out.line(
-    `${group}: ${kind} group, ${state}, ${plural(members.length, 'member')}, lag ${lag}${note}${part}`,
+    `${group}: ${kind} group, ${state}, ${plural(members.length, 'member')}, lag ${total}`,
   )
+  if (hasHiddenTopics)
+    await out.line('it reads topics that you may not describe, which are left out')
   if (heldBack > 0)
     await out.line(
       `${plural(heldBack, 'more record')} held back by open transactions; see list-transactions`,
@@ -178,11 +181,13 @@ function groupJson({
   members,
   partitions,
   heldBack: total,
+  hasHiddenTopics,
   ...summary
 }: GroupDescription): Record<string, Json> {
   return {
     ...summary,
     held_back: total,
+    ...(hasHiddenTopics && { has_hidden_topics: true }),
     members: members.map((m) => ({
       member_id: m.memberId,
       client_id: m.clientId,

@@ -1,7 +1,13 @@
 // `eg-cli can-stop`, and the margin as other commands show it.
 
 import type { Command } from 'commander'
-import { type Margin, type Risk, showMargin } from '../../model/cluster/margin.ts'
+import {
+  type Margin,
+  type Risk,
+  showAfterDrains,
+  showMargin,
+  showRisks,
+} from '../../model/cluster/margin.ts'
 import {
   coresBeside,
   onePerServer,
@@ -86,10 +92,6 @@ async function canStop(
   }
 }
 
-export function showRisks(risks: readonly Risk[]): string {
-  return risks.map(({ message }) => message).join('; ')
-}
-
 export function marginIfAvailable(
   { client, call }: CommandContext,
   stopping: readonly NodeId[] = [],
@@ -102,13 +104,10 @@ export function marginLine(margin: Margin, unit: Unit): string {
   return `the cluster can lose ${showMargin(margin, unit)}${needsReason ? `: ${margin.reason}` : ''}`
 }
 
-export function afterDrainsLine({ afterDrains, keptVotes }: Margin, unit: Unit): string {
-  const outcome = afterDrains.works
-    ? `can lose ${showMargin(afterDrains, unit)} once all moves are done`
-    : `has too few live ${unit}s for its metadata or for min_insync_replicas; add or start a ${unit} before you stop one`
-  const line = `without its draining and removed brokers, the cluster ${outcome}`
-  if (keptVotes === 0) return line
-  return `${line}. No member can take their votes in ${plural(keptVotes, 'shard')}: ask can-stop before you stop one, or remove it, or add a ${unit}`
+export function afterDrainsLine(margin: Margin, unit: Unit): string {
+  const line = showAfterDrains(margin, unit)
+  if (margin.keptVotes === 0) return line
+  return `${line}: ask can-stop before you stop one, or remove it, or add a ${unit}`
 }
 
 export function marginFields(

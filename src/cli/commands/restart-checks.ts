@@ -1,11 +1,11 @@
 // Decides whether a rolling restart may stop the next server.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { showRisks } from '../../model/cluster/margin.ts'
 import { OLDEST_SERVED_LEVEL } from '../../model/cluster/versions.ts'
 import type { CommandContext } from '../context.ts'
 import { ifAvailable, isLive } from './broker-survey.ts'
 import type { Processes, View } from './cluster-watch.ts'
-import { showRisks } from './margin.ts'
 import { type Core, showNamedServer } from './servers.ts'
 import { absence, isPresent, isRegistered, leaderless } from './settled.ts'
 

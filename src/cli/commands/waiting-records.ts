@@ -20,7 +20,11 @@ export function addWaitingRecordCommands(program: Command, context: () => Comman
       .argument('<group>')
       .argument('<topic>')
       .argument('<partition>', 'its number', wholeNumber(0))
-      .argument('<offset>', 'of a waiting record, as describe-group shows it', wholeNumber(0))
+      .argument(
+        '<offset>',
+        'of a waiting record, or of any record in a waiting batch',
+        wholeNumber(0),
+      )
       .action(
         (
           group: string,
@@ -50,18 +54,20 @@ async function retryAll({ out, client, call }: CommandContext, group: string): P
 }
 
 async function request(
-  { out, client, call, signal, confirm }: CommandContext,
+  context: CommandContext,
   action: RecordRequest['action'],
   group: string,
   record: RecordLocation,
   isConfirmed: boolean,
 ): Promise<void> {
+  const { out, client, call, signal, confirm } = context
   const what = `offset ${record.offset} of ${record.topic}, partition ${record.partition}`
   if (action === 'give-up' && !isConfirmed) {
     if (confirm === undefined)
       throw new UsageError(
         'give-up-record: cannot ask for confirmation without a terminal; add --yes',
       )
+    await warnOfBatch(context, group, record)
     const question = `${group} skips the record unless it has a deadLetterTopic or onFailure; give up ${what}?`
     if (!(await confirm(question, signal))) throw new Error('the record was not given up')
   }
@@ -70,6 +76,24 @@ async function request(
   if (out.json) return out.document({ group, ...record, requested: action })
   await out.line(`asked ${group} to ${action.replace('-', ' ')} ${what}`)
   out.note(WHEN_APPLIED)
+}
+
+async function warnOfBatch(
+  { out, client, call }: CommandContext,
+  group: string,
+  { topic, partition, offset }: RecordLocation,
+): Promise<void> {
+  const batch = (await client.admin().describeProgress(group, call)).waitingRecords
+    .filter((each) => isBatch(each) && each.topic === topic && each.partition === partition)
+    .find((each) => each.offset <= offset && offset <= each.lastOffset)
+  if (batch === undefined) return
+  out.warn(
+    `offsets ${batch.offset}-${batch.lastOffset} wait as one batch, and any of them may be the one that fails; only offset ${offset} is given up`,
+  )
+}
+
+function isBatch({ offset, lastOffset }: WaitingRecord): boolean {
+  return lastOffset > offset
 }
 
 export async function printProgress(
@@ -103,6 +127,10 @@ export async function printProgress(
     shown.map(rowOf),
   )
   if (hidden > 0) await out.line(`${plural(hidden, 'more record')} not shown; --all lists them`)
+  if (shown.some(isBatch))
+    out.note(
+      'a range of offsets is a batch; give up only its record that fails, which may not be the first',
+    )
   if (shown.some(({ error }) => error === null))
     out.note('errors are shown only to users with consume on the group and the topic')
 }
@@ -116,7 +144,7 @@ function rowOf(record: WaitingRecord): Cell[] {
   return [
     record.topic,
     record.partition,
-    lastOffset > offset ? `${offset}-${lastOffset}` : offset,
+    isBatch(record) ? `${offset}-${lastOffset}` : offset,
     state.join(', '),
     record.attempts,
     record.state === 'given-up' ? '-' : waitMs > 0 ? `in ${roughly(waitMs)}` : 'due',

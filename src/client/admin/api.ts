@@ -201,7 +201,10 @@ export interface Admin extends BackupAdmin, ConfigAdmin, RecoveryAdmin, Schedule
   retryRecord(group: string, record: RecordLocation, options?: CallOptions): Promise<void>
   /** Like `retryRecord`, for every waiting record. Resolves with their number. */
   retryAllRecords(group: string, options?: CallOptions): Promise<number>
-  /** Like `retryRecord`. The record goes to `deadLetterTopic` or `onFailure`, or else is skipped. */
+  /**
+   * Like `retryRecord`. The record goes to `deadLetterTopic` or `onFailure`, or else is skipped, and
+   * cannot be retried. Of a batch, name the one record that fails: the listed batch is refused.
+   */
   giveUpRecord(group: string, record: RecordLocation, options?: CallOptions): Promise<void>
   /**
    * Sets where a group resumes. Given a `topic`, it creates an unknown group. Rejects with

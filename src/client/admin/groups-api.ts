@@ -31,6 +31,8 @@ export interface GroupDescription extends GroupSummary {
   readonly lag: number
   /** The sum of the known held-back records, which `lag` leaves out. */
   readonly heldBack: number
+  /** The group also reads topics that the caller may not describe, which all fields leave out. */
+  readonly hasHiddenTopics?: true
 }
 
 export interface TopicReaders {

@@ -5,6 +5,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { type Deadline, remainingMs } from '../../base/timing.ts'
 import { groupActive, positionKey, unknownGroup } from '../../core/offsets/rules.ts'
 import { withDropped } from '../../model/group/dropped-records.ts'
+import { hasHiddenTopics } from '../../model/group/hidden-topics.ts'
 import { backlogOf, hasBacklog, totalBacklog } from '../../model/group/lag.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import { type CommittedOffset, type GroupOffsets, NO_OFFSET } from '../../model/group/offsets.ts'
@@ -63,7 +64,8 @@ export async function describeGroup(
   )
   const partitions = byTopic.flat()
   const state = members.length > 0 ? 'active' : 'empty'
-  return { group, kind, state, members, partitions, ...totalBacklog(partitions) }
+  const hidden = hasHiddenTopics(found) && { hasHiddenTopics: true as const }
+  return { group, kind, state, members, partitions, ...totalBacklog(partitions), ...hidden }
 }
 
 async function progress(

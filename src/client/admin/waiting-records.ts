@@ -1,5 +1,6 @@
 // Lists, retries and gives up the waiting records of a group that uses `run`.
 
+import { EastGuardError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/timing.ts'
 import type { RecordRequest } from '../../model/group/progress.ts'
 import { summariseProgress } from '../../model/group/progress-summary.ts'
@@ -44,8 +45,18 @@ export async function addRecordRequest(
   const topic = topicArgument(input['topic'])
   const partition = wholeArgument('partition', input['partition'])
   const offset = wholeArgument('offset', input['offset'], Number.MAX_SAFE_INTEGER)
+  if (action === 'give-up') refuseBatch(offset, input['lastOffset'])
   await cluster.checkSeeds(what, deadline)
   const { topicId } = (await cluster.freshRoute(topic, deadline)).view
   const request = { group, topicId, partition, action, offset }
   await cluster.call(what, wire.addRecordRequest, request, deadline)
+}
+
+/** A listed batch has the fields of a RecordLocation, but its first record may be healthy. */
+function refuseBatch(offset: number, lastOffset: unknown): void {
+  if (typeof lastOffset !== 'number' || lastOffset <= offset) return
+  const message = `offsets ${offset} to ${lastOffset} are a batch, and any of its records may be the one that fails; nothing was given up`
+  throw new EastGuardError('INVALID_ARGUMENT', message, {
+    hint: 'pass only { topic, partition, offset }, with the offset of the record that fails',
+  })
 }

@@ -7,8 +7,9 @@
 // EndRemoval ends either. A topic with both has its deletion ended first.
 
 import { protectionFault } from '../../model/topic/change-faults.ts'
-import { POLICY_TABLE } from '../../model/topic/policy.ts'
+import { POLICY_TABLE, retentionLimits } from '../../model/topic/policy.ts'
 import {
+  type ExpiredRecords,
   higherLimit,
   keepingBoth,
   LIMIT_KEYS,
@@ -59,6 +60,20 @@ export function undonePolicy({ policy, policyChange }: Topic): StoredPolicy {
   return policyChange === undefined
     ? policy
     : withOrderedLags(withKeysOf(policyChange.previous, REMOVAL_KEYS, policy))
+}
+
+/** Retention pauses for a pending removal, and catches up after an undo. */
+export function expiredAfterUndo(topic: Topic, nowMs: number): ExpiredRecords | undefined {
+  const { deletion, ...undeleted } = topic
+  const policy = deletion === undefined ? undonePolicy(topic) : policyInEffect(undeleted)
+  const { retentionMs } = retentionLimits(policy)
+  if (retentionMs < 0) return undefined
+  const beforeMs = Math.floor(nowMs - retentionMs)
+  const hasOlder = topic.ranges.some(({ segments }) =>
+    segments.some(({ openedAtMs }) => openedAtMs < beforeMs),
+  )
+  if (!hasOlder) return undefined
+  return { beforeMs, isAll: deletion !== undefined && deletion.sinceMs < beforeMs }
 }
 
 /** For a backup, which cannot know whether a pending change is a mistake: it keeps what either policy would. */

@@ -1,7 +1,7 @@
 // A page of the pending removals, for the native protocol and HTTP.
 
 import type { BrokerApi, RequestContext } from '../../broker/api.ts'
-import type { PendingRemovals } from '../../model/topic/removal.ts'
+import type { DescribedRemovals } from '../../model/topic/removal.ts'
 
 const REMOVALS_PER_PAGE = 500
 
@@ -10,7 +10,7 @@ export async function pageOfRemovals(
   { topics }: BrokerApi,
   context: RequestContext,
   { topic, after }: { readonly topic: string; readonly after: string },
-): Promise<PendingRemovals & { readonly next: string }> {
+): Promise<DescribedRemovals & { readonly next: string }> {
   const listed = topic === '' ? await topics.listWithRemovals(context) : [{ name: topic }]
   const left = listed.map(({ name }) => name).filter((name) => name > after)
   const names = left.slice(0, REMOVALS_PER_PAGE)

@@ -2,6 +2,7 @@
 
 import { getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { hasHiddenTopics } from '../../model/group/hidden-topics.ts'
 import { backlogOf, hasBacklog, type PartitionEnd, totalBacklog } from '../../model/group/lag.ts'
 import type { GroupOffsets } from '../../model/group/offsets.ts'
 import type { ApiGroupPartition, ApiGroupStatus } from '../../model/http-api.ts'
@@ -99,10 +100,13 @@ export async function groupPartitions(
   return topics.flatMap((found) => (found === undefined ? [] : partitionsIn(group, found)))
 }
 
+/** The totals of all the group's topics, or of `only`. */
 export function statusOf(
-  { group, members }: GroupOffsets,
+  found: GroupOffsets,
   partitions: readonly ApiGroupPartition[],
+  only?: string,
 ): ApiGroupStatus {
+  const { group, members } = found
   const state = members.length > 0 ? 'active' : 'empty'
   const uncommitted = { partitions: 0, records: 0 }
   if (!hasBacklog(group)) return { state, lag: null, heldBack: null, uncommitted }
@@ -111,6 +115,8 @@ export function statusOf(
     uncommitted.partitions++
     uncommitted.records += end - start
   }
+  if (only === undefined && hasHiddenTopics(found))
+    return { state, lag: null, heldBack: null, uncommitted, hasHiddenTopics: true }
   const isKnown = partitions.every(({ end }) => end !== null)
   return {
     state,

@@ -12,11 +12,13 @@ import {
   requestContext,
   toEastGuardError,
 } from '../../broker/api.ts'
+import { fromPathSegment } from '../../model/path-segment.ts'
 import type { HttpRequest, HttpResponse } from '../../ports/http.ts'
 import { memoryOfRequest } from '../common/http-memory.ts'
 import { checkHost, checkOrigin, SECURITY_HEADERS } from './browser-guards.ts'
 import { reconnectResponse } from './event-stream.ts'
 import { openApiDocument } from './openapi.ts'
+import { RepeatedRequests } from './repeated-requests.ts'
 import { errorResponse, HttpError, jsonBytes } from './responses.ts'
 import { type HttpApiPorts, METHODS, type Route } from './route.ts'
 import { ROUTES } from './routes.ts'
@@ -57,6 +59,7 @@ export class HttpApi {
   /** Read once, so that all responses share one copy. */
   private readonly consoleFiles = new Map<string, Uint8Array>()
   private readonly active = new Map<AbortController, ActiveRequest>()
+  private readonly repeated = new RepeatedRequests()
   private api: BrokerApi | undefined
   private document: Uint8Array | undefined
   private onIdle: (() => void) | undefined
@@ -173,6 +176,7 @@ export class HttpApi {
       const caller =
         principal === undefined ? `address ${request.remote.host}` : `user ${principal.name}`
       this.checkCapacity(route, caller)
+      this.repeated.check(caller, request)
       active.caller = caller
       const memory = memoryOfRequest(api.memory, request)
       return await route.respond({
@@ -182,8 +186,8 @@ export class HttpApi {
         memory,
         responseCharge: memory.lastingCharge('responses'),
         request,
-        name: decodeURIComponent(name),
-        id: decodeURIComponent(id),
+        name: fromPathSegment(name),
+        id: fromPathSegment(id),
         signal: controller.signal,
       })
     } finally {

@@ -33,6 +33,7 @@ function operationOf(route: Route): object {
         name,
         in: 'path',
         required: true,
+        description: 'Percent-encoded. Write the names `.` and `..` as `,.` and `,..`.',
         schema: { type: 'string' },
       })),
       ...query.map(([name, schema]) => ({ name, in: 'query', schema })),

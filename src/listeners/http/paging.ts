@@ -1,4 +1,4 @@
-// Search and paging for lists.
+// Search, order and paging for lists.
 
 import * as z from 'zod'
 import type { ApiList } from '../../model/http-api.ts'
@@ -26,6 +26,22 @@ export function matching<T>(
 ): readonly T[] {
   const needle = search.toLowerCase()
   return needle === '' ? all : all.filter((item) => nameOf(item).toLowerCase().includes(needle))
+}
+
+export type SortKey = string | number | null
+
+export const ORDER: z.ZodType<'asc' | 'desc'> = z.enum(['asc', 'desc']).default('asc')
+
+/** The indexes of the keys in their order. Equal keys keep theirs, and null comes last. */
+export function ranking(keys: readonly SortKey[], order: 'asc' | 'desc'): number[] {
+  const sign = order === 'asc' ? 1 : -1
+  return [...keys.keys()].sort((i, j) => {
+    const a = keys[i] ?? null
+    const b = keys[j] ?? null
+    if (a === b) return 0
+    if (a === null || b === null) return a === null ? 1 : -1
+    return a < b ? -sign : sign
+  })
 }
 
 export function pageOf<T>(all: readonly T[], { skip, limit }: Slice): ApiList<T> {

@@ -3,7 +3,7 @@
 import * as z from 'zod'
 import { SCHEMA_FORMATS } from '../../base/schema-frame.ts'
 import { ACCESS_OPERATIONS, RESOURCE_TYPES } from '../../model/access/types.ts'
-import type { Margin } from '../../model/cluster/margin.ts'
+import { type Margin, RISK_KINDS } from '../../model/cluster/margin.ts'
 import { RECORD_ACTIONS, RECORD_STATES } from '../../model/group/progress.ts'
 import type * as Api from '../../model/http-api.ts'
 import { CANCEL_OUTCOMES } from '../../model/schedule/cancel-outcome.ts'
@@ -107,7 +107,7 @@ export const BROKER_RANGES: z.ZodType<Api.ApiList<Api.ApiBrokerRange>> = listOf(
 )
 
 const TOLERANCE = { brokers: z.number(), zones: z.number(), survivesZone: z.boolean() }
-export const MARGIN: z.ZodType<Omit<Margin, 'risks'>> = z.object({
+export const MARGIN: z.ZodType<Margin> = z.object({
   ...TOLERANCE,
   isReduced: z.boolean(),
   reason: text,
@@ -115,6 +115,9 @@ export const MARGIN: z.ZodType<Omit<Margin, 'risks'>> = z.object({
   movingShards: z.number(),
   keptVotes: z.number(),
   afterDrains: z.object({ ...TOLERANCE, works: z.boolean() }),
+  risks: z
+    .array(z.object({ kind: z.enum(RISK_KINDS), message: text }))
+    .describe('Of stopping the broker that the request named. Empty if that is safe.'),
 })
 
 export const ALERTS: z.ZodType<Api.ApiAlerts> = z.object({
@@ -353,6 +356,12 @@ const groupStatus = z.object({
   uncommitted: z
     .object({ partitions: int, records: int })
     .describe('The partitions that hold records but have no commit, and those records.'),
+  hasHiddenTopics: z
+    .literal(true)
+    .optional()
+    .describe(
+      'The group also reads topics that the caller may not describe, so its lag is unknown.',
+    ),
 })
 
 export const GROUPS: z.ZodType<Api.ApiList<Api.ApiListedGroup>> = listOf(

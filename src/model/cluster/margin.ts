@@ -50,3 +50,16 @@ export function showMargin(
   if (zones < 2) return any
   return `${any}, ${survivesZone ? 'or any one zone' : 'but not a whole zone'}`
 }
+
+export function showRisks(risks: readonly Risk[]): string {
+  return risks.map(({ message }) => message).join('; ')
+}
+
+export function showAfterDrains({ afterDrains, keptVotes }: Margin, unit: Unit): string {
+  const outcome = afterDrains.works
+    ? `can lose ${showMargin(afterDrains, unit)} once all moves are done`
+    : `has too few live ${unit}s for its metadata or for min_insync_replicas; add or start a ${unit} before you stop one`
+  const line = `without its draining and removed brokers, the cluster ${outcome}`
+  if (keptVotes === 0) return line
+  return `${line}. No member can take their votes in ${keptVotes} ${keptVotes === 1 ? 'shard' : 'shards'}`
+}

@@ -2,6 +2,7 @@
 
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { hasCode } from '../../base/has-code.ts'
+import { givenUpIn } from './given-up.ts'
 import { ALL_RECORDS } from './progress.ts'
 import { decodeProgress, isDetailed } from './progress-codec.ts'
 import type { DescribedProgress, NewRecordRequest } from './progress-messages.ts'
@@ -15,9 +16,13 @@ export async function retryAll(
   store: (request: NewRecordRequest) => Promise<unknown>,
 ): Promise<number> {
   let count = 0
-  const requests = described.flatMap(({ topicId, partition, committed, progress }) => {
+  const requests = described.flatMap((each) => {
+    const { topicId, partition, committed, progress } = each
     const offsets = (decodeProgress(progress)?.progress.records ?? [])
-      .filter(({ lastOffset, state }) => lastOffset >= committed && state !== 'given-up')
+      .filter(
+        (record) =>
+          record.lastOffset >= committed && givenUpIn(record, each.requests) === undefined,
+      )
       .map(({ offset }) => Math.max(offset, committed))
     count += offsets.length
     return (offsets.length > 0 && isDetailed(progress) ? [ALL_RECORDS] : offsets).map(
@@ -26,7 +31,7 @@ export async function retryAll(
   })
   await forEachConcurrently(requests, CONCURRENT_REQUESTS, async (request) => {
     await store(request).catch((error: unknown) => {
-      // The record has finished meanwhile.
+      // The record has finished or was given up meanwhile.
       if (!hasCode(error, 'RECORD_NOT_WAITING')) throw error
     })
   })

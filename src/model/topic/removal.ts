@@ -37,6 +37,18 @@ export interface PendingRemovals {
   readonly removals: readonly PendingRemoval[]
 }
 
+/** The records that the policy after an undo no longer keeps. */
+export interface ExpiredRecords {
+  /** Those written before this time. */
+  readonly beforeMs: number
+  readonly isAll: boolean
+}
+
+/** What a broker knows. The native protocol does not carry `expired`. */
+export interface DescribedRemovals extends PendingRemovals {
+  readonly removals: readonly (PendingRemoval & { readonly expired?: ExpiredRecords | undefined })[]
+}
+
 /** Tells a removal from earlier and later ones of a topic name. */
 export type RemovalRef = Pick<PendingRemoval, 'topicId' | 'kind' | 'deadlineMs'>
 

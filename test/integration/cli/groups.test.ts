@@ -154,7 +154,7 @@ test('describe-group lists waiting records, which can be retried and given up', 
     progress: { waiting_records: object[] }
   }
   assert.equal(progress.waiting_records.length, 30)
-  assert.match(await cli(client, 'retry-all-records g'), /asked g to retry 30 records/)
+  assert.match(await cli(client, 'retry-all-records g'), /asked g to retry 29 records/)
   assert.match(await cli(client, 'describe-group g --all'), /29\W+waiting, retry requested/)
   assert.deepEqual(progress.waiting_records[0], {
     topic: 't',
@@ -169,4 +169,23 @@ test('describe-group lists waiting records, which can be retried and given up', 
     error: record.error,
     pending_request: 'retry',
   })
+})
+
+test('giving up a record of a batch says first that another may be the one that fails', async () => {
+  await using broker = await startBroker()
+  await using client = new EastGuard({ seeds: [broker.address] })
+  await client.admin().createTopic('t', { policy: { partitions: 1 } })
+  await (await claimAll(client)).commit(
+    0,
+    waitingAt([0], { position: 3 }, () => ({ lastOffset: 2 })),
+  )
+  const stderr = new PassThrough()
+  const out = outputTo(new PassThrough(), stderr, false)
+  const context = contextOf({ out, client, confirm: async () => false })
+  const run = (line: string): Promise<unknown> =>
+    buildProgram('0', () => context, assert.fail).parseAsync(line.split(' '), { from: 'user' })
+  await run('describe-group g')
+  assert.match(String(stderr.read()), /a range of offsets is a batch/)
+  await assert.rejects(run('give-up-record g t 0 0'), /was not given up/)
+  assert.match(String(stderr.read()), /offsets 0-2 wait as one batch.*only offset 0 is given up/)
 })

@@ -235,3 +235,23 @@ test('retrying all records needs the grants of a member', () =>
     await assert.rejects(viewer.admin().retryAllRecords('g'), /consume/)
     assert.equal(await c.admin.retryAllRecords('g'), 1)
   }))
+
+test('a record that was given up is not retried, before or after its owner has seen the request', () =>
+  withTopic({ records: 9 }, async (c) => {
+    const owner = await claimAll(c.client)
+    const changes = [{}, { state: 'given-up' }, {}, { lastOffset: 5 }] as const
+    await owner.commit(
+      0,
+      waitingAt([0, 1, 2, 3], { position: 6 }, (offset) => changes[offset] ?? {}),
+    )
+    const at = (offset: number) => ({ topic: 't', partition: 0, offset })
+    for (const offset of [0, 4]) await c.admin.giveUpRecord('g', at(offset))
+    for (const offset of [0, 1, 3, 4])
+      await assert.rejects(c.admin.retryRecord('g', at(offset)), {
+        code: 'RECORD_NOT_WAITING',
+        message: /was given up/,
+      })
+    assert.equal(await c.admin.retryAllRecords('g'), 1)
+    const requests = (await owner.requests()).map(({ action, offset }) => `${action} ${offset}`)
+    assert.deepEqual(requests, ['give-up 0', 'give-up 4', 'retry 2'])
+  }))

@@ -87,3 +87,13 @@ for (const handler of ['eachRecord', 'eachBatch'])
       await c.admin.giveUpRecord('g', at(1))
       assert.deepEqual([await startWorker(c, run, options).ended, calls], [undefined, 2])
     }))
+
+test('a listed batch cannot be given up as if it were its first record', () =>
+  withTopic({ records: 3 }, async (c) => {
+    startWorker(c, { retry: RETRY, eachBatch: () => assert.fail('bad') })
+    await c.sleep(3000)
+    const listed = async () =>
+      (await c.admin.describeProgress('g')).waitingRecords[0] ?? assert.fail()
+    await assert.rejects(c.admin.giveUpRecord('g', await listed()), /offsets 0 to 2 are a batch/)
+    assert.equal((await listed()).pendingRequest, null)
+  }))

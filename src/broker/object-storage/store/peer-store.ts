@@ -71,7 +71,7 @@ export class PeerStore {
         return reply
       }
       if (reply.code !== 'OBJECT_STORE_MISCONFIGURED')
-        why = `${fault.message}, and broker ${node} cannot read for it: ${reply.message}`
+        why = `${fault.message}, and ${calls.nameOf(node)} cannot read for it: ${reply.message}`
     }
     throw new ObjectStoreError('unavailable', why)
   }

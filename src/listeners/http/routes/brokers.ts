@@ -10,7 +10,7 @@ import { BROKER_RANGES, BROKERS } from '../schemas.ts'
 
 const ROLE = z.object({ role: z.string() })
 
-function brokerOf({ api, context, name }: Call): BrokerEndpoint {
+export function brokerOf({ api, context }: Call, name: string): BrokerEndpoint {
   const found = api.cluster
     .brokers(context)
     .find(({ nodeId, nodeNumber }) => name === nodeId || name === String(nodeNumber))
@@ -65,7 +65,7 @@ export const BROKER_ROUTES: readonly Route[] = [
       response: BROKER_RANGES,
     },
     async (call, { search, ...slice }) => {
-      const { nodeId } = brokerOf(call)
+      const { nodeId } = brokerOf(call, call.name)
       const topics = await call.api.topics.heldBy(call.context, nodeId)
       const ranges = matching(topics, ({ name }) => name, search).flatMap(({ name, ranges }) =>
         ranges.map((range): ApiBrokerRange => ({ topic: name, ...range })),
@@ -86,7 +86,7 @@ export const BROKER_ROUTES: readonly Route[] = [
       response: ROLE,
     },
     async (call, _query, { undo }) => {
-      const { nodeId } = brokerOf(call)
+      const { nodeId } = brokerOf(call, call.name)
       return {
         role: await call.api.cluster.setRole(call.context, nodeId, undo ? 'member' : 'draining'),
       }

@@ -6,6 +6,7 @@ import { LATENCY_BUCKETS_SECONDS } from '../../../model/cluster/monitoring.ts'
 import { GROUP_NAME_MAX } from '../../../model/group/name.ts'
 import { jsonRoute, PLAIN, type Route, STATUS } from '../route.ts'
 import { ALERTS, CLUSTER, MARGIN, PERMISSIONS, TRAFFIC } from '../schemas.ts'
+import { brokerOf } from './brokers.ts'
 
 export const CLUSTER_ROUTES: readonly Route[] = [
   jsonRoute(
@@ -90,9 +91,20 @@ export const CLUSTER_ROUTES: readonly Route[] = [
       path: '/v1/cluster/margin',
       summary: 'Say how many brokers, and whether any one zone, the cluster can lose',
       cost: STATUS,
+      query: z.strictObject({
+        stopping: z
+          .string()
+          .optional()
+          .describe(
+            'The number or node id of a broker. `risks` then says what stopping its server would do.',
+          ),
+      }),
       response: MARGIN,
     },
-    async ({ api, context }) => MARGIN.parse(await api.cluster.margin(context, [])),
+    async (call, { stopping }) => {
+      const nodes = stopping === undefined ? [] : [brokerOf(call, stopping).nodeId]
+      return MARGIN.parse(await call.api.cluster.margin(call.context, nodes))
+    },
   ),
   jsonRoute(
     {

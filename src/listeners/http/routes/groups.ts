@@ -8,7 +8,7 @@ import { withDropped } from '../../../model/group/dropped-records.ts'
 import type { ApiGroup, ApiList, ApiListedGroup, ApiReset } from '../../../model/http-api.ts'
 import { commitsOf, currentEnds, groupPartitions, reportedEnds, statusOf } from '../group-lag.ts'
 import { POSITION, resolvePosition } from '../offsets.ts'
-import { matching, PAGE, pageOf } from '../paging.ts'
+import { matching, ORDER, PAGE, pageOf, ranking } from '../paging.ts'
 import { type Call, ENCODED, jsonRoute, PLAIN, QUERY, type Route, STATUS } from '../route.ts'
 import { findSameTopic, SAME_TOPIC, type SameTopic } from '../same-topic.ts'
 import { DELETED, GROUP, GROUPS, RESET } from '../schemas.ts'
@@ -24,6 +24,11 @@ const LIST_QUERY = z.strictObject({
     .optional()
     .describe('Only the groups that read this topic, and their lag in it.'),
   status: FLAG.describe("Adds each listed group's state, member count and lag."),
+  sort: z
+    .enum(['name', 'lag'])
+    .default('name')
+    .describe('`lag` implies `status`. Groups whose lag is unknown come last.'),
+  order: ORDER,
 })
 
 const RESET_BODY = z.strictObject({
@@ -33,9 +38,10 @@ const RESET_BODY = z.strictObject({
   dryRun: z.boolean().default(false),
 })
 
+/** Only the page is measured, unless the order depends on the lag. */
 async function listGroups(
   call: Call,
-  { search, topic, status, ...slice }: z.infer<typeof LIST_QUERY>,
+  { search, topic, status, sort, order, ...slice }: z.infer<typeof LIST_QUERY>,
 ): Promise<ApiList<ApiListedGroup>> {
   const { api, context } = call
   const topicId =
@@ -43,30 +49,44 @@ async function listGroups(
   const all = await (topicId
     ? api.offsets.listReaders(context, topicId)
     : api.offsets.list(context))
-  const page = pageOf(
-    matching(all, ({ group }) => group, search),
-    slice,
-  )
-  if (!status) return page
+  const groups = matching(all, ({ group }) => group, search)
+  if (sort === 'lag') {
+    const measured = await withStatuses(call, groups, topic)
+    const lags = measured.map((each) => each.status?.lag ?? null)
+    return pageOf(
+      ranking(lags, order).map((i) => measured[i] as ApiListedGroup),
+      slice,
+    )
+  }
+  const page = pageOf(order === 'asc' ? groups : groups.toReversed(), slice)
+  return status ? { ...page, items: await withStatuses(call, page.items, topic) } : page
+}
+
+async function withStatuses(
+  call: Call,
+  groups: readonly ApiListedGroup[],
+  topic: string | undefined,
+): Promise<ApiListedGroup[]> {
+  const { api, context } = call
   const lookUp = reportedEnds(call)
-  const items: ApiListedGroup[] = page.items.map(({ group, kind }) => ({
+  const items: ApiListedGroup[] = groups.map(({ group, kind }) => ({
     group,
     kind,
     status: null,
   }))
   const { clock } = call.ports
   const deadline = deadlineIn(clock, GROUP_STATUSES_TIMEOUT_MS, call.signal)
-  await forEachConcurrently(page.items, CONCURRENT_GROUPS, async ({ group, kind }, i) => {
+  await forEachConcurrently(groups, CONCURRENT_GROUPS, async ({ group, kind }, i) => {
     if (call.signal.aborted || remainingMs(clock, deadline) === 0) return
     try {
       const found = await within(clock, deadline, 'a group', api.offsets.describe(context, group))
-      const totals = statusOf(found, await groupPartitions(found, lookUp, topic))
+      const totals = statusOf(found, await groupPartitions(found, lookUp, topic), topic)
       items[i] = { group, kind, status: { members: found.members.length, ...totals } }
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error
     }
   })
-  return { total: page.total, items }
+  return items
 }
 
 async function describeGroup(call: Call): Promise<ApiGroup> {
@@ -114,7 +134,7 @@ export const GROUP_ROUTES: readonly Route[] = [
       id: 'listGroups',
       method: 'GET',
       path: '/v1/groups',
-      summary: 'List consumer groups by name',
+      summary: 'List consumer groups by name or lag',
       cost: STATUS,
       query: LIST_QUERY,
       response: GROUPS,

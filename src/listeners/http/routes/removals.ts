@@ -16,6 +16,12 @@ const REMOVAL = z.object({
   previous: z
     .record(z.string(), z.union([z.number(), z.string()]))
     .describe('The policy values that an undo restores.'),
+  expired: z
+    .object({ beforeMs: z.int(), isAll: z.boolean() })
+    .optional()
+    .describe(
+      'Present if retention may remove records at once after an undo: those written before `beforeMs`.',
+    ),
 })
 
 function endRoute(outcome: RemovalOutcome, summary: string): Route {

@@ -8,12 +8,10 @@ import { compactionPolicy, retentionLimits } from '../../../model/topic/policy.t
 import type { TopicSummary } from '../../../model/topic/summary.ts'
 import type { TopicUsage } from '../../../model/topic/usage.ts'
 import { partitionsOf } from '../offsets.ts'
-import { matching, PAGE, pageOf, SLICE } from '../paging.ts'
+import { matching, ORDER, PAGE, pageOf, ranking, SLICE, type SortKey } from '../paging.ts'
 import { type Call, jsonRoute, QUERY, type Route, STATUS } from '../route.ts'
 import { MEASURED_TOPIC, PARTITIONS, TOPICS } from '../schemas.ts'
 import { detailsOf, summaryOf } from '../topic-json.ts'
-
-type SortKey = string | number | null
 
 const BY_METADATA = {
   name: ({ name }) => name,
@@ -34,20 +32,8 @@ const LIST_QUERY = z.strictObject({
     .enum([...(Object.keys(BY_METADATA) as (keyof typeof BY_METADATA)[]), ...BY_USAGE])
     .default('name')
     .describe('Topics whose figure is unknown come last.'),
-  order: z.enum(['asc', 'desc']).default('asc'),
+  order: ORDER,
 })
-
-/** The indexes of the keys in their order. Equal keys keep theirs. */
-function ranking(keys: readonly SortKey[], order: 'asc' | 'desc'): number[] {
-  const sign = order === 'asc' ? 1 : -1
-  return [...keys.keys()].sort((i, j) => {
-    const a = keys[i] ?? null
-    const b = keys[j] ?? null
-    if (a === b) return 0
-    if (a === null || b === null) return a === null ? 1 : -1
-    return a < b ? -sign : sign
-  })
-}
 
 /** Only the page is measured, unless the order depends on the measurements. */
 async function listTopics(
