@@ -1,11 +1,18 @@
 // Calls the HTTP API of the broker that served the page.
 
 import { messageOf } from '../base/errors.ts'
-import type { ApiError, ApiRecordPage, ApiTopic } from '../model/http-api.ts'
+import {
+  type ApiError,
+  type ApiRecordPage,
+  type ApiTopic,
+  REQUEST_ID_HEADER,
+} from '../model/http-api.ts'
+import { toPathSegment } from '../model/path-segment.ts'
+import { forConsole } from './hints.ts'
 
 const STORAGE_KEY = 'eastguard-token'
 const TIMEOUT_MS = 40_000
-/** A window event, sent when the broker rejects the credential. */
+/** A window event, sent when the broker asks for a login. Its detail is the error of a rejected credential. */
 export const LOGIN_NEEDED = 'eastguard-login-needed'
 /** A window event, sent after an action, so that pages refresh at once. */
 export const CHANGED = 'eastguard-changed'
@@ -34,7 +41,7 @@ export function refusal(message: string, hint: string = ''): Error {
 }
 
 export function errorOf(thrown: unknown): ApiError {
-  if (thrown instanceof ApiFailure) return thrown.error
+  if (thrown instanceof ApiFailure) return forConsole(thrown.error)
   return {
     code: 'CONNECTION_FAILED',
     message: `cannot reach the broker (${messageOf(thrown)})`,
@@ -43,11 +50,16 @@ export function errorOf(thrown: unknown): ApiError {
   }
 }
 
+/** Whether a change that failed with this error may have taken effect, or still may. */
+export function leavesDoubt({ code, retriable }: ApiError): boolean {
+  return code === 'INTERNAL' || (retriable && code !== 'TOO_MANY_REQUESTS')
+}
+
 export function pathOf(
   kind: 'topics' | 'groups' | 'brokers' | 'users' | 'transactions' | 'removals',
   name: string,
 ): string {
-  return `${kind}/${encodeURIComponent(name)}`
+  return `${kind}/${toPathSegment(name)}`
 }
 
 /** The path of a change, which fails if the topic has been recreated since it was shown. */
@@ -61,14 +73,23 @@ export function queryOf(values: Readonly<Record<string, string | number>>): stri
   return new URLSearchParams(given.map(([key, value]) => [key, String(value)])).toString()
 }
 
-async function send(path: string, init: RequestInit): Promise<Response> {
-  const headers = { 'content-type': 'application/json', ...(authorization && { authorization }) }
+type Headers = Readonly<Record<string, string>>
+
+async function send(path: string, init: RequestInit, extra: Headers = {}): Promise<Response> {
+  const sent = authorization
+  const headers = {
+    'content-type': 'application/json',
+    ...(sent && { authorization: sent }),
+    ...extra,
+  }
   const response = await fetch(`v1/${path}`, { ...init, headers })
   if (response.ok) return response
-  if (response.status === 401) dispatchEvent(new Event(LOGIN_NEEDED))
-  if (!response.headers.get('content-type')?.includes('json'))
-    throw new Error(`HTTP ${response.status}`)
-  throw new ApiFailure(((await response.json()) as { error: ApiError }).error)
+  const isJson = response.headers.get('content-type')?.includes('json')
+  const error = isJson ? ((await response.json()) as { error?: ApiError }).error : undefined
+  // A late answer to an earlier credential says nothing about the current one.
+  if (response.status === 401 && sent === authorization)
+    dispatchEvent(new CustomEvent(LOGIN_NEEDED, { detail: sent && error && forConsole(error) }))
+  throw error === undefined ? new Error(`HTTP ${response.status}`) : new ApiFailure(error)
 }
 
 export async function get<T>(path: string, cancel?: AbortSignal): Promise<T> {
@@ -76,12 +97,26 @@ export async function get<T>(path: string, cancel?: AbortSignal): Promise<T> {
   return (await send(path, { signal })).json() as Promise<T>
 }
 
-async function call<T>(method: string, path: string, body?: unknown): Promise<T> {
-  const signal = AbortSignal.timeout(TIMEOUT_MS)
-  return (await send(path, { method, body: JSON.stringify(body), signal })).json() as Promise<T>
+/** `crypto.randomUUID` is missing without TLS. */
+export function randomId(): string {
+  return crypto.getRandomValues(new Uint32Array(4)).join('-')
 }
 
-export const post = <T>(path: string, body: unknown): Promise<T> => call('POST', path, body)
+/** The id keeps the browser's own repetition of a request from making the change twice. */
+async function call<T>(
+  method: string,
+  path: string,
+  body?: unknown,
+  headers?: Headers,
+): Promise<T> {
+  const init = { method, body: JSON.stringify(body), signal: AbortSignal.timeout(TIMEOUT_MS) }
+  return (
+    await send(path, init, { [REQUEST_ID_HEADER]: randomId(), ...headers })
+  ).json() as Promise<T>
+}
+
+export const post = <T>(path: string, body: unknown, headers?: Headers): Promise<T> =>
+  call('POST', path, body, headers)
 export const patch = <T>(path: string, body: unknown): Promise<T> => call('PATCH', path, body)
 export const remove = <T>(path: string): Promise<T> => call('DELETE', path)
 

@@ -3,13 +3,16 @@
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import type { ApiError } from '../model/http-api.ts'
 import { CHANGED, errorOf, get } from './api.ts'
+import { dateTime } from './format.ts'
 
 const HISTORY_POINTS = 300
 /** A rate needs two measurements that are at least a second apart. */
 const SECOND_POLL_MS = 1200
+/** A broker answers within 3 s even if its peers are silent, and a request may wait far longer. */
+const LATE_MS = 4000
 
 export interface Polled<T> {
-  /** The last result, which is kept while requests fail for a temporary reason. */
+  /** The last result, which is kept while requests are late or fail for a temporary reason. */
   readonly data?: T
   readonly error?: ApiError
 }
@@ -18,7 +21,7 @@ export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms))
 }
 
-export function useWindowEvent(name: string, listener: () => void): void {
+export function useWindowEvent(name: string, listener: (event: Event) => void): void {
   useLayoutEffect(() => {
     addEventListener(name, listener)
     return () => removeEventListener(name, listener)
@@ -32,6 +35,15 @@ export function useChanges(): number {
   return changes
 }
 
+function noAnswerSince(sentAtMs: number): ApiError {
+  return {
+    code: 'TIMEOUT',
+    message: `the broker has not answered since ${dateTime(sentAtMs)}`,
+    hint: 'if this lasts, open the console on another broker',
+    retriable: true,
+  }
+}
+
 /** Repeats a request while the tab is visible, and after each action. */
 export function usePoll<T>(path: string, intervalMs: number = 2000): Polled<T> {
   const [state, setState] = useState<Polled<T>>({})
@@ -39,15 +51,23 @@ export function usePoll<T>(path: string, intervalMs: number = 2000): Polled<T> {
   useEffect(() => {
     const controller = new AbortController()
     const { signal } = controller
+    const fail = (error: ApiError): void => {
+      if (!signal.aborted) setState((last) => ({ ...(error.retriable && last), error }))
+    }
+    const request = async (): Promise<void> => {
+      const late = setTimeout(fail, LATE_MS, noAnswerSince(Date.now()))
+      try {
+        setState({ data: await get<T>(path, signal) })
+      } catch (thrown) {
+        fail(errorOf(thrown))
+      } finally {
+        clearTimeout(late)
+      }
+    }
     const poll = async (): Promise<void> => {
       const firstMs = path.startsWith('topics') ? SECOND_POLL_MS : intervalMs
       for (let waitMs = firstMs, isFirst = true; !signal.aborted; waitMs = intervalMs) {
-        try {
-          if (isFirst || !document.hidden) setState({ data: await get<T>(path, signal) })
-        } catch (thrown) {
-          const error = errorOf(thrown)
-          if (!signal.aborted) setState((last) => ({ ...(error.retriable && last), error }))
-        }
+        if (isFirst || !document.hidden) await request()
         isFirst = false
         await pause(waitMs)
       }

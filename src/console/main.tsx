@@ -3,6 +3,7 @@
 import { render, type VNode } from 'preact'
 import { useLayoutEffect, useState } from 'preact/hooks'
 import type { Identity } from '../model/access/types.ts'
+import type { ApiError } from '../model/http-api.ts'
 import { LOGIN_NEEDED, setAuthorization } from './api.ts'
 import { usePoll, useWindowEvent } from './hooks.ts'
 import { BrokerPage, BrokersPage } from './pages/brokers.tsx'
@@ -94,16 +95,17 @@ function Shell({ onLogOut }: { onLogOut: () => void }): VNode {
 }
 
 function App(): VNode {
-  const [needsLogin, setNeedsLogin] = useState(false)
-  const logOut = (): void => {
+  const [loggedOut, setLoggedOut] = useState<{ cause: ApiError | null } | undefined>(undefined)
+  const logOut = (cause: ApiError | null): void => {
     setAuthorization(undefined)
-    setNeedsLogin(true)
+    // A failed attempt on the login page ends no login.
+    setLoggedOut((last) => last ?? { cause })
   }
-  useWindowEvent(LOGIN_NEEDED, logOut)
-  return needsLogin ? (
-    <LoginPage onLogin={() => setNeedsLogin(false)} />
+  useWindowEvent(LOGIN_NEEDED, (event) => logOut((event as CustomEvent<ApiError | null>).detail))
+  return loggedOut ? (
+    <LoginPage endedBy={loggedOut.cause} onLogin={() => setLoggedOut(undefined)} />
   ) : (
-    <Shell onLogOut={logOut} />
+    <Shell onLogOut={() => logOut(null)} />
   )
 }
 

@@ -2,6 +2,7 @@
 // so that a link or a reload shows the same. The browser never sends it to the broker.
 
 import { useState } from 'preact/hooks'
+import { fromPathSegment } from '../model/path-segment.ts'
 import { queryOf } from './api.ts'
 import { useWindowEvent } from './hooks.ts'
 
@@ -16,7 +17,7 @@ function currentRoute(): Route {
   const [path = '', ...rest] = location.hash.split('?')
   const query = Object.fromEntries(new URLSearchParams(rest.join('?')))
   try {
-    return { path: path.split('/').slice(1).map(decodeURIComponent), query }
+    return { path: path.split('/').slice(1).map(fromPathSegment), query }
   } catch {
     return { path: ['not-found'], query }
   }

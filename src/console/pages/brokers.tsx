@@ -19,6 +19,7 @@ import { Action, type Plan } from '../ui/action.tsx'
 import { Badge, Empty, Header, Note, PollStatus, Stats } from '../ui/layout.tsx'
 import { BrokerLink, BrokerState, Link, serverColumn } from '../ui/links.tsx'
 import { List, Table } from '../ui/table.tsx'
+import { AfterDrains, CanStop } from './stopping.tsx'
 
 const SILENT = 'A broker that is down reports no version, disk or memory.'
 /** The share from which a meter looks like a warning. */
@@ -103,7 +104,8 @@ function planDrain(broker: ApiBrokerDetails, all: readonly ApiBrokerDetails[]): 
         <p>
           Drain {who}? Its {plural(rangesHeld, 'active range')}
           {storedBytes !== null && ` and ${bytes(storedBytes)} of data`} move to other brokers. It
-          keeps each replica until enough copies exist elsewhere, and you can stop at any time.
+          keeps each replica until enough copies exist elsewhere, and you can end the drain at any
+          time.
         </p>
         {others < 3 && (
           <p class="notice warn">
@@ -127,6 +129,7 @@ export function BrokersPage(): VNode {
       <Header title="Brokers" note="Select one to see its ranges or to drain it" />
       <PollStatus of={polled} />
       <Moves of={polled.data} />
+      {brokers && <AfterDrains brokers={brokers} />}
       {brokers && (
         <section class="card flush" aria-label="Brokers">
           <Table
@@ -218,6 +221,8 @@ export function BrokerPage({ name }: { name: string }): VNode {
       </Header>
       <PollStatus of={polled} />
       <Moves of={polled.data} />
+      {broker.role === 'draining' && <AfterDrains brokers={all} />}
+      {broker.state === 'alive' && <CanStop broker={broker} brokers={all} />}
       {resources === null && <p class="notice warn">{SILENT}</p>}
       <Stats
         values={{

@@ -6,11 +6,13 @@ import { type Margin, showMargin } from '../../model/cluster/margin.ts'
 import { groupedByServer, type Unit, unitAmong } from '../../model/cluster/servers.ts'
 import type { ApiAlerts, ApiBroker, ApiCluster, ApiTraffic } from '../../model/http-api.ts'
 import { bytes, count, duration, sentence } from '../format.ts'
+import { alertForConsole } from '../hints.ts'
 import { useHistory, usePoll } from '../hooks.ts'
 import { Badge, Card, Failure, Header, Note, PollStatus, Stats } from '../ui/layout.tsx'
 import { BrokerLink, BrokerState, Link, serverColumn } from '../ui/links.tsx'
 import { Plot } from '../ui/plot.tsx'
 import { Table } from '../ui/table.tsx'
+import { AfterDrains } from './stopping.tsx'
 import { ratesBetween } from './traffic-rates.ts'
 
 const isAlive = ({ state }: ApiBroker): boolean => state === 'alive'
@@ -26,7 +28,7 @@ function Alerts({ alerts }: ApiAlerts): VNode {
   return (
     <Card title="Alerts">
       <Table
-        rows={alerts}
+        rows={alerts.map(alertForConsole)}
         numeric={['For']}
         wide={['Alert', 'Details']}
         columns={{
@@ -49,7 +51,7 @@ function Alerts({ alerts }: ApiAlerts): VNode {
 }
 
 function FaultTolerance({ unit }: { unit: Unit }): VNode {
-  const { data: margin, error } = usePoll<Omit<Margin, 'risks'>>('cluster/margin', 5000)
+  const { data: margin, error } = usePoll<Margin>('cluster/margin', 5000)
   return (
     <Card title="Fault tolerance">
       <Note>
@@ -128,6 +130,8 @@ export function ClusterPage(): VNode {
   if (cluster === undefined) return <PollStatus of={polled} />
   const brokers = cluster.brokers.filter(({ role }) => role !== 'removed')
   const unhealthy = cluster.unavailable + cluster.underReplicated
+  // A broker that does not answer may be one of those that it last counted as alive.
+  const current = (figure: number): string => count(polled.error ? null : figure)
   const hasWarnings =
     alerts.some(({ state }) => state === 'firing') ||
     brokers.some((broker) => !isAlive(broker) || broker.diskFull)
@@ -141,16 +145,17 @@ export function ClusterPage(): VNode {
       <PollStatus of={polled} />
       <Stats
         values={{
-          'Brokers alive': `${brokers.filter(isAlive).length} of ${brokers.length}`,
-          'Shards with a leader': `${cluster.shardsLed} of ${cluster.shards}`,
+          'Brokers alive': `${current(brokers.filter(isAlive).length)} of ${brokers.length}`,
+          'Shards with a leader': `${current(cluster.shardsLed)} of ${cluster.shards}`,
           Topics: count(cluster.topics),
           'Active ranges': count(cluster.ranges),
-          'Under-replicated': count(cluster.underReplicated),
-          Unavailable: count(cluster.unavailable),
+          'Under-replicated': current(cluster.underReplicated),
+          Unavailable: current(cluster.unavailable),
         }}
       />
       {!polled.error && <Failure error={alerting.error}>Alerts may be missing.</Failure>}
       {alerts.length > 0 && <Alerts alerts={alerts} />}
+      <AfterDrains brokers={cluster.brokers} />
       <FaultTolerance unit={unitAmong(brokers)} />
       <Traffic />
       <Brokers brokers={brokers} />

@@ -84,7 +84,7 @@ function Partitions({ group: { partitions, members } }: { group: ApiGroup }): VN
   )
 }
 
-function Members({ group: { members } }: { group: ApiGroup }): VNode {
+function Members({ group: { members, hasHiddenTopics } }: { group: ApiGroup }): VNode {
   return (
     <Card title="Members">
       <Table
@@ -96,7 +96,7 @@ function Members({ group: { members } }: { group: ApiGroup }): VNode {
           Assignment: ({ assignment }) =>
             assignment
               .map(({ topic, partitions }) => `${topic}: ${spans(partitions) || 'none'}`)
-              .join('; ') || 'none',
+              .join('; ') || (hasHiddenTopics ? 'unknown' : 'none'),
         }}
       />
     </Card>
@@ -105,7 +105,7 @@ function Members({ group: { members } }: { group: ApiGroup }): VNode {
 
 /** Caveats about the total lag. */
 function Warnings({
-  group: { uncommitted, partitions, lag, heldBack },
+  group: { uncommitted, partitions, lag, heldBack, hasHiddenTopics },
 }: {
   group: ApiGroup
 }): VNode {
@@ -114,7 +114,9 @@ function Warnings({
     0,
   )
   const warnings = [
-    lag === null && 'The lag is unknown, because the leader of a partition is unreachable.',
+    hasHiddenTopics
+      ? 'The lag is unknown, because the group reads topics that you may not describe. This page leaves them out.'
+      : lag === null && 'The lag is unknown, because the leader of a partition is unreachable.',
     heldBack !== null &&
       heldBack > 0 &&
       `The lag leaves out ${plural(heldBack, 'record')} that the group cannot read until an open transaction ends.`,
@@ -170,7 +172,7 @@ export function GroupPage({ name }: { name: string }): VNode {
             values={{
               'Total lag': count(group.lag),
               Members: count(group.members.length),
-              Topics: count(topics.length),
+              Topics: count(group.hasHiddenTopics ? null : topics.length),
             }}
           />
           <Warnings group={group} />

@@ -47,6 +47,7 @@ export function GroupList({ topic = '' }: { topic?: string }): VNode {
       keyOf={({ group }) => group}
       numeric={['Members', 'Lag', 'Without a commit', 'Held back']}
       wide={['Name']}
+      sortKeys={{ Name: 'name', Lag: 'lag' }}
       columns={{
         Name: ({ group }) => <Link to="groups" name={group} />,
         State: (row) => <GroupState of={row} state={row.status?.state} />,
@@ -67,13 +68,14 @@ export function GroupList({ topic = '' }: { topic?: string }): VNode {
             holds back.{' '}
             {rows.some(
               ({ group, status }) => !isProducerGroup(group) && typeof status?.lag !== 'number',
-            ) && 'A dash means that a leader is unreachable.'}
+            ) &&
+              'A dash means that a broker did not answer in time, or that you may not describe a topic of the group.'}
           </Note>
         )
       }
     >
-      Start one with <code>eg-cli consume {topic || 'TOPIC'} --group NAME</code>. Groups that you
-      may not describe are not listed.
+      A group appears when its first consumer starts. Groups that you may not describe are not
+      listed.
     </List>
   )
 }

@@ -2,7 +2,9 @@
 
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import type { ApiError } from '../../model/http-api.ts'
 import { get, setAuthorization } from '../api.ts'
+import { sentence } from '../format.ts'
 import { useSubmit } from '../hooks.ts'
 import { Failure } from '../ui/layout.tsx'
 
@@ -10,7 +12,13 @@ function basic(user: string, password: string): string {
   return `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)))}`
 }
 
-export function LoginPage({ onLogin }: { onLogin: () => void }): VNode {
+interface Props {
+  /** The error with which the broker rejected the previous login. */
+  readonly endedBy: ApiError | null
+  readonly onLogin: () => void
+}
+
+export function LoginPage({ endedBy, onLogin }: Props): VNode {
   const isTls = location.protocol === 'https:'
   const [usesPassword, setUsesPassword] = useState(isTls)
   const { busy, error, onSubmit } = useSubmit(async (field) => {
@@ -39,8 +47,14 @@ export function LoginPage({ onLogin }: { onLogin: () => void }): VNode {
         <input name="token" type="password" autocomplete="off" required />
       </label>
       <p class="muted">
-        Create one with <code>eg-cli create-token</code>, or paste a JWT if the cluster uses OIDC.{' '}
-        {!isTls && 'Passwords need TLS.'}
+        {isTls ? (
+          "Press Create token on your user's page to get one"
+        ) : (
+          <>
+            Create one with <code>eg-cli create-token</code>
+          </>
+        )}
+        , or paste a JWT if the cluster uses OIDC. {!isTls && 'Passwords need TLS.'}
       </p>
     </>
   )
@@ -52,6 +66,12 @@ export function LoginPage({ onLogin }: { onLogin: () => void }): VNode {
       </h1>
       {isSecureContext ? (
         <form class="stack" onSubmit={onSubmit}>
+          {endedBy && !error && !busy && (
+            <p role="alert" class="notice warn">
+              <strong>Your login has ended, because the broker no longer accepts it.</strong>{' '}
+              {sentence(endedBy.message)} {sentence(endedBy.hint)}
+            </p>
+          )}
           {fields}
           <Failure error={error} />
           <button type="submit" class="primary" aria-disabled={busy}>

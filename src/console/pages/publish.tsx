@@ -1,12 +1,12 @@
 // The dialog that publishes a record.
 
 import type { VNode } from 'preact'
-import type { ApiProduced, ApiTopic } from '../../model/http-api.ts'
-import { pathOf, post } from '../api.ts'
+import type { ApiTopic } from '../../model/http-api.ts'
 import type { Fields } from '../hooks.ts'
 import { Action, type Plan } from '../ui/action.tsx'
 import { partitionOf } from '../ui/position.tsx'
-import { type TopicProps, typedIfCritical } from './topic-actions.tsx'
+import type { TopicProps } from './topic-actions.tsx'
+import { planWrite } from './write-record.tsx'
 
 function planRecord(topic: ApiTopic, field: Fields): Plan {
   const { name } = topic
@@ -24,34 +24,26 @@ function planRecord(topic: ApiTopic, field: Fields): Plan {
     headers,
     ...partitionOf(field),
   }
-  return {
-    summary: (
-      <>
-        <p>
-          Publish this record to {field('partition') && `partition ${field('partition')} of `}
-          <strong>{name}</strong> {record.key ? `with key ${record.key}` : 'without a key'}? This
-          cannot be undone.
+  const summary = (
+    <>
+      <p>
+        Publish this record to {field('partition') && `partition ${field('partition')} of `}
+        <strong>{name}</strong> {record.key ? `with key ${record.key}` : 'without a key'}? This
+        cannot be undone.
+      </p>
+      {record.value === null ? (
+        <p class="notice warn">Its value is null, so compaction deletes the key.</p>
+      ) : (
+        <pre>{record.value || <em class="muted">empty value</em>}</pre>
+      )}
+      {headers.map(({ key, value }, i) => (
+        <p key={i}>
+          <span class="muted">Header {key}:</span> <code>{value}</code>
         </p>
-        {record.value === null ? (
-          <p class="notice warn">Its value is null, so compaction deletes the key.</p>
-        ) : (
-          <pre>{record.value || <em class="muted">empty value</em>}</pre>
-        )}
-        {headers.map(({ key, value }, i) => (
-          <p key={i}>
-            <span class="muted">Header {key}:</span> <code>{value}</code>
-          </p>
-        ))}
-      </>
-    ),
-    typed: typedIfCritical(topic),
-    async apply() {
-      const { results } = await post<ApiProduced>(`${pathOf('topics', name)}/records`, {
-        records: [record],
-      })
-      return `Stored in partition ${results[0]?.partition} at offset ${results[0]?.offset} of ${name}.`
-    },
-  }
+      ))}
+    </>
+  )
+  return planWrite(topic, record, summary)
 }
 
 export function Publish({ topic, denied }: TopicProps): VNode {

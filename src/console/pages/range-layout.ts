@@ -1,8 +1,12 @@
-// Places a topic's segments on a time axis from 0 to 1.
+// Places a topic's segments on a time axis and a partition axis, each from 0 to 1.
 
 import type { ApiRange, ApiSegment } from '../../model/http-api.ts'
 
 const SEGMENTS_MAX = 1000
+/** All events lie before this point, so that each open segment is wide enough for its label. */
+const HISTORY_END = 0.7
+/** The picture has room for this many labels above each other, and grows if that is too few. */
+const ROWS_MIN = 10
 
 export interface Block {
   readonly range: ApiRange
@@ -17,6 +21,26 @@ interface Layout {
   /** The number of older segments that are not drawn. */
   readonly omitted: number
   readonly ticks: readonly { readonly x: number; readonly atMs: number }[]
+  readonly nowX: number
+}
+
+interface PartitionAxis {
+  /** The picture's height, in labels. */
+  readonly rows: number
+  yOf(partition: number): number
+}
+
+/** To scale, except that each active range has room for its label. */
+export function partitionAxis(ranges: readonly ApiRange[], partitions: number): PartitionAxis {
+  const tops = [0]
+  const active = ranges.filter(({ state }) => state === 'active')
+  for (const range of active.sort((a, b) => a.firstPartition - b.firstPartition)) {
+    const size = range.endPartition - range.firstPartition
+    const height = Math.max(1 / size, ROWS_MIN / partitions)
+    for (let i = 0; i < size; i++) tops.push((tops.at(-1) as number) + height)
+  }
+  const rows = tops.at(-1) as number
+  return { rows, yOf: (partition) => (tops[partition] ?? rows) / rows }
 }
 
 /** Unless `toScale`, events are evenly spaced, so that short segments stay visible. */
@@ -41,10 +65,14 @@ export function layOut(ranges: readonly ApiRange[], nowMs: number, toScale: bool
   const [first = nowMs] = times
   // The browser's clock may be behind the brokers'.
   const span = Math.max(nowMs, (times.at(-1) ?? 0) + 1000) - first
-  const xs = new Map(times.map((at, i) => [at, toScale ? (at - first) / span : i / times.length]))
+  const steps = Math.max(times.length, (times.length - 1) / HISTORY_END)
+  const xs = new Map(
+    times.map((at, i) => [at, toScale ? (HISTORY_END * (at - first)) / span : i / steps]),
+  )
+  const nowX = toScale ? HISTORY_END : 1
   const ticks: { x: number; atMs: number }[] = []
   for (const [atMs, x] of xs)
-    if (x < 0.85 && x - (ticks.at(-1)?.x ?? -1) > 0.16) ticks.push({ x, atMs })
+    if (x < nowX - 0.15 && x - (ticks.at(-1)?.x ?? -1) > 0.16) ticks.push({ x, atMs })
   return {
     blocks: shown.map(({ range, segment, from, to }) => ({
       range,
@@ -54,5 +82,6 @@ export function layOut(ranges: readonly ApiRange[], nowMs: number, toScale: bool
     })),
     omitted: all.length - shown.length,
     ticks,
+    nowX,
   }
 }

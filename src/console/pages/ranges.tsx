@@ -8,7 +8,7 @@ import { Badge, Card } from '../ui/layout.tsx'
 import { type Brokers, hueOf, Replicas, useBrokers } from '../ui/links.tsx'
 import { Table } from '../ui/table.tsx'
 import { ActiveRanges } from './active-ranges.tsx'
-import { type Block, layOut } from './range-layout.ts'
+import { type Block, layOut, partitionAxis } from './range-layout.ts'
 import type { TopicProps } from './topic-actions.tsx'
 
 const percent = (share: number): string => `${share * 100}%`
@@ -25,11 +25,11 @@ function originOf({ parents }: ApiRange): string {
 
 function Segment({
   block,
-  partitions,
+  yOf,
   brokers,
 }: {
   block: Block
-  partitions: number
+  yOf: (partition: number) => number
   brokers: Brokers
 }): VNode {
   const { range, segment, left, right } = block
@@ -43,12 +43,20 @@ function Segment({
         ...hueOf(brokers.get(segment.replicas[0] ?? '')),
         left: percent(left),
         width: percent(right - left),
-        top: percent(range.firstPartition / partitions),
-        height: percent((range.endPartition - range.firstPartition) / partitions),
+        top: percent(yOf(range.firstPartition)),
+        height: percent(yOf(range.endPartition) - yOf(range.firstPartition)),
       }}
     >
       <div>
         <strong>Range {range.range}</strong>
+        {segment.state === 'open' && (
+          <span class="span">
+            <span>
+              {range.endPartition - range.firstPartition > 1 ? 'partitions' : 'partition'}{' '}
+            </span>
+            {partitionSpan(range)}
+          </span>
+        )}
         <Replicas ids={segment.replicas} brokers={brokers} />
         <small>
           {range.segments[0] === segment ? originOf(range) : `Segment ${segment.segment}`}
@@ -66,7 +74,8 @@ function Timeline({
   brokers: Brokers
 }): VNode {
   const [toScale, setToScale] = useState(false)
-  const { blocks, ticks, omitted } = layOut(ranges, Date.now(), toScale)
+  const { blocks, ticks, omitted, nowX } = layOut(ranges, Date.now(), toScale)
+  const { rows, yOf } = partitionAxis(ranges, partitions)
   const marks = new Set([0, 0.25, 0.5, 0.75].map((share) => Math.floor(share * partitions)))
   const scale = (
     <label class="inline">
@@ -79,24 +88,27 @@ function Timeline({
       <div class="scroll">
         <div
           class="timeline"
+          style={{ '--rows': rows }}
           role="img"
           aria-label="Segments by partition and time, as listed in the table below"
         >
           <span class="axis-title">Partition</span>
           {[...marks].map((at) => (
-            <span key={at} class="y-tick" style={{ top: percent(at / partitions) }}>
+            <span key={at} class="y-tick" style={{ top: percent(yOf(at)) }}>
               {at}
             </span>
           ))}
           {blocks.map((block) => (
-            <Segment key={keyOf(block)} block={block} partitions={partitions} brokers={brokers} />
+            <Segment key={keyOf(block)} block={block} yOf={yOf} brokers={brokers} />
           ))}
           {ticks.map(({ x, atMs }) => (
             <span key={atMs} class="x-tick" style={{ left: percent(x) }}>
               {dateTime(atMs).slice(5)}
             </span>
           ))}
-          <span class="x-tick now">now</span>
+          <span class="x-tick now" style={{ right: percent(1 - nowX) }}>
+            now
+          </span>
         </div>
       </div>
       <div class="bar">

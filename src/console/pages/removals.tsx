@@ -3,6 +3,8 @@
 import type { VNode } from 'preact'
 import { POLICY_ROWS } from '../../model/topic/policy.ts'
 import {
+  type DescribedRemovals,
+  type ExpiredRecords,
   NO_DEADLINE_MS,
   type PendingRemoval,
   type PendingRemovals,
@@ -49,23 +51,35 @@ async function end(shown: PendingRemoval, action: 'undo' | 'purge'): Promise<voi
   await post(`${pathOf('removals', topic)}/${action}?${queryOf({ topicId })}`, { kind, deadlineMs })
 }
 
+function expiryText({ beforeMs, isAll }: ExpiredRecords): string {
+  const which = isAll ? 'All its records' : `Any records written before ${dateTime(beforeMs)}`
+  return `${which} are past the topic's retention, which may remove them within seconds of the undo.`
+}
+
 async function planUndo(removal: PendingRemoval): Promise<Plan> {
   const { topic, kind } = removal
   await requireGrant('delete', topic)
+  // More may have expired since the list was read.
+  const expired = (await get<DescribedRemovals>(listPath(topic))).removals[0]?.expired
   return {
-    summary:
-      kind === 'deletion' ? (
-        <p>
-          Bring back <strong>{topic}</strong> with its records and its groups' offsets? Clients that
-          stopped when it was deleted need a restart.
-        </p>
-      ) : (
-        <p>
-          Set the policy of <strong>{topic}</strong> back to {previousText(removal)}? If the change
-          stays in this list, the policy was changed back and forth, and nothing is removed until a
-          purge.
-        </p>
-      ),
+    summary: (
+      <>
+        {kind === 'deletion' ? (
+          <p>
+            Bring back <strong>{topic}</strong> with {!expired && 'its records and '}its groups'
+            offsets? Clients that stopped when it was deleted need a restart.
+          </p>
+        ) : (
+          <p>
+            Set the policy of <strong>{topic}</strong> back to {previousText(removal)}? If the
+            change stays in this list, the policy was changed back and forth, and nothing is removed
+            until a purge.
+          </p>
+        )}
+        {expired && <p class="notice warn">{expiryText(expired)}</p>}
+      </>
+    ),
+    danger: expired?.isAll ? 'Undo anyway' : undefined,
     apply: () =>
       end(removal, 'undo').then(
         () => `Restored ${kind === 'policy' ? 'the policy of ' : ''}${topic}.`,
@@ -129,7 +143,7 @@ export function Removals({ topic = '' }: { topic?: string }): VNode | null {
       />
       <Note>
         Size is the most that a purge would free of one copy.
-        {polled.data?.next && ' There are more, which eg-cli list-removals lists.'}
+        {polled.data?.next && " There are more; open a topic's page to see its own."}
       </Note>
     </Card>
   )

@@ -2,11 +2,11 @@
 
 import type { VNode } from 'preact'
 import { printable } from '../../base/printable.ts'
-import type { ApiProduced, ApiRecord, ApiTopic } from '../../model/http-api.ts'
-import { get, pathOf, post } from '../api.ts'
+import type { ApiRecord, ApiTopic } from '../../model/http-api.ts'
+import { get, pathOf } from '../api.ts'
 import { requireGrant } from '../permissions.ts'
 import { Action, type Plan } from '../ui/action.tsx'
-import { typedIfCritical } from './topic-actions.tsx'
+import { planWrite } from './write-record.tsx'
 
 const HEADER_PREFIX = 'eastguard.dead-letter.'
 
@@ -25,29 +25,21 @@ async function planResend(letter: ApiRecord, name: string): Promise<Plan> {
     value: letter.value,
     headers: letter.headers.filter(({ key }) => !key.startsWith(HEADER_PREFIX)),
   }
-  return {
-    summary: (
-      <>
-        <p>
-          Send this record to <strong>{name}</strong>, with its original key, value and headers? The
-          dead letter stays where it is. This cannot be undone.
+  const summary = (
+    <>
+      <p>
+        Send this record to <strong>{name}</strong>, with its original key, value and headers? The
+        dead letter stays where it is. This cannot be undone.
+      </p>
+      {name === headerOf(letter, 'topic') && (
+        <p class="notice warn">
+          The record came from this topic. Every group that reads the topic gets it again, after any
+          newer records of its key.
         </p>
-        {name === headerOf(letter, 'topic') && (
-          <p class="notice warn">
-            The record came from this topic. Every group that reads the topic gets it again, after
-            any newer records of its key.
-          </p>
-        )}
-      </>
-    ),
-    typed: typedIfCritical(topic),
-    async apply() {
-      const { results } = await post<ApiProduced>(`${pathOf('topics', name)}/records`, {
-        records: [record],
-      })
-      return `Stored in partition ${results[0]?.partition} at offset ${results[0]?.offset} of ${name}.`
-    },
-  }
+      )}
+    </>
+  )
+  return planWrite(topic, record, summary)
 }
 
 /** Shows nothing for a record that is not a dead letter. */

@@ -88,7 +88,11 @@ function Matches({ prefix, ...props }: TopicProps & { prefix: string }): VNode {
 function Upcoming({ summary, ...props }: TopicProps & { summary: ApiScheduleSummary }): VNode {
   const { waiting, recurring, upcoming } = summary
   if (waiting + recurring === 0)
-    return <Empty title="No scheduled records">Schedule one with eg-cli produce --delay.</Empty>
+    return (
+      <Empty title="No scheduled records">
+        Records that producers send with a delay or a due time wait here.
+      </Empty>
+    )
   return (
     <>
       <Rows {...props} rows={upcoming} />

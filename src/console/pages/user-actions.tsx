@@ -220,6 +220,8 @@ export function planToken(user: string, field: Fields): Plan {
         Create a token that has all grants of <strong>{user}</strong> and lasts {request.ttlMs}?
       </p>
     ),
+    doubt:
+      'The token may have been created. If the list shows it, revoke it, because its secret is lost.',
     async apply() {
       const { token, expiresAtMs } = await post<ApiNewToken>(
         `${pathOf('users', user)}/tokens`,

@@ -9,12 +9,19 @@ import { isGranted } from '../permissions.ts'
 
 export type RecordKey = Pick<ApiRecord, 'key' | 'decodedKey'> | 'hidden' | 'unavailable'
 
-async function readKey(
-  { topic, partition, offset }: WaitingRecord,
-  signal: AbortSignal,
-): Promise<RecordKey> {
-  const query = queryOf({ partition, offset, limit: 1, decode: 'true', onOpenTransaction: 'stop' })
-  const page = await get<ApiRecordPage>(`${pathOf('topics', topic)}/records?${query}`, signal)
+/** Reads from the partition of a waiting record. */
+export function recordsPath(
+  { topic, partition }: WaitingRecord,
+  offset: number,
+  limit: number,
+): string {
+  const query = queryOf({ partition, offset, limit, decode: 'true', onOpenTransaction: 'stop' })
+  return `${pathOf('topics', topic)}/records?${query}`
+}
+
+async function readKey(waiting: WaitingRecord, signal: AbortSignal): Promise<RecordKey> {
+  const { offset } = waiting
+  const page = await get<ApiRecordPage>(recordsPath(waiting, offset, 1), signal)
   const [record] = page.records
   return record?.offset === offset
     ? { key: record.key, decodedKey: record.decodedKey }

@@ -7,13 +7,14 @@ import { countUnfinished } from '../../model/group/lag.ts'
 import type { RecordRequest } from '../../model/group/progress.ts'
 import type { WaitingRecord } from '../../model/group/summary.ts'
 import type { ApiGroupPartition, ApiGroupProgress } from '../../model/http-api.ts'
-import { pathOf, post, queryOf } from '../api.ts'
+import { pathOf, post, queryOf, refusal } from '../api.ts'
 import { count, dateTime, duration, plural, spans } from '../format.ts'
 import { usePoll } from '../hooks.ts'
 import { type Denied, requireGrant } from '../permissions.ts'
 import { Action, type Plan } from '../ui/action.tsx'
 import { Badge, Card, Failure, Stats } from '../ui/layout.tsx'
 import { PAGE_ROWS, Pager, Table } from '../ui/table.tsx'
+import { BatchChoice } from './batch-choice.tsx'
 import { Preview } from './record.tsx'
 import { type RecordKey, useKeys } from './waiting-keys.ts'
 
@@ -22,12 +23,21 @@ interface Props {
   readonly denied: Denied
 }
 
+interface RecordProps extends Props {
+  readonly progress: ApiGroupProgress
+  readonly record: WaitingRecord
+}
+
+function offsetsOf({ offset, lastOffset }: WaitingRecord): string {
+  return lastOffset > offset ? `offsets ${offset}–${lastOffset}` : `offset ${offset}`
+}
+
 async function planRequest(
   action: RecordRequest['action'],
-  group: string,
-  { topic, partition, offset, lastOffset }: WaitingRecord,
-  { partitions }: ApiGroupProgress,
+  { group, record, progress: { partitions } }: RecordProps,
+  offset: number = record.offset,
 ): Promise<Plan> {
+  const { topic, partition } = record
   await requireGrant('consume', topic)
   const topicId = partitions.find((each) => each.topic === topic)?.topicId ?? ''
   const isRetry = action === 'retry'
@@ -35,15 +45,15 @@ async function planRequest(
     summary: (
       <>
         <p>
-          {isRetry ? 'Retry' : 'Give up'} offset {offset} in partition {partition} of{' '}
-          <strong>{topic}</strong>? A running group does so within seconds, and a stopped one when
-          it starts.
+          {isRetry ? `Retry ${offsetsOf(record)}` : `Give up offset ${offset}`} in partition{' '}
+          {partition} of <strong>{topic}</strong>? A running group does so within seconds, and a
+          stopped one when it starts.
         </p>
         {!isRetry && (
           <p class="notice warn">
             The record goes to the group's deadLetterTopic or onFailure, and is skipped if there is
-            neither. {lastOffset > offset && 'The rest of its batch is tried again.'} This cannot be
-            undone.
+            neither. {record.lastOffset > record.offset && 'The rest of its batch is tried again.'}{' '}
+            This cannot be undone.
           </p>
         )}
       </>
@@ -60,17 +70,52 @@ async function planRequest(
   }
 }
 
-function planRetryAll(group: string, total: number): Plan {
+function Requests(props: RecordProps): VNode {
+  const { record, denied } = props
+  const isBatch = record.lastOffset > record.offset
+  const isGivenUp = record.state === 'given-up' || record.pendingRequest === 'give-up'
+  const givenUp = isBatch
+    ? 'a record of this batch was given up, and the others are tried again without a request'
+    : 'this record was given up, which cannot be undone'
+  return (
+    <>
+      <Action
+        title={`Retry ${offsetsOf(record)}`}
+        label="Retry"
+        tone="small"
+        blocked={denied.consume ?? (isGivenUp && givenUp)}
+        review={() => planRequest('retry', props)}
+      />
+      <Action
+        title={`Give up ${isBatch ? 'one of ' : ''}${offsetsOf(record)}`}
+        label="Give up"
+        tone="small"
+        blocked={denied.consume}
+        review={(field) =>
+          planRequest('give-up', props, isBatch ? Number(field('offset')) : record.offset)
+        }
+      >
+        {isBatch && <BatchChoice batch={record} />}
+      </Action>
+    </>
+  )
+}
+
+function planRetryAll(group: string): Plan {
   return {
     summary: (
       <p>
-        Retry {plural(total, 'waiting record')}, including those that a handler has postponed? A
-        running group does so within seconds, and a stopped one when it starts.
+        Retry all waiting records, including those that a handler has postponed, but not those that
+        were given up? A running group does so within seconds, and a stopped one when it starts.
       </p>
     ),
     async apply() {
-      await post(`${pathOf('groups', group)}/retry-all`, {})
-      return 'The request was stored.'
+      const { records } = await post<{ records: number }>(
+        `${pathOf('groups', group)}/retry-all`,
+        {},
+      )
+      if (records === 0) throw refusal('no record was retried: they have finished or were given up')
+      return `The request was stored for ${plural(records, 'record')}.`
     },
   }
 }
@@ -129,20 +174,7 @@ function Records({ group, denied, progress }: Props & { progress: ApiGroupProgre
         State: (record) => <State record={record} />,
         Attempts: ({ attempts }) => count(attempts),
         'Next try': nextTry,
-        Actions: (record) =>
-          (['retry', 'give-up'] as const).map((action) => {
-            const label = action === 'retry' ? 'Retry' : 'Give up'
-            return (
-              <Action
-                key={action}
-                title={`${label} offset ${record.offset}`}
-                label={label}
-                tone="small"
-                blocked={denied.consume}
-                review={() => planRequest(action, group, record, progress)}
-              />
-            )
-          }),
+        Actions: (record) => <Requests {...{ group, denied, progress, record }} />,
       }}
     />
   )
@@ -185,11 +217,7 @@ export function WaitingRecords({
         <Card
           title="Waiting records"
           tools={
-            <Action
-              title="Retry all"
-              blocked={denied.consume}
-              review={async () => planRetryAll(group, waitingRecords.total)}
-            />
+            <Action title="Retry all" blocked={denied.consume} review={() => planRetryAll(group)} />
           }
         >
           <Records group={group} denied={denied} progress={data} />

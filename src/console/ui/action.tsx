@@ -3,12 +3,13 @@
 
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { CHANGED, errorOf } from '../api.ts'
+import { CHANGED, errorOf, leavesDoubt } from '../api.ts'
 import { sentence } from '../format.ts'
 import { type Fields, useSubmit, useWindowEvent } from '../hooks.ts'
 import { Failure, type Parent } from './layout.tsx'
 
 const TOAST_MS = 6000
+const DOUBT = 'The change may have been made.'
 
 export interface Progress {
   /** Aborts when the dialog closes. */
@@ -22,6 +23,10 @@ export interface Plan {
   readonly danger?: string | undefined
   /** The name that the user must type to confirm. */
   readonly typed?: string | undefined
+  /** What to say if `apply` fails without a clear answer. */
+  readonly doubt?: string | undefined
+  /** Whether `apply` may then run again, because it cannot make the change twice. */
+  readonly isRepeatable?: (() => boolean) | undefined
   /** Makes the change. A string result is shown briefly; an element stays in the dialog. */
   readonly apply?: ((progress: Progress) => Promise<string | VNode>) | undefined
 }
@@ -78,6 +83,17 @@ function Submit({ plan, isDisabled }: { plan: Plan | undefined; isDisabled: bool
   )
 }
 
+function Doubt({ plan: { doubt = DOUBT, isRepeatable } }: { plan: Plan }): VNode {
+  return (
+    <p role="alert" class="notice warn">
+      <strong>{doubt}</strong>{' '}
+      {isRepeatable?.()
+        ? 'It is safe to confirm again.'
+        : 'Close this dialog and check before you repeat it.'}
+    </p>
+  )
+}
+
 interface DialogProps {
   readonly action: ActionProps
   readonly onClose: () => void
@@ -93,17 +109,23 @@ function Dialog({ action, onClose, onToast }: DialogProps): VNode {
   const [typed, setTyped] = useState('')
   const [progress, show] = useState('')
   const [result, setResult] = useState<VNode | undefined>(undefined)
+  const [isInDoubt, setInDoubt] = useState(false)
+  const isSpent = isInDoubt && !plan?.isRepeatable?.()
   const isConfirmed = plan?.typed === undefined || typed.trim() === plan.typed
-  const apply = async ({ apply: run }: Plan): Promise<void> => {
-    if (run === undefined || !isConfirmed) return
+  const apply = async ({ apply: run, doubt = DOUBT }: Plan): Promise<void> => {
+    if (run === undefined || !isConfirmed || isSpent) return
     try {
       const outcome = await run({ signal: closing.signal, show })
       if (typeof outcome !== 'string') return setResult(outcome)
       dialog.current?.close()
       onToast({ tone: 'good', text: outcome })
     } catch (thrown) {
+      const failure = errorOf(thrown)
+      const mayBeDone = isInDoubt || leavesDoubt(failure)
+      setInDoubt(mayBeDone)
       if (!closing.signal.aborted) throw thrown
-      onToast({ tone: 'bad', text: `${title}: ${sentence(errorOf(thrown).message)}` })
+      const text = `${title}: ${sentence(failure.message)}`
+      onToast({ tone: 'bad', text: mayBeDone ? `${text} ${doubt}` : text })
     } finally {
       show('')
       dispatchEvent(new Event(CHANGED))
@@ -124,7 +146,8 @@ function Dialog({ action, onClose, onToast }: DialogProps): VNode {
     () => (step.current?.querySelector('input') ?? step.current)?.focus(),
     [plan, result],
   )
-  const canSubmit = !blocked && !result && (plan ? plan.apply !== undefined : Boolean(children))
+  const canSubmit =
+    !blocked && !result && !isSpent && (plan ? plan.apply !== undefined : Boolean(children))
   return (
     <dialog ref={dialog} class="card" aria-label={title} onClose={onClose}>
       <form class="stack" onSubmit={onSubmit}>
@@ -150,11 +173,12 @@ function Dialog({ action, onClose, onToast }: DialogProps): VNode {
           </p>
         )}
         <Failure error={error} />
+        {plan && isInDoubt && !result && <Doubt plan={plan} />}
         <div class="buttons">
           <button type="button" onClick={() => dialog.current?.close()}>
-            {canSubmit && !busy ? 'Cancel' : 'Close'}
+            {canSubmit && !busy && !isInDoubt ? 'Cancel' : 'Close'}
           </button>
-          {plan && !result && children && (
+          {plan && !result && !isInDoubt && children && (
             <button type="button" disabled={busy} onClick={() => setPlan(undefined)}>
               Back
             </button>

@@ -54,6 +54,7 @@ async function userSteps(t: TestContext, ui: Operator, root: EastGuard): Promise
   await t.test('a password logs in and is not stored', async () => {
     await logIn(ui, 'admin', 'wrong')
     await ui.see('The user name or password is wrong')
+    assert.equal(await page.getByText('Your login has ended').count(), 0)
     await ui.screenshot('login')
     await logIn(ui, 'admin', ADMIN.password)
     await ui.see(/^No topics$/)
@@ -136,6 +137,8 @@ async function userSteps(t: TestContext, ui: Operator, root: EastGuard): Promise
       await ui.see('Its connections are closed')
       await ui.screenshot('revoke-token')
       await ui.confirm('Revoke token', 'Log in to EastGuard')
+      await ui.see(/Your login has ended.* The token is wrong, expired or revoked/)
+      await ui.screenshot('login-ended')
       assert.deepEqual(
         urls.filter((url) => /secret|egt_/.test(url)),
         [],
@@ -208,6 +211,19 @@ async function grantSteps(t: TestContext, ui: Operator, root: EastGuard): Promis
       await ui.screenshot('no-grant')
     },
   )
+
+  await t.test("a group's hidden topic is not named, and makes its lag unknown", async () => {
+    await produce(root, 'hidden', 2)
+    await using consumer = root.consumer({ group: 'audit', topic: 'hidden', from: 'earliest' })
+    await consumer[Symbol.asyncIterator]().next()
+    await access.grant('dana', [groupGrant('describe', 'audit')])
+    await ui.open('groups/audit')
+    await ui.see('the group reads topics that you may not describe')
+    await ui.stat('Total lag–')
+    await ui.page.getByRole('cell', { name: 'unknown' }).waitFor()
+    assert.doesNotMatch(await ui.page.locator('main').innerText(), /hidden/)
+    await ui.screenshot('hidden-topic')
+  })
 
   await t.test("a waiting record's key is read and shown only with the consume grant", async () => {
     await admin.createTopic('payouts', { policy: { partitions: 1 } })

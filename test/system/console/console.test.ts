@@ -6,6 +6,7 @@ import { EastGuard } from '../../../src/index.ts'
 import { startCluster } from '../../../src/testing.ts'
 import { accessSteps } from './access-steps.ts'
 import { NEEDS_CHROMIUM, Operator, openPage } from './browser.ts'
+import { claimSteps } from './claim-steps.ts'
 import { clusterSteps } from './cluster-steps.ts'
 import { focusSteps } from './focus-steps.ts'
 import { groupSteps } from './group-steps.ts'
@@ -47,4 +48,8 @@ test("the console's pages for workers [long]", NEEDS_CHROMIUM, async (t) =>
 
 test("the console's page for scheduled records [long]", NEEDS_CHROMIUM, async (t) =>
   onCluster(t, new Operator(await openPage(t)), [scheduleSteps]),
+)
+
+test('the console claims only what is so [long]', NEEDS_CHROMIUM, async (t) =>
+  onCluster(t, new Operator(await openPage(t)), [claimSteps]),
 )

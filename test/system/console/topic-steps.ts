@@ -80,6 +80,7 @@ export async function topicSteps(t: TestContext, { ui, client }: Scene): Promise
   await t.test('a deduplication window is set without a warning', async () => {
     await ui.review('Edit deduplication_window_ms', { value: '1d' })
     await ui.confirm('Confirm', 'deduplication_window_ms is now 1 d')
+    await admin.alterTopic('orders', { deduplicationWindowMs: 0 })
   })
 
   await t.test('partitions are added, and a trim deletes only what it previewed', async () => {
