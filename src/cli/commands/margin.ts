@@ -17,7 +17,6 @@ import {
 import type { NodeId } from '../../model/ids.ts'
 import type { CommandContext } from '../context.ts'
 import { sleepUnlessInterrupted } from '../failure.ts'
-import { plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 import { brokerNamed } from './broker-names.ts'
 import { ifAvailable, isLive } from './broker-survey.ts'

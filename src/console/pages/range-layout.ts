@@ -27,7 +27,7 @@ interface Layout {
 interface PartitionAxis {
   /** The picture's height, in labels. */
   readonly rows: number
-  yOf(partition: number): number
+  readonly yOf: (partition: number) => number
 }
 
 /** To scale, except that each active range has room for its label. */

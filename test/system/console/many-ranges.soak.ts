@@ -42,7 +42,7 @@ test(
     for (const width of [390, wide.width]) {
       await ui.page.setViewportSize({ ...wide, width })
       const labels = await ui.page.evaluate<string[]>(LABELS_IN_SIGHT)
-      assert.deepEqual(labels.map((label) => /(\S+) \d \d \d$/.exec(label)?.[1]).sort(), [
+      assert.deepEqual(labels.map((label) => /(\S+) \d \d \d$/.exec(label)?.[1] ?? label).sort(), [
         '0',
         '1',
         '16–31',
