@@ -4,6 +4,7 @@ import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { type Deadline, remainingMs } from '../../base/timing.ts'
 import { unknownGroup } from '../../model/group/errors.ts'
+import { hasHiddenTopics } from '../../model/group/hidden-topics.ts'
 import { backlogOf, hasBacklog, totalBacklog } from '../../model/group/lag.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import type { GroupOffsets } from '../../model/group/offsets.ts'
@@ -32,7 +33,8 @@ export async function describeGroup(
   )
   const partitions = byTopic.flat()
   const state = members.length > 0 ? 'active' : 'empty'
-  return { group, kind, state, members, partitions, ...totalBacklog(partitions) }
+  const hidden = hasHiddenTopics(found) && { hasHiddenTopics: true as const }
+  return { group, kind, state, members, partitions, ...totalBacklog(partitions), ...hidden }
 }
 
 export async function groupPartitionsIn(

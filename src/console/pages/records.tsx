@@ -66,8 +66,9 @@ function Filters({
         first={first}
         at={offset ?? timestamp}
         partition={partition}
-      />
-      <TimeField label="End before (optional)" name="end" ms={end} />
+      >
+        <TimeField label="End before (optional)" name="end" ms={end} />
+      </PositionFields>
       <label class="wide">
         Exact key
         <input name="exactKey" type="search" defaultValue={key} />

@@ -4,10 +4,12 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { dateTime } from '../format.ts'
 import type { Fields } from '../hooks.ts'
+import type { Parent } from './layout.tsx'
 
 const STARTS = { latest: 'Latest', earliest: 'Earliest', offset: 'Offset', timestamp: 'Time' }
 
-interface PositionProps {
+/** The children are further fields before the partition. */
+interface PositionProps extends Parent {
   readonly label: string
   readonly first: string
   /** Other choices than the usual, by value. */
@@ -45,6 +47,7 @@ export function PositionFields({
   starts = STARTS,
   at,
   partition,
+  children,
 }: PositionProps): VNode {
   const [start, setStart] = useState(first)
   const initial = (start === first && at) || ''
@@ -71,6 +74,7 @@ export function PositionFields({
         </label>
       )}
       {start === 'timestamp' && <TimeField label="Local time" name="at" ms={initial} required />}
+      {children}
       <label>
         Partition{start !== 'offset' && ' (optional)'}
         <input

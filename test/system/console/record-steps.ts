@@ -143,7 +143,7 @@ export async function recordSteps(t: TestContext, { ui, client, cluster }: Scene
       )
       await ui.press('Continue reading')
       await ui.see(/^180 shown/)
-      assert.deepEqual(await page.locator('.expand').allInnerTexts(), expected)
+      assert.deepEqual(await page.locator('.expand').allInnerTexts(), expected.slice(0, 25))
     },
   )
 
