@@ -44,6 +44,8 @@ export type {
   Data,
   ForceableEnd,
   IsolationLevel,
+  KeyInputOf,
+  KeyOf,
   KeySpan,
   OffsetAt,
   OpenTelemetryApi,
@@ -58,11 +60,18 @@ export type {
   SendOptions,
   SendResult,
   TextLog,
+  TopicDefinition,
+  TopicSerde,
   TransactionReadOptions,
   TrimmedPartition,
   TrimOptions,
+  TypedConsumerOptions,
+  TypedRecord,
   UnreadableRecords,
+  ValueInputOf,
+  ValueOf,
 } from './client/api.ts'
+export { defineTopic } from './client/define-topic.ts'
 export type * from './client/group/api.ts'
 export { headerValue } from './client/headers.ts'
 export { keyHash as xxh32 } from './client/key-hash.ts'
@@ -71,6 +80,7 @@ export type {
   CancelOutcome,
   ScheduledRecord,
   ScheduleResult,
+  TypedScheduledRecord,
 } from './client/producer/schedule-api.ts'
 export type * from './client/run/api.ts'
 export { RetryAfter, type RetryAfterOptions } from './client/run/retry-after.ts'

@@ -6,15 +6,26 @@ import type { Acks } from '../model/topic/policy.ts'
 import type { Log } from '../ports/log.ts'
 import type { Access, Credentials } from './admin/access-api.ts'
 import type { Admin } from './admin/api.ts'
-import type { Consumer, ConsumerOptions } from './consumer/api.ts'
-import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
-import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
+import type { Consumer, ConsumerOptions, TypedConsumerOptions } from './consumer/api.ts'
+import type { GroupConsumer, GroupConsumerOptions, TypedGroupConsumerOptions } from './group/api.ts'
+import type { Pipeline, TypedPipelineOptions } from './pipeline/api.ts'
 import type { Scheduler } from './producer/schedule-api.ts'
 import type { AsyncDeserializers, AsyncSerializers } from './serialization.ts'
-import type { Table, TableOptions } from './table/api.ts'
+import type { Table, TableOptions, TypedTableOptions } from './table/api.ts'
 import type { TlsOptions } from './tls-options.ts'
 import type { Transactional, TransactionalOptions } from './transaction/api.ts'
-import type { Bytes, CallOptions, CloseOptions, Data, Partitioner, RecordSender } from './types.ts'
+import type {
+  Bytes,
+  CallOptions,
+  CloseOptions,
+  Data,
+  KeyInputOf,
+  KeyOf,
+  Partitioner,
+  RecordSender,
+  TopicDefinition,
+  ValueOf,
+} from './types.ts'
 
 export type * from './admin/api.ts'
 export type * from './consumer/api.ts'
@@ -100,12 +111,22 @@ export interface Client extends AsyncDisposable {
   consumer<K = Bytes, V = Bytes>(
     options: ConsumerOptions & AsyncDeserializers<K, V>,
   ): Consumer<K, V>
+  consumer<T extends TopicDefinition>(
+    options: TypedGroupConsumerOptions<T>,
+  ): GroupConsumer<KeyOf<T>, ValueOf<T>>
+  consumer<T extends TopicDefinition>(
+    options: TypedConsumerOptions<T>,
+  ): Consumer<KeyOf<T>, ValueOf<T>>
   consumer(options: ConsumerOptions): Consumer
   /** Consumes, transforms and produces with each output record stored exactly once. */
   pipeline<K = Bytes, V = Bytes, OutK = Data, OutV = Data>(
-    options: PipelineOptions<K, V, OutK, OutV>,
+    options: TypedPipelineOptions<K, V, OutK, OutV>,
   ): Pipeline
   /** A live view of the newest value of each key. */
+  table<T extends TopicDefinition>(
+    topic: T,
+    options?: TypedTableOptions<KeyOf<T>, ValueOf<T>>,
+  ): Table<KeyOf<T>, ValueOf<T>, KeyInputOf<T>>
   table<K = Bytes, V = Bytes>(topic: string, options?: TableOptions<K, V>): Table<K, V>
   admin(): Admin
   /** Manages users, grants and tokens. The options apply to each of its calls. */

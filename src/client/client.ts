@@ -18,31 +18,37 @@ import type {
   Consumer,
   ConsumerOptions,
   Data,
+  KeyInputOf,
+  KeyOf,
   Producer,
   ProducerOptions,
+  TopicDefinition,
+  TypedConsumerOptions,
+  ValueOf,
 } from './api.ts'
 import { type Closeable, closeWithin } from './closing.ts'
 import { LogConsumer } from './consumer/consumer.ts'
 import { ReadToEnd } from './consumer/read-to-end.ts'
 import { consumerSettings } from './consumer/settings.ts'
 import { deserializing } from './deserializing.ts'
-import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
+import type { GroupConsumer, GroupConsumerOptions, TypedGroupConsumerOptions } from './group/api.ts'
 import { groupSettings } from './group/settings.ts'
 import { adaptedLog, isLog, LOG_NEEDED } from './log.ts'
 import { Cluster } from './network/cluster.ts'
 import { loginOf } from './network/login.ts'
 import { DEFAULT_CONNECT_TIMEOUT_MS, DEFAULT_REQUEST_TIMEOUT_MS } from './network/timings.ts'
-import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
+import type { Pipeline, TypedPipelineOptions } from './pipeline/api.ts'
 import { ExactlyOncePipeline } from './pipeline/pipeline.ts'
 import type { ClientPorts } from './ports.ts'
 import { BatchingProducer, type ProducerOwner } from './producer/producer.ts'
 import { isTransactional, producerSettings } from './producer/settings.ts'
 import { RunningConsumer } from './run/running-consumer.ts'
 import type { AsyncDeserializers, AsyncSerializers } from './serialization.ts'
-import type { Table, TableOptions } from './table/api.ts'
+import type { Table, TableOptions, TypedTableOptions } from './table/api.ts'
 import { TopicTable } from './table/table.ts'
 import { telemetryOf } from './telemetry/telemetry.ts'
 import { tracedProducer } from './telemetry/traced-producer.ts'
+import { forReading, forTable, nameOf } from './topic-definition.ts'
 import { TransactionalProducer } from './transaction/transactional-producer.ts'
 import { hasFields, TEXT_LENGTH_MAX } from './validation/arguments.ts'
 import { explainMissingRun } from './validation/equivalents.ts'
@@ -132,8 +138,15 @@ export class EastGuardClient implements Client {
   consumer<K = Bytes, V = Bytes>(
     options: ConsumerOptions & AsyncDeserializers<K, V>,
   ): Consumer<K, V>
+  consumer<T extends TopicDefinition>(
+    options: TypedGroupConsumerOptions<T>,
+  ): GroupConsumer<KeyOf<T>, ValueOf<T>>
+  consumer<T extends TopicDefinition>(
+    options: TypedConsumerOptions<T>,
+  ): Consumer<KeyOf<T>, ValueOf<T>>
   consumer(options: ConsumerOptions): Consumer
-  consumer(options: ConsumerOptions | GroupConsumerOptions): Consumer | GroupConsumer {
+  consumer(given: unknown): Consumer<unknown, unknown> | GroupConsumer<unknown, unknown> {
+    const options = forReading(given) as ConsumerOptions | GroupConsumerOptions
     if (namesGroup(options)) this.checkOpen()
     else this.checkOpenToHandlers()
     const onClosed = (): void => this.untrack(consumer)
@@ -148,7 +161,7 @@ export class EastGuardClient implements Client {
   }
 
   pipeline<K = Bytes, V = Bytes, OutK = Data, OutV = Data>(
-    options: PipelineOptions<K, V, OutK, OutV>,
+    options: TypedPipelineOptions<K, V, OutK, OutV>,
   ): Pipeline {
     this.checkOpen()
     const pipeline: Pipeline = new ExactlyOncePipeline(this.cluster, options, () =>
@@ -157,9 +170,15 @@ export class EastGuardClient implements Client {
     return this.track(pipeline, this.members)
   }
 
-  table<K = Bytes, V = Bytes>(topic: string, options: TableOptions<K, V> = {}): Table<K, V> {
+  table<T extends TopicDefinition>(
+    topic: T,
+    options?: TypedTableOptions<KeyOf<T>, ValueOf<T>>,
+  ): Table<KeyOf<T>, ValueOf<T>, KeyInputOf<T>>
+  table<K = Bytes, V = Bytes>(topic: string, options?: TableOptions<K, V>): Table<K, V>
+  table<K, V>(topic: string | TopicDefinition, given: TableOptions<K, V> = {}): Table<K, V> {
     this.checkOpenToHandlers()
-    const table: Table<K, V> = new TopicTable(this.cluster, topic, options, () =>
+    const options = forTable(topic, given) as TableOptions<K, V>
+    const table: Table<K, V> = new TopicTable(this.cluster, nameOf(topic), options, () =>
       this.untrack(table),
     )
     return this.track(table)

@@ -5,7 +5,8 @@ import { EastGuardError } from '../base/errors.ts'
 import type { ConsumerBatch, ConsumerRecord } from './api.ts'
 import { describeFailure } from './schema-issues.ts'
 import type { AsyncDeserializers, AsyncSerializers } from './serialization.ts'
-import { type Fields, hasFields, isOmitted } from './validation/arguments.ts'
+import { deserializerFor, isDefinition } from './topic-definition.ts'
+import { type Fields, hasFields, isOmitted, isThenable } from './validation/arguments.ts'
 
 export type AnySerializers = AsyncSerializers<unknown, unknown>
 export type AnyDeserializers = AsyncDeserializers<unknown, unknown>
@@ -41,9 +42,14 @@ export function copyOf(record: Fields): Record<string, unknown> {
 
 /** Throws INVALID_ARGUMENT. The record's shape is validated later, by `encodeRecord`. */
 export function serializeRecord(record: unknown, serializers: AnySerializers): unknown {
-  const { keySerializer: keys, valueSerializer: values } = serializers
-  if ((keys ?? values) === undefined || !hasFields(record)) return record
+  if (!hasFields(record)) return record
+  const { topic } = record
+  const definition = isDefinition(topic) ? topic : undefined
+  const keys = definition?.key ?? serializers.keySerializer
+  const values = definition?.value ?? serializers.valueSerializer
+  if ((keys ?? values) === undefined) return record
   const copy = copyOf(record)
+  if (definition !== undefined) copy['topic'] = definition.name
   const { key, value } = copy
   let keyData: unknown
   try {
@@ -59,15 +65,8 @@ export function serializeRecord(record: unknown, serializers: AnySerializers): u
 }
 
 export function serializerError(cause: unknown): EastGuardError {
-  const message = `could not serialize a record: ${String(cause)}`
+  const message = `could not serialize a record: ${describeFailure(cause)}`
   return new EastGuardError('INVALID_ARGUMENT', message, { cause })
-}
-
-export function isThenable(value: unknown): value is PromiseLike<unknown> {
-  return (
-    typeof value === 'object' &&
-    typeof (value as Partial<Promise<never>> | null)?.then === 'function'
-  )
 }
 
 function ignoreRejection(result: unknown): void {
@@ -91,7 +90,8 @@ export function deserializeRecord(
   deserializers: AnyDeserializers,
 ): AnyRecord | Promise<AnyRecord> {
   if (!hasDeserializer(deserializers)) return record
-  const { keyDeserializer: keys, valueDeserializer: values } = deserializers
+  const keys = deserializerFor(deserializers.keyDeserializer, record.topic)
+  const values = deserializerFor(deserializers.valueDeserializer, record.topic)
   let key: unknown
   try {
     key = keys === undefined || record.key === null ? record.key : keys.deserialize(record.key)

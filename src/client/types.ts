@@ -54,6 +54,32 @@ export interface ProducerRecord<K = Data, V = Data> {
   readonly deduplicationId?: Data | undefined
 }
 
+/** Converts keys or values. It writes the type `Input`, and reads the type `Output`. */
+export interface TopicSerde<Input, Output> {
+  readonly serialize: (value: Input) => Data | PromiseLike<Data>
+  readonly deserialize: (bytes: Bytes) => Output | PromiseLike<Output>
+}
+
+/** The result of `defineTopic`: a name with the types that are read, and those that are written. */
+export interface TopicDefinition<K = unknown, V = unknown, KeyInput = never, ValueInput = never> {
+  readonly name: string
+  readonly key: TopicSerde<KeyInput, K>
+  readonly value: TopicSerde<ValueInput, V>
+}
+
+/** The type of the keys that are read from a topic. */
+export type KeyOf<T extends TopicDefinition> = Awaited<ReturnType<T['key']['deserialize']>>
+export type ValueOf<T extends TopicDefinition> = Awaited<ReturnType<T['value']['deserialize']>>
+/** The type of the keys that are written to a topic. */
+export type KeyInputOf<T extends TopicDefinition> = Parameters<T['key']['serialize']>[0]
+export type ValueInputOf<T extends TopicDefinition> = Parameters<T['value']['serialize']>[0]
+
+/** A record for a defined topic. The definition converts it, and not the producer's serializers. */
+export interface TypedRecord<T extends TopicDefinition>
+  extends Omit<ProducerRecord<KeyInputOf<T>, ValueInputOf<T>>, 'topic'> {
+  readonly topic: T
+}
+
 /** Where a record was stored. */
 export interface RecordPlace {
   readonly partition: number
@@ -112,6 +138,18 @@ export interface ConsumerBatch<K = Bytes, V = Bytes> {
   readonly highWatermark: number
 }
 
+/** Each record of a batch has the types of its own topic. */
+interface RecordOf<T, K, V>
+  extends Omit<
+    ProducerRecord<
+      T extends TopicDefinition ? KeyInputOf<T> : K,
+      T extends TopicDefinition ? ValueInputOf<T> : V
+    >,
+    'topic'
+  > {
+  readonly topic: T
+}
+
 /** The send methods shared by a producer and its transactions. */
 export interface RecordSender<K, V> {
   /**
@@ -123,13 +161,18 @@ export interface RecordSender<K, V> {
    * ABORTED, CLOSED or a broker error. `detail.maybeStored` is true if the record may have been
    * stored despite the error.
    */
-  send(record: ProducerRecord<K, V>, options?: SendOptions): Promise<RecordPlace>
+  send<T extends TopicDefinition = never>(
+    record: ProducerRecord<K, V> | TypedRecord<T>,
+    options?: SendOptions,
+  ): Promise<RecordPlace>
   /**
    * As `send` for each, with one promise for all. Not atomic: rejects with the first failure once
    * every record has settled, and `detail.results` holds a `SendResult` for each record.
    */
-  sendBatch(
-    records: readonly ProducerRecord<K, V>[],
+  sendBatch<Topics extends readonly (string | TopicDefinition)[] | [] = never>(
+    records:
+      | readonly ProducerRecord<K, V>[]
+      | { readonly [I in keyof Topics]: RecordOf<Topics[I], K, V> },
     options?: SendOptions,
   ): Promise<readonly RecordPlace[]>
 }

@@ -1,7 +1,7 @@
 // The public types of stand-alone consumers, documented in docs/reference/sdk.md.
 
 import type { EastGuardError } from '../../base/errors.ts'
-import type { Bytes, ConsumerBatch, ConsumerRecord } from '../types.ts'
+import type { Bytes, ConsumerBatch, ConsumerRecord, TopicDefinition } from '../types.ts'
 
 /** Where a consumer begins in each partition. */
 export type ConsumeFrom =
@@ -85,6 +85,11 @@ export interface ConsumerOptions extends TransactionReadOptions {
   readonly idleTimeoutMs?: number
   /** Ends the iteration with ABORTED. */
   readonly signal?: AbortSignal
+}
+
+export interface TypedConsumerOptions<T extends TopicDefinition>
+  extends Omit<ConsumerOptions, 'topic'> {
+  readonly topic: T
 }
 
 export interface Consumer<K = Bytes, V = Bytes>

@@ -3,7 +3,14 @@
 import type { OffsetAt } from '../admin/api.ts'
 import type { ConsumerOptions } from '../consumer/api.ts'
 import type { Destination, RunOptions } from '../run/api.ts'
-import type { Bytes, CallOptions, CloseOptions, ConsumerBatch, ConsumerRecord } from '../types.ts'
+import type {
+  Bytes,
+  CallOptions,
+  CloseOptions,
+  ConsumerBatch,
+  ConsumerRecord,
+  TopicDefinition,
+} from '../types.ts'
 
 export interface TopicPartition {
   readonly topic: string
@@ -75,6 +82,13 @@ export interface GroupConsumerOptions extends SharedOptions {
   readonly onAssigned?: (partitions: readonly AssignedPartition[]) => unknown
   /** Awaited before the partitions are released. May call `commit`, unless they are lost. */
   readonly onRevoked?: (partitions: readonly TopicPartition[], reason: RevokeReason) => unknown
+}
+
+/** Give either `topic` or `topics`. Each record is read by the definition of its topic. */
+export interface TypedGroupConsumerOptions<T extends TopicDefinition>
+  extends Omit<GroupConsumerOptions, 'topic' | 'topics' | 'pattern'> {
+  readonly topic?: T
+  readonly topics?: readonly T[]
 }
 
 /** A record or batch that is processed in the background. End it with `finish` or `abandon`. */

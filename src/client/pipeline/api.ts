@@ -1,6 +1,10 @@
 // The public types of exactly-once pipelines, documented in docs/develop/transactions.md#pipelines.
 
-import type { ConsumerStatus, GroupConsumerOptions } from '../group/api.ts'
+import type {
+  ConsumerStatus,
+  GroupConsumerOptions,
+  TypedGroupConsumerOptions,
+} from '../group/api.ts'
 import type { FailureOptions, HandlerContext, RetryOptions } from '../run/api.ts'
 import type { AsyncDeserializers, AsyncSerializers } from '../serialization.ts'
 import type {
@@ -11,6 +15,7 @@ import type {
   Data,
   Partitioner,
   ProducerRecord,
+  TopicDefinition,
 } from '../types.ts'
 
 export type OutputRecord<K = Data, V = Data> = Omit<
@@ -44,6 +49,20 @@ export interface PipelineOptions<K = Bytes, V = Bytes, OutK = Data, OutV = Data>
   readonly concurrency?: number
   /** Retries of `transform`. Default: none. */
   readonly retry?: RetryOptions
+}
+
+/** The input, the output or both may be defined topics. */
+export interface TypedPipelineOptions<K, V, OutK, OutV>
+  extends Omit<PipelineOptions<K, V, OutK, OutV>, 'input' | 'output'> {
+  readonly input:
+    | PipelineOptions<K, V>['input']
+    | Omit<TypedGroupConsumerOptions<TopicDefinition<K, V>>, 'autoCommit'>
+  readonly output:
+    | PipelineOptions<K, V, OutK, OutV>['output']
+    | {
+        readonly topic: TopicDefinition<unknown, unknown, OutK, OutV>
+        readonly partitioner?: Partitioner
+      }
 }
 
 export interface Pipeline extends AsyncDisposable {

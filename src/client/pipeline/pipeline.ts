@@ -42,6 +42,7 @@ import { batchTask } from '../run/tasks.ts'
 import { withTopicRole } from '../run/topic-role.ts'
 import { withRunningTime } from '../suspension.ts'
 import { tracedOutputs } from '../telemetry/traced-producer.ts'
+import { forReading, forWriting, nameOf } from '../topic-definition.ts'
 import { invalidArgument, isOmitted, objectArgument } from '../validation/arguments.ts'
 import { callback, checkOptions, text, whole } from '../validation/options.ts'
 import type { Pipeline, PipelineOptions } from './api.ts'
@@ -108,8 +109,8 @@ export class ExactlyOncePipeline implements Pipeline {
       options,
     )
     this.cluster = cluster
-    this.input = groupSettings(input as GroupConsumerOptions)
-    this.output = checkOptions("a pipeline's output", OUTPUT, output)
+    this.input = groupSettings(forReading(input) as GroupConsumerOptions)
+    this.output = checkOptions("a pipeline's output", OUTPUT, forWriting(output))
     this.transform = transform
     this.concurrency = concurrency
     this.retry = retrySettings(retry)
@@ -310,7 +311,7 @@ export class ExactlyOncePipeline implements Pipeline {
   private serialize(input: unknown): SerializedRecord {
     const { topic } = this.output
     const fields = objectArgument("the transform's result", input)
-    if ((fields['topic'] ?? topic) !== topic)
+    if ((nameOf(fields['topic']) ?? topic) !== topic)
       throw invalidArgument(
         "the topic of the transform's result",
         fields['topic'],

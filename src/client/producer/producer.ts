@@ -21,6 +21,8 @@ import { closeWithin } from '../closing.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { addressName, type TopicRoute } from '../network/route.ts'
 import { STALL_WARNING_MS } from '../network/timings.ts'
+import { nameOf } from '../topic-definition.ts'
+import type { TopicDefinition } from '../types.ts'
 import { signalOption } from '../validation/call-options.ts'
 import { ProducerBatch } from './batch.ts'
 import { CancelOutcomes } from './cancel-outcomes.ts'
@@ -155,16 +157,20 @@ export class BatchingProducer implements Producer {
     const toSend = scheduleRecord(record, this.settings, this.cluster.ports.clock.wall())
     const { topic, scheduleId } = record
     this.signalOf('schedule', options)
-    this.cluster.prefetch(topic)
+    this.cluster.prefetch(nameOf(topic))
     const { offset, duplicate } = await this.send(toSend, options)
     return { scheduleId: scheduleId ?? idOfOffset(offset), ...(duplicate && { duplicate }) }
   }
 
-  async cancel(topic: string, scheduleId: string, options?: SendOptions): Promise<CancelOutcome> {
+  async cancel(
+    topic: string | TopicDefinition,
+    scheduleId: string,
+    options?: SendOptions,
+  ): Promise<CancelOutcome> {
     const signal = this.signalOf('cancel', options)
     const { offset } = await this.send(cancelRecord(topic, scheduleId, this.settings), options)
     this.outcomes ??= new CancelOutcomes(this.cluster, this.settings.deliveryTimeoutMs)
-    return await this.outcomes.of(topic, offset, signal)
+    return await this.outcomes.of(nameOf(topic), offset, signal)
   }
 
   init(): Promise<never> {

@@ -1,7 +1,14 @@
 // The public types of scheduled delivery, documented in docs/reference/schedules.md.
 
 import type { CancelOutcome } from '../../model/schedule/cancel-outcome.ts'
-import type { Data, ProducerRecord, SendOptions } from '../types.ts'
+import type {
+  Data,
+  KeyInputOf,
+  ProducerRecord,
+  SendOptions,
+  TopicDefinition,
+  ValueInputOf,
+} from '../types.ts'
 
 export type { CancelOutcome }
 
@@ -20,6 +27,11 @@ export interface ScheduledRecord<K = Data, V = Data>
   readonly scheduleId?: string | undefined
 }
 
+export interface TypedScheduledRecord<T extends TopicDefinition>
+  extends Omit<ScheduledRecord<KeyInputOf<T>, ValueInputOf<T>>, 'topic'> {
+  readonly topic: T
+}
+
 export interface ScheduleResult {
   /** For `cancel`. A record without one gets an id such as '@17'. */
   readonly scheduleId: string
@@ -33,11 +45,18 @@ export interface Scheduler<K, V> {
    * Resolves when every replica has the record. The brokers append it to its topic once it is due.
    * Rejects like `send`, or with INVALID_SCHEDULE or SCHEDULES_FULL.
    */
-  schedule(record: ScheduledRecord<K, V>, options?: SendOptions): Promise<ScheduleResult>
+  schedule<T extends TopicDefinition = never>(
+    record: ScheduledRecord<K, V> | TypedScheduledRecord<T>,
+    options?: SendOptions,
+  ): Promise<ScheduleResult>
   /**
    * 'cancelled': the record will not be delivered, and a recurring schedule fires no further tick.
    * 'too-late': it has been or is being delivered. 'unknown': nothing waits under the id, and nothing
    * has ended under it in the last ten minutes.
    */
-  cancel(topic: string, scheduleId: string, options?: SendOptions): Promise<CancelOutcome>
+  cancel(
+    topic: string | TopicDefinition,
+    scheduleId: string,
+    options?: SendOptions,
+  ): Promise<CancelOutcome>
 }

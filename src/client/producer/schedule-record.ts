@@ -16,6 +16,7 @@ import { cancelHeaders, scheduleHeaders } from '../../model/schedule/options.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import { isCompacted, type TopicPolicy } from '../../model/topic/policy.ts'
 import { copyOf } from '../record-conversion.ts'
+import { isDefinition, nameOf } from '../topic-definition.ts'
 import type { ProducerRecord } from '../types.ts'
 import {
   hasFields,
@@ -69,8 +70,9 @@ export function scheduleRecord(
   const { delayMs, deliverAt: at, cron, timeZone, scheduleId } = input
   const deliverAt = types.isDate(at) ? at.getTime() : at
   const options = { delayMs, deliverAt, cron, timeZone, scheduleId, partition }
+  const log = logOf(topic, settings)
   return {
-    topic: logOf(topic, settings),
+    topic: isDefinition(topic) ? { ...topic, name: log } : log,
     partition: 0,
     key,
     value,
@@ -113,7 +115,7 @@ function logOf(topic: unknown, { acks = 'all' }: ProducerSettings): string {
     throw new EastGuardError('INVALID_ACKS', `scheduling needs acks 'all', not '${acks}'`, {
       hint: "create the producer with acks: 'all'",
     })
-  const name = topicArgument(topic)
+  const name = topicArgument(nameOf(topic))
   checkTopicName(name)
   return scheduleLogName(name)
 }

@@ -1,13 +1,8 @@
 // Serializes and encodes a record. With an asynchronous serializer, the other fields are checked and
 // copied at once, so that the caller may reuse its buffers.
 
-import {
-  type AnySerializers,
-  isThenable,
-  serializeRecord,
-  serializerError,
-} from '../record-conversion.ts'
-import type { Fields } from '../validation/arguments.ts'
+import { type AnySerializers, serializeRecord, serializerError } from '../record-conversion.ts'
+import { type Fields, isThenable } from '../validation/arguments.ts'
 import { tooLarge, typed } from './errors.ts'
 import type { RecordBytes, WaitingRecord } from './pending-send.ts'
 import { capture, dataBytes, encodeRecord, recordSize } from './record.ts'

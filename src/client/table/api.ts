@@ -18,16 +18,23 @@ export interface TableOptions<K = Bytes, V = Bytes>
   readonly signal?: AbortSignal
 }
 
+export type TypedTableOptions<K, V> = Omit<
+  TableOptions<K, V>,
+  'keySerializer' | keyof Deserializers<K, V>
+>
+
 /**
  * The newest value of each key of a topic, kept up to date in memory in whole transactions. Without deserializers, keys
  * and values are Buffers. Reading it throws before `ready`, and once it has failed or been closed.
  */
-export interface Table<K = Bytes, V = Bytes> extends Iterable<[key: K, value: V]>, AsyncDisposable {
+export interface Table<K = Bytes, V = Bytes, KeyInput = K>
+  extends Iterable<[key: K, value: V]>,
+    AsyncDisposable {
   /** Resolves when the table has the records acknowledged before its start, in whole transactions. */
   readonly ready: Promise<void>
   readonly size: number
   /** Without a `keySerializer`, the key must be bytes or a string, which is taken as UTF-8. */
-  get(key: K | string | Uint8Array): V | undefined
-  has(key: K | string | Uint8Array): boolean
+  get(key: KeyInput | string | Uint8Array): V | undefined
+  has(key: KeyInput | string | Uint8Array): boolean
   close(): Promise<void>
 }

@@ -4,11 +4,13 @@
 import { Buffer } from 'node:buffer'
 import { types } from 'node:util'
 import { EastGuardError } from '../../base/errors.ts'
-import { isThenable } from '../record-conversion.ts'
 import { describeFailure } from '../schema-issues.ts'
-import type { Deserializer } from '../serialization.ts'
-import { invalidType } from '../validation/arguments.ts'
+import { UNCHECKED } from '../schema-serdes.ts'
+import type { Deserializer, Serializer } from '../serialization.ts'
+import { invalidType, isThenable } from '../validation/arguments.ts'
 import type { TableOptions } from './api.ts'
+
+type KeySerializer<K> = Serializer<K> & { readonly [UNCHECKED]?: Serializer<K>['serialize'] }
 
 export class TableConversion<K, V> {
   private readonly topic: string
@@ -20,8 +22,9 @@ export class TableConversion<K, V> {
   }
 
   keyBytes(key: unknown): Buffer {
-    const { keySerializer } = this.options
-    const data = keySerializer === undefined ? key : keySerializer.serialize(key as K)
+    const keys: KeySerializer<K> | undefined = this.options.keySerializer
+    const data =
+      keys === undefined ? key : (keys[UNCHECKED]?.(key as K) ?? keys.serialize(key as K))
     if (typeof data === 'string' || types.isUint8Array(data)) return Buffer.from(data)
     if (isThenable(data)) {
       data.then(undefined, () => {})

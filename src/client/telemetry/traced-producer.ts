@@ -9,6 +9,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { CloseOptions, ConsumerRecord, Producer, ProducerRecord } from '../api.ts'
 import { headerList } from '../producer/record.ts'
 import { copyOf } from '../record-conversion.ts'
+import { nameOf } from '../topic-definition.ts'
 import type { Transaction } from '../transaction/api.ts'
 import { hasFields, isIterable, isOmitted } from '../validation/arguments.ts'
 import type { Outgoing, Telemetry } from './telemetry.ts'
@@ -125,7 +126,8 @@ function prepare(record: unknown, telemetry: Telemetry): Prepared {
   const unchanged = (to: unknown) => () => to as ProducerRecord
   if (!hasFields(record)) return { topic: undefined, headers: [], withContext: unchanged(record) }
   const fields = copyOf(record)
-  const { topic, headers: given } = fields
+  const { headers: given } = fields
+  const topic = nameOf(fields['topic'])
   const name = typeof topic === 'string' && topic !== '' ? topic : undefined
   // An iterator can be read only once.
   const listed = isIterable(given) ? [...given] : given

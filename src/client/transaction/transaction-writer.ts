@@ -3,11 +3,12 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { TransactionalProducer } from '../../model/transaction/types.ts'
-import type { ProducerRecord, RecordPlace } from '../api.ts'
+import type { ProducerRecord, RecordPlace, SendOptions } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { BatchingProducer } from '../producer/producer.ts'
 import type { FencedIdentity } from '../producer/sender.ts'
 import type { ProducerSettings } from '../producer/settings.ts'
+import { nameOf } from '../topic-definition.ts'
 import type { Transaction } from './api.ts'
 import { TransactionWrites } from './own-writes.ts'
 
@@ -57,8 +58,9 @@ export class TransactionWriter {
     this.writes = new TransactionWrites(cluster, () => producer.flush(), isCalling)
     this.transaction = {
       ...KAFKAJS_METHODS,
-      send: (record, options) => this.watch([record], () => producer.send(record, options)),
-      sendBatch: (records, options) =>
+      send: (record: ProducerRecord, options?: SendOptions) =>
+        this.watch([record], () => producer.send(record, options)),
+      sendBatch: (records: readonly ProducerRecord[], options?: SendOptions) =>
         this.watch(records, () => producer.sendBatch(records, options)),
     }
   }
@@ -102,7 +104,10 @@ export class TransactionWriter {
     if (!this.isOpen) return this.refuse()
     const sent = send()
     // The records may be invalid, in which case `sent` rejects.
-    this.writes.track(sent, Array.isArray(records) ? records.map((each) => each?.topic) : [])
+    this.writes.track(
+      sent,
+      Array.isArray(records) ? records.map((each) => nameOf(each?.topic)) : [],
+    )
     sent.catch((error: unknown) => {
       this.failure ??= { error }
     })

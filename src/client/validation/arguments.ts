@@ -51,6 +51,13 @@ export function optionalObject(name: string, value: unknown): Fields {
   return isOmitted(value) ? {} : objectArgument(name, value)
 }
 
+export function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return (
+    typeof value === 'object' &&
+    typeof (value as Partial<Promise<never>> | null)?.then === 'function'
+  )
+}
+
 export function topicArgument(value: unknown): string {
   if (typeof value !== 'string') {
     throw invalidArgument('the topic name', value, 'a string is needed')

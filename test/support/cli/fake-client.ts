@@ -89,8 +89,8 @@ export class FakeClient implements Client {
       return { partition: 0, offset: list.length - 1, timestamp: 1_700_000_000_000 }
     }
     return {
-      send: async (record) => store(record),
-      sendBatch: async (records) => records.map(store),
+      send: async (record: ProducerRecord) => store(record),
+      sendBatch: async (records: readonly ProducerRecord[]) => records.map(store),
       init: () => Promise.reject(new Error('the CLI runs no transactions')),
       transaction: () => Promise.reject(new Error('the CLI runs no transactions')),
       schedule: () => Promise.reject(new Error('the fake client has no schedules')),
