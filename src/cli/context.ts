@@ -22,7 +22,8 @@ export interface CommandContext {
   readonly runOperatorCommand: typeof runOperatorCommand
   /** A new token, and the process that runs this command. */
   readonly newRestartClaim: () => RestartClaim
-  /** Input for `produce`; undefined in the REPL and scripts, which read commands from it. */
+  readonly env: Readonly<Record<string, string | undefined>>
+  /** Input for `produce` and `apply`; undefined in the REPL and scripts, which read commands from it. */
   readonly stdin: Readable | undefined
   /** True when the command was typed at the interactive prompt. */
   readonly atPrompt: boolean

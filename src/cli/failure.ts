@@ -96,7 +96,7 @@ export function printFailure(out: Output, error: unknown, where: string = ''): v
     return
   }
   // In any other message a line break comes from user-supplied text, and is escaped.
-  const multiline = code === 'INVALID_CONFIG' || error instanceof CommanderError
+  const multiline = code === 'INVALID_CONFIG' || 'faults' in own || error instanceof CommanderError
   const [first = '', ...rest] = multiline ? message.split('\n') : [message]
   out.error(`${where}${first}`, code === 'ABORTED' ? undefined : code)
   for (const line of rest) out.error(line)

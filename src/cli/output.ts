@@ -7,6 +7,7 @@ import type { Writable } from 'node:stream'
 import { Presets, SingleBar } from 'cli-progress'
 import { fromUtf8 } from '../base/bytes.ts'
 import { printable, printableJson } from '../base/printable.ts'
+import { parseSize } from '../base/units.ts'
 import { type Cell, drawTable } from './table.ts'
 
 export type Json =
@@ -177,6 +178,17 @@ export function showBytesCount(bytes: number): string {
     unit = next
   }
   return `${value.toFixed(1)} ${unit}`
+}
+
+const EXACT_UNITS = ['TiB', 'TB', 'GiB', 'GB', 'MiB', 'MB', 'KiB', 'kB']
+
+/** For a setting. Unlike `showBytesCount`, the text stands for the same value when it is typed back. */
+export function showExactBytes(bytes: number): string {
+  const rounded = showBytesCount(bytes)
+  if (parseSize(rounded) === bytes) return rounded
+  const sizeOf = (unit: string): number => parseSize(`1${unit}`) as number
+  const unit = EXACT_UNITS.find((each) => bytes % sizeOf(each) === 0) ?? 'B'
+  return `${bytes / sizeOf(unit)} ${unit}`
 }
 
 export function showDuration(ms: number): string {

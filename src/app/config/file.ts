@@ -1,6 +1,12 @@
 // Finds and parses the configuration file.
 
-import { parseDocument, type YAMLError } from 'yaml'
+import {
+  type Document,
+  type ParseOptions,
+  parseDocument,
+  type SchemaOptions,
+  type YAMLError,
+} from 'yaml'
 import { expandPath, type PathInputs } from './paths.ts'
 
 /** In order of preference. */
@@ -77,15 +83,25 @@ type ParsedYaml =
   | { readonly problem: string }
   | { readonly problem?: undefined; readonly value: unknown; readonly warnings: readonly string[] }
 
-export function parseYaml(text: string): ParsedYaml {
+export function yamlDocument(
+  text: string,
+  options: ParseOptions & SchemaOptions = {},
+): Document.Parsed {
   // YAML counts a lone CR as a line break, but the parser does not.
-  const parsed = parseDocument(text.replace(/\r\n?/g, '\n'), { logLevel: 'error' })
+  return parseDocument(text.replace(/\r\n?/g, '\n'), { ...options, logLevel: 'error' })
+}
+
+export const UNRESOLVED_ALIAS =
+  'an alias cannot be resolved; put a value that starts with * in quotes'
+
+export function parseYaml(text: string): ParsedYaml {
+  const parsed = yamlDocument(text)
   const invalid = (reason: string): ParsedYaml => ({ problem: reason + pasteHint(text) })
   if (parsed.errors[0] !== undefined) return invalid(describeProblem(parsed.errors[0]))
   try {
     return { value: parsed.toJS(), warnings: parsed.warnings.map(describeProblem) }
   } catch {
-    return invalid('an alias cannot be resolved; put a value that starts with * in quotes')
+    return invalid(UNRESOLVED_ALIAS)
   }
 }
 
@@ -103,13 +119,18 @@ const PROBLEMS: Partial<Record<YAMLError['code'], string>> = {
 }
 
 /** The parser's own messages quote the file, which may hold secrets. */
-function describeProblem({ code, linePos }: YAMLError): string {
+export function problemOf({ code }: YAMLError): string {
+  return PROBLEMS[code] ?? 'unexpected text; a value may need quotes'
+}
+
+function describeProblem(error: YAMLError): string {
+  const { linePos } = error
   const place = linePos === undefined ? '' : `line ${linePos[0].line}, column ${linePos[0].col}: `
-  return place + (PROBLEMS[code] ?? 'unexpected text; a value may need quotes')
+  return place + problemOf(error)
 }
 
 /** Text pasted from a web page often has no-break spaces, which look like ordinary ones. */
-function pasteHint(text: string): string {
+export function pasteHint(text: string): string {
   const index = text.split(/\r\n?|\n/).findIndex((line) => line.includes('\u00A0'))
   return index < 0 ? '' : ` (line ${index + 1} has a no-break space: use an ordinary space)`
 }

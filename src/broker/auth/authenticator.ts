@@ -12,6 +12,7 @@ import {
   SALT_BYTES,
   TOKEN_USER_PREFIX,
   tokenIdOf,
+  WRONG_PASSWORD,
 } from '../../model/access/credentials.ts'
 import { OIDC_USER_PREFIX, prefixOf } from '../../model/access/oidc.ts'
 import { type ClientFirst, serverChallenge } from '../../model/access/scram.ts'
@@ -209,7 +210,7 @@ export class Authenticator {
     if (account !== undefined && isProven) return account
     const message = name.startsWith(TOKEN_USER_PREFIX)
       ? 'the token is wrong, expired or revoked'
-      : 'the user name or password is wrong'
+      : WRONG_PASSWORD
     throw this.failure(host, name, message)
   }
 

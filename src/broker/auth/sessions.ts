@@ -7,6 +7,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { PeriodicTask } from '../../base/periodic-task.ts'
 import type { AccessState } from '../../core/metadata/types.ts'
+import { lockedMessage } from '../../model/access/credentials.ts'
 import { ADMINISTER, findGrant } from '../../model/access/grants.ts'
 import type { Quota, User } from '../../model/access/types.ts'
 import type { Principal } from '../api/request-context.ts'
@@ -103,7 +104,7 @@ export class LoginSession implements Principal {
 
 export function userLocked(name: string): EastGuardError {
   const hint = 'an administrator can unlock it with eg-cli unlock-user'
-  return new EastGuardError('AUTHENTICATION_FAILED', `user '${name}' is locked`, { hint })
+  return new EastGuardError('AUTHENTICATION_FAILED', lockedMessage(name), { hint })
 }
 
 export function credentialEnded({ metadata }: AuthDependencies, name: string): EastGuardError {

@@ -3,6 +3,7 @@
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import { showGrant } from '../../model/access/grants.ts'
+import { parsePattern, showPattern } from '../../model/access/pattern.ts'
 import { type Grant, OPERATIONS_OF, type ResourceType } from '../../model/access/types.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
@@ -24,7 +25,7 @@ function withTarget(command: Command, help: string): Command {
     .option('--transactional-id <name>', help, collect)
 }
 
-function grantsOf(
+export function grantsOf(
   operations: string,
   { topic = [], group = [], transactionalId = [] }: Target,
 ): Grant[] {
@@ -43,8 +44,7 @@ function grantsOf(
       throw new UsageError(
         `'${unknown}' is not an operation on a ${resource}: use ${known.join(', ')}`,
       )
-    const prefix = pattern.endsWith('*')
-    const name = prefix ? pattern.slice(0, -1) : pattern
+    const { name, prefix } = parsePattern(pattern)
     return known
       .filter((each) => words.includes(each) || words.includes('all'))
       .map((operation) => ({ operation, resource, name, prefix }))
@@ -89,7 +89,7 @@ export function addGrantCommands(program: Command, context: () => CommandContext
           user,
           operation,
           resource,
-          prefix ? `${name}*` : name,
+          showPattern({ name, prefix }),
         ]),
       )
     })

@@ -7,7 +7,7 @@ import { choicesText, parseValue, policyKeyName } from '../../model/topic/policy
 import { LIMIT_KEYS } from '../../model/topic/removal.ts'
 import { checkTypedRetention, exactRetention } from '../../model/topic/typed-window.ts'
 import { UsageError } from '../failure.ts'
-import { showBytesCount, showDuration } from '../output.ts'
+import { showDuration, showExactBytes } from '../output.ts'
 import { isUnlimited, meansUnlimited } from './arguments.ts'
 
 const HOUR_MS = 3_600_000
@@ -22,7 +22,7 @@ interface NumberFormat {
 
 const SIZE: NumberFormat = {
   read: parseSize,
-  show: showBytesCount,
+  show: showExactBytes,
   form: 'a size such as 64KiB, 1MiB or 10GiB',
 }
 
@@ -33,7 +33,7 @@ const FORMATS = {
     form: 'a whole number',
   },
   ratio: {
-    read: (text) => (/^\d*\.?\d+$/.test(text) ? Number(text) : undefined),
+    read: (text) => (/^\d*\.?\d+(e-\d+)?$/.test(text) ? Number(text) : undefined),
     show: String,
     form: 'a number from 0 to 1',
   },
@@ -42,7 +42,7 @@ const FORMATS = {
   rate: {
     ...SIZE,
     read: (text) => parseSize(text.replace(/\/s$/, '')),
-    show: (value) => `${showBytesCount(value)}/s`,
+    show: (value) => `${showExactBytes(value)}/s`,
   },
 } satisfies Record<string, NumberFormat>
 
@@ -109,7 +109,7 @@ export function unitNotes(settings: readonly string[]): string[] {
 }
 
 /** Reads every form that `showPolicyValue` prints. */
-function valueOf(row: PolicyKey, text: string): unknown {
+export function valueOf(row: PolicyKey, text: string): unknown {
   const word = text.toLowerCase()
   // The default of a required key is a setting of the broker.
   if (word === 'default' && !row.required && 'default' in row) return row.default
@@ -121,7 +121,7 @@ function valueOf(row: PolicyKey, text: string): unknown {
   return isLimit ? Number.MAX_SAFE_INTEGER : undefined
 }
 
-function advice(row: PolicyKey, text: string): string {
+export function advice(row: PolicyKey, text: string): string {
   if ('choices' in row) return `write ${choicesText(row)}`
   const ambiguity = row.type === 'duration' ? durationAmbiguity(text) : undefined
   const { form, show } = FORMATS[row.type]

@@ -3,6 +3,7 @@
 import { type Command, Option } from 'commander'
 import { policyArgument } from '../../client/admin/arguments.ts'
 import type { RemovalPreview } from '../../client/admin/preview-api.ts'
+import type { ScheduleSummary } from '../../client/admin/schedules-api.ts'
 import type { CreatedTopic, PolicyChanges } from '../../client/api.ts'
 import { countServers, serverOfListed } from '../../model/cluster/servers.ts'
 import { checkKeysMayMove } from '../../model/topic/added-partitions.ts'
@@ -19,7 +20,7 @@ import { idleLocalRetention } from '../../model/topic/remote-storage.ts'
 import { compactsMore, keepingBoth, removesMore } from '../../model/topic/removal.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
-import { plural, showBytesCount, showDuration } from '../output.ts'
+import { plural, showDuration, showExactBytes } from '../output.ts'
 import { collect, wholeNumber } from './arguments.ts'
 import { checkCanAsk, propose } from './consent.ts'
 import { describeTopic, topicJson } from './describe-topic.ts'
@@ -178,6 +179,28 @@ function addDelete(program: Command, context: () => CommandContext): void {
     .action((name: string, flags: { readonly yes?: true }) => deleteTopic(context(), name, flags))
 }
 
+/** What a change would remove, with the lines that say so. */
+export interface Removal {
+  readonly preview: RemovalPreview
+  readonly consequences: readonly string[]
+}
+
+export async function describeDeletion(
+  context: CommandContext,
+  name: string,
+): Promise<Removal & { readonly schedules: ScheduleSummary | undefined }> {
+  const [preview, schedules] = await Promise.all([
+    previewOf(context, (admin, dryRun) => admin.deleteTopic(name, dryRun)),
+    findSchedules(context, name),
+  ])
+  const consequences = [
+    ...impactLines(preview.impact, (records) => `${name} has ${records}`),
+    ...(schedules ? [`this also deletes its ${countsText(schedules)}`] : []),
+    ...windowLines(preview.undoWindowMs),
+  ]
+  return { preview, schedules, consequences }
+}
+
 async function deleteTopic(
   context: CommandContext,
   name: string,
@@ -185,16 +208,10 @@ async function deleteTopic(
 ): Promise<void> {
   const { out, client, call } = context
   checkCanAsk(context, flags, `delete-topic ${name}`)
-  const [{ impact, undoWindowMs: windowMs }, schedules] = await Promise.all([
-    previewOf(context, (admin, dryRun) => admin.deleteTopic(name, dryRun)),
-    findSchedules(context, name),
-  ])
+  const { preview, schedules, consequences } = await describeDeletion(context, name)
+  const { impact, undoWindowMs: windowMs } = preview
   await propose(context, {
-    consequences: [
-      ...impactLines(impact, (records) => `${name} has ${records}`),
-      ...(schedules ? [`this also deletes its ${countsText(schedules)}`] : []),
-      ...windowLines(windowMs),
-    ],
+    consequences,
     asks: flags.yes !== true,
     question: `delete ${name} and all its records?`,
     declined: `${name} was not deleted`,
@@ -274,10 +291,30 @@ async function alterTopic(
 
 async function reviewPolicy(
   context: CommandContext,
-  { name, policy }: TopicView,
+  topic: TopicView,
   changes: PolicyChanges,
   { yes, config = [] }: AlterOptions,
 ): Promise<RemovalPreview | undefined> {
+  const { name, policy } = topic
+  const removal = await describePolicyRemoval(context, topic, changes)
+  if (removal === undefined) return undefined
+  const after = withChanges(policy, policyArgument(changes))
+  const changed = changeLines(policy, after, []).map((line) => line.trim())
+  await propose(context, {
+    consequences: [...unitNotes(config), ...removal.consequences],
+    asks: yes !== true,
+    question: `alter ${name} (${changed.join(', ')})?`,
+    declined: `${name} was not altered`,
+  })
+  return removal.preview
+}
+
+/** Undefined if the topic would keep all that it keeps now. */
+export async function describePolicyRemoval(
+  context: CommandContext,
+  { name, policy }: TopicView,
+  changes: PolicyChanges,
+): Promise<Removal | undefined> {
   const after = withChanges(policy, policyArgument(changes))
   if (!removesMore(policy, after)) return undefined
   const preview = await previewOf(context, (admin, dryRun) =>
@@ -287,19 +324,12 @@ async function reviewPolicy(
     compactsMore(policy, after)
       ? `compaction keeps only the newest record of each key, so this would remove ${records} of ${name}`
       : `as of now, the new policy would remove ${records} of ${name}`
-  const changed = changeLines(policy, after, []).map((line) => line.trim())
-  await propose(context, {
-    consequences: [
-      ...unitNotes(config),
-      ...limitLines(name, policy, after),
-      ...impactLines(preview.impact, headline),
-      ...windowLines(preview.undoWindowMs),
-    ],
-    asks: yes !== true,
-    question: `alter ${name} (${changed.join(', ')})?`,
-    declined: `${name} was not altered`,
-  })
-  return preview
+  const consequences = [
+    ...limitLines(name, policy, after),
+    ...impactLines(preview.impact, headline),
+    ...windowLines(preview.undoWindowMs),
+  ]
+  return { preview, consequences }
 }
 
 /** Describes the future effect of each limit that falls or begins to apply. */
@@ -313,7 +343,7 @@ function limitLines(name: string, before: TopicPolicy, after: TopicPolicy): stri
     kept.retentionMs !== retentionMs &&
       `${name} will remove every record once it is ${showDuration(retentionMs)} old, read or not`,
     kept.retentionBytes !== retentionBytes &&
-      `${name} will keep only its newest ${showBytesCount(retentionBytes)}, ${scope} ${plural(after.partitions, 'partition')}`,
+      `${name} will keep only its newest ${showExactBytes(retentionBytes)}, ${scope} ${plural(after.partitions, 'partition')}`,
   ].filter((line) => line !== false)
 }
 

@@ -8,9 +8,10 @@ import type { UserInfo } from '../../model/access/types.ts'
 import type { CommandContext } from '../context.ts'
 import { secretFromFile } from '../credentials.ts'
 import { UsageError } from '../failure.ts'
-import { type Json, type Output, showBytesCount } from '../output.ts'
+import type { Json, Output } from '../output.ts'
 import { askSecret } from '../shell/ask-secret.ts'
-import { duration, isUnlimited, meansUnlimited, size, wholeNumber } from './arguments.ts'
+import { duration } from './arguments.ts'
+import { QUOTA_LIMITS } from './quota-limits.ts'
 
 interface PasswordOptions {
   readonly newPasswordFile?: string
@@ -147,15 +148,6 @@ function addLockCommands(program: Command, context: () => CommandContext): void 
     })
 }
 
-function showRate(rate: number): number | string {
-  return showLimit(rate, `${showBytesCount(rate)}/s`)
-}
-
-function showLimit(value: number, shown: number | string = value): number | string {
-  if (value === 0) return '-'
-  return isUnlimited(value) ? 'exempt' : shown
-}
-
 async function listUsers(context: CommandContext): Promise<void> {
   const users = (await accessOf(context).listUsers()).map(
     ({ name, mechanisms, grants, tokens, quota, isLocked = false }) => ({
@@ -177,33 +169,24 @@ async function listUsers(context: CommandContext): Promise<void> {
       each.has_password ? 'yes' : 'no',
       each.grants,
       each.tokens,
-      showRate(each.produce_bytes_per_second),
-      showRate(each.consume_bytes_per_second),
-      showLimit(each.connections),
+      QUOTA_LIMITS.produce.show(each.produce_bytes_per_second),
+      QUOTA_LIMITS.consume.show(each.consume_bytes_per_second),
+      QUOTA_LIMITS.connections.show(each.connections),
     ]),
   )
 }
 
-/** 0 leaves the user with the default quota, and the largest value exempts it. */
-function limit(parse: (text: string) => number): (text: string) => number {
-  return (text) => {
-    if (text === '0' || text === '-' || text === '-1' || meansUnlimited(text)) return 0
-    return text.toLowerCase() === 'exempt' ? Number.MAX_SAFE_INTEGER : parse(text)
-  }
-}
-
 function addQuotaCommand(program: Command, context: () => CommandContext): void {
-  const rate = limit((text) => size(text.replace(/\/s$/, '')))
-  const count = limit(wholeNumber(0))
+  const { produce: rate, connections: count } = QUOTA_LIMITS
   program
     .command('set-quota')
     .description(
       "limit a user's traffic on each broker; 0 returns to the default, and exempt lifts that too",
     )
     .argument('<user>')
-    .option('--produce <size>', 'bytes per second, such as 10MiB', rate)
-    .option('--consume <size>', 'bytes per second', rate)
-    .option('--connections <count>', 'open connections', count)
+    .option('--produce <size>', 'bytes per second, such as 10MiB', rate.read)
+    .option('--consume <size>', 'bytes per second', rate.read)
+    .option('--connections <count>', 'open connections', count.read)
     .action(
       async (user: string, { produce, consume, connections }: Partial<Record<string, number>>) => {
         if ((produce ?? consume ?? connections) === undefined)

@@ -18,6 +18,7 @@ const SUBJECTS: Readonly<Record<string, string>> = {
   'Users:':
     'whoami list-users create-user set-password set-quota lock-user unlock-user delete-user',
   'Grants and tokens:': 'list-grants grant revoke can-i list-tokens create-token revoke-token',
+  'Cluster files:': 'apply export',
 }
 const GENERAL_OPTIONS = ['--json', '--version', '--help']
 

@@ -2,6 +2,7 @@
 // for each command, because Commander keeps the options of the last parse.
 
 import type { Command } from 'commander'
+import { addApplyCommand } from '../commands/apply.ts'
 import { addBackupCommands } from '../commands/backups.ts'
 import { addCancelSchedulesCommand } from '../commands/cancel-schedules.ts'
 import { addClusterCommands } from '../commands/cluster.ts'
@@ -10,6 +11,7 @@ import { addCompletionCommand } from '../commands/completion.ts'
 import { addConfigCommands } from '../commands/config.ts'
 import { addConsumeCommand } from '../commands/consume.ts'
 import { addDeleteRecordsCommand } from '../commands/delete-records.ts'
+import { addExportCommand } from '../commands/export.ts'
 import { addForceEndCommand } from '../commands/force-end.ts'
 import { addGrantCommands } from '../commands/grants.ts'
 import { addGroupCommands } from '../commands/groups.ts'
@@ -82,6 +84,8 @@ export function buildProgram(
   addPerfCommand(program, makeContext)
   addUserCommands(program, makeContext)
   addGrantCommands(program, makeContext)
+  addApplyCommand(program, makeContext)
+  addExportCommand(program, makeContext)
   addCompletionCommand(program, print)
   // Set last, so that the commands do not inherit it.
   program.configureHelp({ formatHelp: formatMainHelp })

@@ -121,6 +121,7 @@ export async function runCommand(
           token: crypto.randomUUID(),
           origin: `process ${process.pid} on ${hostname()}`,
         }),
+        env: shell.env,
         stdin: options.stdin,
         atPrompt: options.atPrompt === true,
         confirm: shell.confirm,

@@ -5,6 +5,7 @@ import type {
   Identity,
   Quota,
   ResourceType,
+  ScramMechanism,
   TokenInfo,
   UserInfo,
   Verdict,
@@ -53,7 +54,16 @@ export interface Access {
   unlockUser(user: string): Promise<boolean>
   /** Closes the connections that used the old password. Tokens stay valid. */
   setPassword(user: string, password: string): Promise<void>
-  /** Omitted limits are unchanged, and 0 removes a limit. */
+  /**
+   * Whether this is the user's password, even if the user is locked. It logs in as the user, so the
+   * audit log shows it, and a wrong password counts towards LOGIN_THROTTLED.
+   */
+  checkPassword(
+    user: string,
+    password: string,
+    options?: { readonly mechanism?: ScramMechanism },
+  ): Promise<boolean>
+  /** Omitted limits are unchanged, and 0 returns a limit to the broker's default. */
   setQuota(user: string, quota: Partial<Quota>): Promise<void>
   /** `user` may be `role:NAME`, for all whose JWTs name that role. Its first grant creates it. */
   grant(user: string, grants: readonly GrantSpec[]): Promise<boolean>

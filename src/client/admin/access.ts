@@ -16,11 +16,13 @@ import { changeFault, grantFault, passwordFault } from '../../model/access/valid
 import { alterAccess, checkAccess, describeAccounts, whoami } from '../../wire/native/access.ts'
 import type { CallOptions } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { hashesOf } from '../network/login.ts'
-import { invalidArgument } from '../validation/arguments.ts'
+import { hashesOf, loginOf } from '../network/login.ts'
+import { invalidArgument, optionalObject } from '../validation/arguments.ts'
 import { checkNoOptions, signalOption, timeoutOption } from '../validation/call-options.ts'
+import { checkNames } from '../validation/names.ts'
 import { checkOptions, flag, oneOf, text, whole } from '../validation/options.ts'
 import type { Access } from './access-api.ts'
+import { tryLogin } from './trial-login.ts'
 
 const GRANT = z.object({
   operation: oneOf(ACCESS_OPERATIONS),
@@ -76,6 +78,12 @@ export function clusterAccess(cluster: Cluster, options: CallOptions): Access {
         credentials: await verifiers(password),
         remove: [],
       })
+    },
+    async checkPassword(user, password, loginOptions) {
+      const given = optionalObject('the options argument of checkPassword', loginOptions)
+      checkNames('checkPassword', given, ['mechanism'])
+      const logIn = loginOf(ports, { ...given, user: shortText('user', user), password })
+      return await tryLogin(cluster, user, logIn, deadline())
     },
     async setQuota(user, quota, ...further) {
       await alter(

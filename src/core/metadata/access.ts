@@ -2,7 +2,7 @@
 
 import { equalBytes } from '../../base/bytes.ts'
 import type { AccessChange } from '../../model/access/codec.ts'
-import { ADMINISTER, findGrant } from '../../model/access/grants.ts'
+import { ADMINISTER, findGrant, grantKey } from '../../model/access/grants.ts'
 import { isOidcUser, isRole } from '../../model/access/oidc.ts'
 import {
   GRANTS_PER_USER_MAX,
@@ -145,10 +145,10 @@ function updated(
       return { ...user, quota: { ...user.quota, ...change.quota } }
     case 'grant':
     case 'revoke': {
-      const grants = new Map(user.grants.map((grant) => [keyOf(grant), grant]))
+      const grants = new Map(user.grants.map((grant) => [grantKey(grant), grant]))
       for (const grant of change.grants) {
-        if (change.kind === 'grant') grants.set(keyOf(grant), grant)
-        else grants.delete(keyOf(grant))
+        if (change.kind === 'grant') grants.set(grantKey(grant), grant)
+        else grants.delete(grantKey(grant))
       }
       if (grants.size > GRANTS_PER_USER_MAX) {
         return refuse('INVALID_ARGUMENT', `a user has at most ${GRANTS_PER_USER_MAX} grants`)
@@ -160,10 +160,6 @@ function updated(
       return tokens.length === user.tokens.length ? user : { ...user, tokens }
     }
   }
-}
-
-function keyOf({ operation, resource, prefix, name }: Grant): string {
-  return `${operation} ${resource} ${prefix} ${name}`
 }
 
 /** A role does not count, because it may have no users. */

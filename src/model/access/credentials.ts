@@ -13,6 +13,13 @@ export const SALT_BYTES = 24
 /** A token logs in with this prefix and its id as the user name. No user's name starts with it. */
 export const TOKEN_USER_PREFIX = 'token:'
 
+/** `checkPassword` tells these two refusals of a login apart by their text, so it must not change. */
+export const WRONG_PASSWORD = 'the user name or password is wrong'
+
+export function lockedMessage(user: string): string {
+  return `user '${user}' is locked`
+}
+
 interface RandomSource {
   bytes(length: number): Uint8Array
 }

@@ -4,6 +4,7 @@ import { targetName } from '../schedule/log.ts'
 import { isScheduleLog, isSystemTopic } from '../topic/name.ts'
 import type { Tier } from '../topic/policy.ts'
 import { isRole } from './oidc.ts'
+import { showPattern } from './pattern.ts'
 import type { AccessOperation, Action, Grant, User, Verdict } from './types.ts'
 
 export const ADMINISTER: Action = { operation: 'admin', resource: 'cluster', name: '' }
@@ -75,8 +76,13 @@ export function explain(user: User, asked: Action, tier?: Tier): Verdict {
   }
 }
 
+/** Equal for equal grants. */
+export function grantKey({ operation, resource, prefix, name }: Grant): string {
+  return `${operation} ${resource} ${prefix} ${name}`
+}
+
 export function showGrant(grant: Action & { readonly prefix?: boolean }): string {
   const { operation, resource, name, prefix } = grant
   if (resource === 'cluster') return `${operation} on the cluster`
-  return `${operation} on ${resource} '${name}${prefix === true ? '*' : ''}'`
+  return `${operation} on ${resource} '${showPattern({ name, prefix: prefix === true })}'`
 }

@@ -1,7 +1,7 @@
 // Topic policy validation: each value against its row, then the rules between keys.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { compactionPolicy, POLICY_ROWS, type TopicPolicy } from './policy.ts'
+import { compactionPolicy, POLICY_ROWS, type PolicyKey, type TopicPolicy } from './policy.ts'
 import { choicesText, policyKeyName } from './policy-keys.ts'
 import type { PolicyRow } from './policy-row.ts'
 import { kafkaConfigsFault, type StoredPolicy } from './stored-policy.ts'
@@ -11,12 +11,16 @@ export function checkPolicy(policy: StoredPolicy): void {
   for (const row of POLICY_ROWS) {
     const value = policy[row.property]
     if (value === undefined && !row.required) continue
-    const rule = brokenRule(row, value)
-    if (rule !== undefined) throw invalid(policy, row.property, rule)
+    checkPolicyValue(row, value)
   }
   checkCombination(policy)
   const fault = kafkaConfigsFault(policy)
   if (fault !== undefined) throw new EastGuardError('INVALID_POLICY', fault)
+}
+
+export function checkPolicyValue(row: PolicyKey, value: number | string | undefined): void {
+  const rule = brokenRule(row, value)
+  if (rule !== undefined) throw invalid({ [row.property]: value }, row.property, rule)
 }
 
 function brokenRule(row: PolicyRow, value: number | string | undefined): string | undefined {
@@ -52,7 +56,11 @@ function checkCombination(policy: TopicPolicy): void {
   }
 }
 
-function invalid(policy: TopicPolicy, key: keyof TopicPolicy, rule: string): EastGuardError {
+function invalid(
+  policy: Partial<TopicPolicy>,
+  key: keyof TopicPolicy,
+  rule: string,
+): EastGuardError {
   const message = `${policyKeyName(key)} is ${String(policy[key])}; ${rule}`
   return new EastGuardError('INVALID_POLICY', message)
 }

@@ -4,7 +4,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { BASE_FEATURE_LEVEL, type Requirement } from '../cluster/versions.ts'
 import { lacksMode } from './deduplication-mode.ts'
-import { POLICY_ROWS, type TopicPolicy } from './policy.ts'
+import { POLICY_ROWS, type PolicyKey, type TopicPolicy } from './policy.ts'
 import type { ChoiceRow, PolicyRow } from './policy-row.ts'
 
 const BY_NAME = new Map(POLICY_ROWS.map((row) => [row.name, row]))
@@ -93,11 +93,17 @@ export function checkAlterable({ partitions, rangeMode, ranges }: Partial<TopicP
   )
 }
 
+/** The value that applies, also if the policy lacks the key. */
+export function effectiveValue(policy: TopicPolicy, row: PolicyKey): number | string | undefined {
+  if (row.property === 'deduplicationMode' && lacksMode(policy)) return 'id'
+  return policy[row.property] ?? row.default
+}
+
 /** Describes each key that is set in `requested` and has another value in `present`. */
 export function policyDifferences(present: TopicPolicy, requested: Partial<TopicPolicy>): string[] {
-  const inEffect = lacksMode(present) ? { ...present, deduplicationMode: 'id' } : present
-  return POLICY_ROWS.flatMap(({ name, property, default: fallback }) => {
-    const value = inEffect[property] ?? fallback
+  return POLICY_ROWS.flatMap((row) => {
+    const { name, property } = row
+    const value = effectiveValue(present, row)
     const wanted = requested[property] ?? value
     return wanted === value ? [] : `${name} is ${value ?? 'unset'}, not ${wanted}`
   })

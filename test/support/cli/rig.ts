@@ -110,6 +110,7 @@ export function contextOf(
     runOperatorCommand: () => assert.fail('the command runs no other'),
     newRestartClaim: () => ({ token: crypto.randomUUID(), origin: 'process 7 on ops-1' }),
     signal,
+    env: {},
     stdin: undefined,
     confirm: undefined,
     atPrompt: false,

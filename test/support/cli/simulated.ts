@@ -13,7 +13,9 @@ import { brokerHost } from '../../../src/sim/settings.ts'
 import { contextOf, outputTo } from './rig.ts'
 
 interface Options
-  extends Partial<Pick<CommandContext, 'runOperatorCommand' | 'signal' | 'confirm' | 'stdin'>> {
+  extends Partial<
+    Pick<CommandContext, 'runOperatorCommand' | 'signal' | 'confirm' | 'stdin' | 'env'>
+  > {
   /** The only seed. Default: the first broker. */
   readonly seed?: number
   /** How many times faster than the cluster's the command's clock runs. */

@@ -87,7 +87,7 @@ test('eg-cli manages users, grants and tokens', async (t) => {
     grants: [{ user: 'app', operation: 'produce', resource: 'topic', name: 'pay-', prefix: true }],
   })
   await run('set-quota app --produce 2MiB/s --consume unlimited --connections exempt')
-  assert.match(await run('list-users'), /app .*MiB\/s\W+-\W+exempt/)
+  assert.match(await run('list-users'), /app .*MiB\/s\W+exempt\W+exempt/)
   assert.match(await run('grant app write --topic t', 2), /use describe, consume/)
   for (const line of ['create-user b --password=hunter22', 'create-user b hunter22'])
     assert.doesNotMatch(await run(line, 2), /hunter22/)

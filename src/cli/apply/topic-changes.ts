@@ -1,0 +1,237 @@
+// Plans the change of one topic. The previews and refusals are those of alter-topic and delete-topic.
+
+import { EastGuardError } from '../../base/errors.ts'
+import {
+  checkKeysMayMove,
+  checkLimitStaysPerPartition,
+} from '../../model/topic/added-partitions.ts'
+import type { TopicView } from '../../model/topic/metadata.ts'
+import {
+  POLICY_ROWS,
+  type PolicyInput,
+  type PolicyKey,
+  scaledRetentionBytes,
+  type TopicPolicy,
+} from '../../model/topic/policy.ts'
+import { effectiveValue } from '../../model/topic/policy-keys.ts'
+import { idleLocalRetention } from '../../model/topic/remote-storage.ts'
+import { alteredPolicy, isSamePolicy } from '../../model/topic/stored-policy.ts'
+import { exactRetention } from '../../model/topic/typed-window.ts'
+import { impactJson } from '../commands/impact.ts'
+import { summaryJson } from '../commands/list-schedules.ts'
+import { policyJson, showPolicyValue } from '../commands/policy.ts'
+import { describeDeletion, describePolicyRemoval, type Removal } from '../commands/topics.ts'
+import type { CommandContext } from '../context.ts'
+import { plural, showExactBytes } from '../output.ts'
+import type { Change } from './plan.ts'
+import type { TopicEntry } from './topic-entries.ts'
+
+export function creation(
+  { client, call, out }: CommandContext,
+  { name, policy }: TopicEntry,
+): Change {
+  const create = async (): Promise<void> => {
+    const topic = await client
+      .admin()
+      .createTopic(name, { ...call, policy: inputOf(policy), ifNotExists: true })
+    warnOfIdleKeys(out, name, topic.policy)
+  }
+  return {
+    action: 'create',
+    kind: 'topic',
+    name,
+    lines: POLICY_ROWS.filter(({ property }) => property in policy).map(
+      (row) => `${row.name}: ${showPolicyValue(row.property, policy[row.property])}`,
+    ),
+    fields: { policy: policyJson(policy) },
+    asks: false,
+    work: { topics: create },
+  }
+}
+
+/** Undefined if the topic matches its entry. Throws if the entry cannot be applied. */
+export async function alteration(
+  context: CommandContext,
+  topic: TopicView,
+  entry: TopicEntry,
+  moveKeys: boolean,
+): Promise<Change | undefined> {
+  const { client, call, out } = context
+  const { name, policy: before } = topic
+  const {
+    partitions = before.partitions,
+    rangeMode: _mode,
+    ranges: _ranges,
+    ...keys
+  } = entry.policy
+  checkLayout(out, topic, entry.policy)
+  const grown = withPartitions(before, partitions)
+  const after = alteredPolicy(grown, keys)
+  const differing = differingRows(before, after)
+  if (differing.length === 0) return undefined
+  const grows = partitions > before.partitions
+  if (grows) checkGrowth(topic, grown, after, moveKeys)
+  const alters = differingRows(grown, after).length > 0
+  const changes = inputOf(keys)
+  const removal = alters ? await describePolicyRemoval(context, topic, changes) : undefined
+  if (alters && removal === undefined)
+    await client.admin().alterTopic(name, changes, { ...call, dryRun: true })
+  const alter = async (): Promise<void> => {
+    if (removal !== undefined) await checkUnchanged(context, topic)
+    if (grows) await client.admin().addPartitions(name, partitions, { ...call, moveKeys })
+    if (alters)
+      warnOfIdleKeys(out, name, (await client.admin().alterTopic(name, changes, call)).policy)
+  }
+  const valuesOf = (policy: TopicPolicy): Partial<TopicPolicy> =>
+    Object.fromEntries(differing.map((row) => [row.property, effectiveValue(policy, row) ?? null]))
+  const show = (policy: TopicPolicy, row: PolicyKey): string =>
+    showPolicyValue(row.property, effectiveValue(policy, row))
+  return {
+    action: 'change',
+    kind: 'topic',
+    name,
+    lines: [
+      ...differing.map((row) => `${row.name}: ${show(before, row)} -> ${show(after, row)}`),
+      ...(grows ? ['some keys go to other partitions from now on'] : []),
+      ...(removal?.consequences ?? []),
+    ],
+    fields: {
+      policy: policyJson(valuesOf(after)),
+      previous_policy: policyJson(valuesOf(before)),
+      ...(removal && removalJson(removal)),
+    },
+    asks: removal !== undefined,
+    isUndoable: isUndoable(removal),
+    work: removal === undefined ? { topics: alter } : { deletions: alter },
+  }
+}
+
+/** Throws if the topic is protected. */
+export async function deletion(context: CommandContext, topic: TopicView): Promise<Change> {
+  const { name } = topic
+  const removal = await describeDeletion(context, name)
+  const remove = async (): Promise<void> => {
+    await checkUnchanged(context, topic)
+    await context.client.admin().deleteTopic(name, context.call)
+  }
+  return {
+    action: 'delete',
+    kind: 'topic',
+    name,
+    lines: removal.consequences,
+    fields: {
+      ...removalJson(removal),
+      ...(removal.schedules && { schedules: summaryJson(removal.schedules) }),
+    },
+    asks: true,
+    isUndoable: isUndoable(removal),
+    work: { deletions: remove },
+  }
+}
+
+function removalJson({ preview }: Removal): Change['fields'] {
+  return { impact: impactJson(preview.impact), undo_window_ms: preview.undoWindowMs }
+}
+
+function isUndoable(removal: Removal | undefined): boolean {
+  return (removal?.preview.undoWindowMs ?? 0) > 0
+}
+
+function differingRows(before: TopicPolicy, after: TopicPolicy): PolicyKey[] {
+  return POLICY_ROWS.filter((row) => effectiveValue(before, row) !== effectiveValue(after, row))
+}
+
+/** Gives the durations that the SDK would take for mistakes their unit. */
+function inputOf(policy: Partial<TopicPolicy>): PolicyInput {
+  const { retentionMs, deduplicationWindowMs: windowMs } = policy
+  return {
+    ...policy,
+    ...(retentionMs !== undefined && { retentionMs: exactRetention(retentionMs) }),
+    ...(windowMs !== undefined && { deduplicationWindowMs: exactRetention(windowMs) }),
+  }
+}
+
+function checkLayout(
+  out: CommandContext['out'],
+  { name, policy }: TopicView,
+  wanted: Partial<TopicPolicy>,
+): void {
+  const {
+    partitions = policy.partitions,
+    rangeMode = policy.rangeMode,
+    ranges = policy.ranges,
+  } = wanted
+  if (partitions < policy.partitions)
+    throw refusal(
+      `it has ${plural(policy.partitions, 'partition')}, and their number cannot fall; write partitions: ${policy.partitions}`,
+    )
+  if (rangeMode !== policy.rangeMode)
+    throw refusal(
+      `range_mode can only be set when a topic is created; write range_mode: ${policy.rangeMode}`,
+    )
+  if (ranges > policy.ranges)
+    throw refusal(`ranges can only be set when a topic is created; write ranges: ${policy.ranges}`)
+  // Added partitions form new ranges, so the file may have been right when it created the topic.
+  if (ranges < policy.ranges)
+    out.warn(
+      `${name} has ${policy.ranges} ranges; 'ranges: ${ranges}' applies only when it is created`,
+    )
+}
+
+/** With `retention_scope: range`, added partitions raise the size limits in proportion. */
+function withPartitions(policy: TopicPolicy, partitions: number): TopicPolicy {
+  if (partitions === policy.partitions || policy.retentionScope !== 'range')
+    return { ...policy, partitions }
+  const scaled = (retentionBytes: number): number =>
+    scaledRetentionBytes({ retentionBytes, partitions: policy.partitions }, partitions)
+  return {
+    ...policy,
+    partitions,
+    retentionBytes: scaled(policy.retentionBytes),
+    localRetentionBytes: scaled(policy.localRetentionBytes ?? -1),
+  }
+}
+
+function checkGrowth(
+  topic: TopicView,
+  grown: TopicPolicy,
+  after: TopicPolicy,
+  moveKeys: boolean,
+): void {
+  const { name, policy } = topic
+  const { partitions, retentionBytes } = grown
+  checkLimitStaysPerPartition(topic, partitions)
+  for (const each of moveKeys ? [] : [policy, { ...after, partitions: policy.partitions }])
+    try {
+      checkKeysMayMove({ name, policy: each }, partitions, '--move-keys')
+    } catch (error) {
+      throw error instanceof EastGuardError ? refusal(`${error.message}; ${error.hint}`) : error
+    }
+  // No preview could count what this removes, because it depends on partitions that do not exist yet.
+  if (
+    retentionBytes > policy.retentionBytes &&
+    after.retentionBytes >= 0 &&
+    after.retentionBytes < retentionBytes
+  )
+    throw refusal(
+      `with ${partitions} partitions, each would keep less; write retention_bytes: ${showExactBytes(retentionBytes)}, which a later run may lower`,
+    )
+}
+
+/** A confirmation may take long, and applies only to the topic that was shown. */
+async function checkUnchanged({ client, call }: CommandContext, shown: TopicView): Promise<void> {
+  const { topicId, policy } = await client.admin().describeTopic(shown.name, call)
+  if (topicId !== shown.topicId || !isSamePolicy(policy, shown.policy))
+    throw new EastGuardError('METADATA_CONFLICT', 'it has been changed since the plan was made', {
+      hint: '',
+    })
+}
+
+function warnOfIdleKeys(out: CommandContext['out'], name: string, policy: TopicPolicy): void {
+  const warning = idleLocalRetention(policy)
+  if (warning !== undefined) out.warn(`${name}: ${warning}`)
+}
+
+function refusal(message: string): EastGuardError {
+  return new EastGuardError('INVALID_POLICY', message)
+}
