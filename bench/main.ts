@@ -1,4 +1,4 @@
-// npm run bench -- append|tiny|replicated|platform|overload|elastic|range-load|groups|compaction|deduplication|sharing|tail|catchup|metadata|creates|bystander|sdk|import|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
+// npm run bench -- append|tiny|replicated|platform|overload|elastic|range-load|groups|compaction|deduplication|sharing|tail|catchup|metadata|creates|bystander|sdk|serdes|import|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
 // npm run bench -- figures|interfaces|failover|peers|control|tiering|events|history|jobs|schedules [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
@@ -28,6 +28,7 @@ import { rangeLoad } from './cases/range-load.ts'
 import { replicated } from './cases/replicated.ts'
 import { schedules } from './cases/schedules.ts'
 import { sdk } from './cases/sdk.ts'
+import { serdes } from './cases/serdes.ts'
 import { sharing } from './cases/sharing.ts'
 import { tail } from './cases/tail.ts'
 import { tiering } from './cases/tiering.ts'
@@ -58,6 +59,7 @@ const CASES: Readonly<
   creates,
   bystander,
   sdk,
+  serdes,
   import: importTime,
   tls,
   walrus,

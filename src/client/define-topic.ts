@@ -7,7 +7,7 @@ import { isSerde } from './topic-definition.ts'
 import type { TopicDefinition, TopicSerde } from './types.ts'
 import { invalidType, objectArgument, topicArgument } from './validation/arguments.ts'
 import { checkNames } from './validation/names.ts'
-import { isValidator, type StandardSchema, type Validator } from './validators.ts'
+import { isStandardSchema, type StandardSchema } from './validators.ts'
 
 type Format = StandardSchema<unknown> | TopicSerde<never, unknown>
 
@@ -48,10 +48,10 @@ export function defineTopic(name: string, formats: unknown): TopicDefinition {
 function serdeOf(
   what: string,
   format: unknown,
-  ofSchema: (schema: Validator<unknown>) => TopicSerde<never, unknown>,
+  ofSchema: (schema: StandardSchema<unknown>) => TopicSerde<never, unknown>,
 ): TopicSerde<never, unknown> {
   if (isSerde(format)) return format
-  if (isValidator(format)) return ofSchema(format)
+  if (isStandardSchema(format)) return ofSchema(format)
   const needed = 'a Standard Schema, or an object with serialize and deserialize methods, is needed'
   throw invalidType(`the ${what} of defineTopic`, format, needed)
 }

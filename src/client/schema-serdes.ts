@@ -4,7 +4,13 @@
 import { jsonText } from './json-text.ts'
 import type { Bytes, Data } from './types.ts'
 import { isThenable } from './validation/arguments.ts'
-import { type Validate, type Validator, validatorOf } from './validators.ts'
+import {
+  type StandardSchema,
+  type Validate,
+  type Validation,
+  type Validator,
+  validatorOf,
+} from './validators.ts'
 
 export const TEXT: { decode(bytes: Uint8Array): string } = new TextDecoder('utf-8', {
   fatal: true,
@@ -42,17 +48,16 @@ export function checkedJson<T>(schema: Validator<T> | undefined): SchemaSerde<T>
  * A string is stored as plain text, so that it gets the partition that other clients and tools give
  * it. Any other key is JSON. A read therefore tries the text first.
  */
-export function checkedKey<T>(schema: Validator<T>): SchemaSerde<T> {
+export function checkedKey<T>(schema: StandardSchema<T>): SchemaSerde<T> {
   const validate = validatorOf(schema)
+  // Unlike `validate`, this throws no error for a mismatch, which would cost many times the check.
+  const tryText = (text: string) => schema['~standard'].validate(text) as Validation<T>
   const read = (text: string): T =>
-    orElse(
-      () => validate(text),
-      (error) => {
-        const value = parsedUnlessString(text)
-        if (value === undefined) throw error
-        return validate(value)
-      },
-    )
+    after(tryText(text), (result) => {
+      if (result.issues === undefined) return result.value
+      const value = parsedUnlessString(text)
+      return validate(value === undefined ? text : value)
+    })
   const textOf = (key: unknown): string => (typeof key === 'string' ? key : jsonText(key))
   return {
     serialize: (key) => {
@@ -62,8 +67,8 @@ export function checkedKey<T>(schema: Validator<T>): SchemaSerde<T> {
       const value = parsedUnlessString(text)
       if (value === undefined) throw new TypeError(`the key ${text} must be given as a string`)
       return after(validate(value), () =>
-        after(read(text), (result) => {
-          if (result !== text) return text
+        after(tryText(text), (result) => {
+          if (result.issues !== undefined || result.value !== text) return text
           throw new TypeError(
             `the key ${text} would be read as a string; define the topic with key: jsonSerde(schema)`,
           )
@@ -86,13 +91,4 @@ function parsedUnlessString(text: string): unknown {
 
 function after<A, B>(result: A, next: (value: A) => B): B {
   return isThenable(result) ? (result.then(next as (value: unknown) => B) as B) : next(result)
-}
-
-function orElse<T>(attempt: () => T, recover: (error: unknown) => T): T {
-  try {
-    const result = attempt()
-    return isThenable(result) ? (result.then(undefined, recover) as T) : result
-  } catch (error) {
-    return recover(error)
-  }
 }

@@ -11,7 +11,7 @@ export interface StandardSchema<T, Input = unknown> {
   }
 }
 
-type Validation<T> =
+export type Validation<T> =
   | { readonly value: T; readonly issues?: undefined }
   | { readonly issues: readonly Issue[] }
 
@@ -25,15 +25,15 @@ export type Validator<T> = StandardSchema<T> | Parser<T>
 /** Returns the schema's output, or a promise of it if the schema is asynchronous. */
 export type Validate<T> = (value: unknown) => T
 
-export function isValidator(schema: unknown): schema is Validator<unknown> {
+export function isStandardSchema(schema: unknown): schema is StandardSchema<unknown> {
   const isObject = typeof schema === 'function' || (typeof schema === 'object' && schema !== null)
-  return isObject && ('parse' in schema || '~standard' in schema)
+  return isObject && '~standard' in schema
 }
 
 /** `parse` comes first, because it throws the library's own error. */
 export function validatorOf<T>(schema: Validator<T>): Validate<T> {
-  if (!isValidator(schema as unknown)) throw invalidSchema()
   if ('parse' in schema) return parserOf(schema)
+  if (!('~standard' in schema)) throw invalidSchema()
   return (value) => {
     const result = schema['~standard'].validate(value)
     return 'then' in result ? (result.then(valueOf) as T) : valueOf(result)

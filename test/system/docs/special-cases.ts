@@ -53,6 +53,7 @@ eastguard server --data-dir data
       eg-cli describe-cluster --wait 120`,
   },
   { page: 'docs/operate/security.md' },
+  { page: 'docs/operate/apply.md' },
   {
     page: 'docs/operate/oidc.md',
     before: `echo admin-password-1234 > admin.password; ${ISSUE_TOKEN}
