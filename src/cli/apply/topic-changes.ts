@@ -5,6 +5,7 @@ import {
   checkKeysMayMove,
   checkLimitStaysPerPartition,
 } from '../../model/topic/added-partitions.ts'
+import { protectionFault } from '../../model/topic/change-faults.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import {
   POLICY_ROWS,
@@ -74,8 +75,8 @@ export async function alteration(
   const alters = differingRows(grown, after).length > 0
   const changes = inputOf(keys)
   const removal = alters ? await describePolicyRemoval(context, topic, changes) : undefined
-  if (alters && removal === undefined)
-    await client.admin().alterTopic(name, changes, { ...call, dryRun: true })
+  if (removal !== undefined) checkUnprotected(topic, 'a lower retention or another cleanup policy')
+  else if (alters) await client.admin().alterTopic(name, changes, { ...call, dryRun: true })
   const alter = async (): Promise<void> => {
     if (removal !== undefined) await checkUnchanged(context, topic)
     if (grows) await client.admin().addPartitions(name, partitions, { ...call, moveKeys })
@@ -109,6 +110,7 @@ export async function alteration(
 /** Throws if the topic is protected. */
 export async function deletion(context: CommandContext, topic: TopicView): Promise<Change> {
   const { name } = topic
+  checkUnprotected(topic, 'deletion')
   const removal = await describeDeletion(context, name)
   const remove = async (): Promise<void> => {
     await checkUnchanged(context, topic)
@@ -127,6 +129,12 @@ export async function deletion(context: CommandContext, topic: TopicView): Promi
     isUndoable: isUndoable(removal),
     work: { deletions: remove },
   }
+}
+
+/** The preview refuses this too, unless it runs out of time. */
+function checkUnprotected(topic: TopicView, what: string): void {
+  const fault = protectionFault(topic, what)
+  if (fault !== undefined) throw new EastGuardError(fault.code, fault.message)
 }
 
 function removalJson({ preview }: Removal): Change['fields'] {

@@ -43,6 +43,8 @@ export function readTree(text: string, faults: Faults): Value {
     const line = keyLine ?? lineAt(node?.range[0] ?? 0)
     if (isAlias(node))
       return { ...(anchors.get(node.source) ?? faults.add(line, UNRESOLVED_ALIAS)), line }
+    const damage = isScalar(node) ? damageOf(node.source, node.type === 'PLAIN') : undefined
+    if (damage !== undefined) faults.add(lineAt(node?.range[0] ?? 0), damage)
     const value = { line, ...contentOf(node) }
     if (node?.anchor !== undefined) anchors.set(node.anchor, value)
     return value
@@ -76,6 +78,14 @@ export function readTree(text: string, faults: Faults): Value {
   return root
 }
 
+/** What an editor or a web page has changed unseen, so that a name would be another one. */
+function damageOf(text: string, isUnquoted: boolean): string | undefined {
+  if (text.includes('\uFFFD')) return 'the line is not valid UTF-8; save the file as UTF-8'
+  if (!isUnquoted) return undefined
+  if (text.includes('\u00A0')) return 'the line has a no-break space; use an ordinary space'
+  return /^[“”„‘’]/.test(text) ? 'the line has curly quotes; use straight quotes' : undefined
+}
+
 export function isEmpty({ text, items, entries }: Value): boolean {
   return (text ?? items ?? entries) === undefined
 }
@@ -101,10 +111,7 @@ export function fieldsOf(
     const near = nearestName(key, names)
     const advice =
       adviceFor?.(key) ?? (near === undefined ? `use ${names.join(', ')}` : `did you mean ${near}?`)
-    faults.add(
-      line,
-      `${what} has no key '${shownKey(key)}'; ${advice}${/\u00A0/.test(key) ? ' (the line has a no-break space)' : ''}`,
-    )
+    faults.add(line, `${what} has no key '${shownKey(key)}'; ${advice}`)
   }
   return new Map(entries.filter(([key]) => names.includes(key)))
 }

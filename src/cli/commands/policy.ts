@@ -1,6 +1,6 @@
 // Topic policies on the command line: values with units, and lenient names.
 
-import { durationAmbiguity, parseDuration, parseSize } from '../../base/units.ts'
+import { durationAmbiguity, parseDuration, parseInteger, parseSize } from '../../base/units.ts'
 import type { PolicyChanges } from '../../client/api.ts'
 import { POLICY_ROWS, type PolicyKey, type TopicPolicy } from '../../model/topic/policy.ts'
 import { choicesText, parseValue, policyKeyName } from '../../model/topic/policy-keys.ts'
@@ -28,12 +28,12 @@ const SIZE: NumberFormat = {
 
 const FORMATS = {
   count: {
-    read: (text) => (/^-?\d+$/.test(text) ? Number(text) : undefined),
+    read: parseInteger,
     show: String,
     form: 'a whole number',
   },
   ratio: {
-    read: (text) => (/^\d*\.?\d+(e-\d+)?$/.test(text) ? Number(text) : undefined),
+    read: (text) => (/^\d*\.?\d+(e-\d+)?$/i.test(text) ? Number(text) : undefined),
     show: String,
     form: 'a number from 0 to 1',
   },

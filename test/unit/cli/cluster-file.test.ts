@@ -43,7 +43,7 @@ topics:
 
 test('JSON, and any line ends, give the same', () => {
   for (const text of [
-    '{\n\t"topics": {"t": {"partitions": 2}}\n}',
+    '{\n\t"topics": {"t": {"partitions": 2.0}}\n}',
     'topics:\r\n  t:\r\n    partitions: 2\r\n',
     'topics:\r  t:\r    partitions: 2',
   ])
@@ -81,6 +81,9 @@ const REFUSED: readonly (readonly [string, RegExp])[] = [
   [`${USER}password: "${SECRET}`, /f:3: this is not valid YAML/],
   [`${USER}password: { env: NOT_SET }`, /f:3: .*NOT_SET is not set/],
   [`${USER}password: { env: TOO_SHORT }`, /f:3: .*8 to 1024/],
+  [`${TOPIC}partitions:\u00A02`, /f:3: .*no-break space/],
+  [`${USER}grants: { allow: consume, group: “g” }`, /f:3: .*curly quotes/],
+  [`${USER}grants: { allow: consume, group: caf\uFFFD }`, /f:3: .*save the file as UTF-8/],
   [`${USER}locked: maybe`, /f:3: locked must be/],
   [`${USER}quota: { produce: fast }`, /f:3: produce: a size/],
   [`${USER}grants:\n      - { allow: write, topic: t }`, /f:4: 'write' is not an operation/],
