@@ -46,7 +46,9 @@ function lossIn(given: unknown, key: string | number, isProperty: boolean): Loss
       return given !== null && classOf(given) === 'Date'
         ? loss('is an invalid Date, which JSON would store as null')
         : undefined
-    default:
+    case 'undefined':
+    case 'function':
+    case 'symbol':
       if (isProperty) return undefined
       return loss(`is ${value === undefined ? '' : 'a '}${typeof value}, which JSON cannot store`)
   }

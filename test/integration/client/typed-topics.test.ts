@@ -31,7 +31,7 @@ function withTopics(body: (c: Cluster) => Promise<void>): Promise<void> {
 async function stored(c: Cluster, topic: string): Promise<string[]> {
   const texts: string[] = []
   for await (const { key, value } of c.client.consumer({ topic, stopAtEnd: true }))
-    texts.push(`${key} ${value}`)
+    texts.push(`${String(key)} ${String(value)}`)
   return texts
 }
 
