@@ -12,9 +12,11 @@ export const PASSWORD_CHECKS_AT_ONCE = 4
 /** A dry run and the run after it together leave room for the other clients at this address. */
 const FAILURES_IN_A_BURST = 40
 const FAILURE_EVERY_MS = 500
+/** Leaves time for another attempt after a broker has not answered one. */
+const RETRY_FOR_MS = 2 * BULK_CALL_TIMEOUT_MS
 
 /** 'unknown' if the listener takes no passwords. */
-export type Comparison = 'same' | 'different' | 'unknown'
+type Comparison = 'same' | 'different' | 'unknown'
 export type PasswordCheck = (user: UserInfo, password: string) => Promise<Comparison>
 
 export function passwordChecks(context: CommandContext): PasswordCheck {
@@ -23,11 +25,7 @@ export function passwordChecks(context: CommandContext): PasswordCheck {
   return async ({ name, mechanisms: [first] }, password) => {
     if (first === undefined) return 'different'
     while (failures.debtMs(time.now()) > 0) await time.sleep(FAILURE_EVERY_MS, signal)
-    for (
-      const endMs = time.now() + BULK_CALL_TIMEOUT_MS;
-      ;
-      await time.sleep(FAILURE_EVERY_MS, signal)
-    ) {
+    for (const endMs = time.now() + RETRY_FOR_MS; ; await time.sleep(FAILURE_EVERY_MS, signal)) {
       try {
         if (await accessOf(context).checkPassword(name, password, { mechanism: first.mechanism }))
           return 'same'
