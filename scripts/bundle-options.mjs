@@ -28,8 +28,8 @@ export const bundleOptions = {
   format: 'esm',
   banner: { js: REQUIRE_BANNER },
   plugins: [lazyPino],
-  // An optional peer dependency, loaded only for an s3:// object store.
-  external: ['@aws-sdk/client-s3'],
+  // Optional peer dependencies, loaded only for an s3:// object store and by eastguard/nestjs.
+  external: ['@aws-sdk/client-s3', '@nestjs/*', 'rxjs'],
   metafile: true,
   logLevel: 'warning',
 }

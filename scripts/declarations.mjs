@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-export const ENTRIES = ['index', 'testing']
+export const ENTRIES = ['index', 'testing', 'nestjs']
 
 /** Copies the declarations that the entry points reach from build/src, and returns their paths. */
 export function copyDeclarations(to) {
