@@ -11,7 +11,7 @@
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { build } from 'esbuild'
-import { bundleOptions } from './bundle-options.mjs'
+import { bundleOptions, REQUIRE_BANNER } from './bundle-options.mjs'
 import { copyDeclarations, ENTRIES } from './declarations.mjs'
 import { bundledLicences } from './licences.mjs'
 
@@ -77,13 +77,23 @@ writeFileSync('build/bundles.json', JSON.stringify(chunked.metafile.outputs))
 removeAllBut([...Object.keys({ ...chunked.metafile.outputs, ...single.metafile.outputs }), ...copyDeclarations('build/lib'), LICENCES])
 
 /** esbuild gives every file of a build the same banner, so the launcher is added here. */
-function write({ path, text }) {
+function write({ path, text: bundled }) {
+  const text = bundled.includes('__non_webpack_require__') ? withoutBanner(bundled) : bundled
   const name = basename(path)
   mkdirSync(dirname(path), { recursive: true })
   if (BROKERS.includes(name)) writeFileSync(path, BROKER_LAUNCHER + text)
   else if (BROKERS.includes(basename(name, '.map'))) writeFileSync(path, text.replace('"mappings": "', '$&;;'))
   else writeFileSync(path, text)
   if (BROKERS.includes(name) || text.startsWith('#!')) chmodSync(path, 0o755)
+}
+
+/**
+ * The banner's `require` would hide the one that webpack writes into src/io/compute/addons.ts.
+ * Its lines stay, for the source map.
+ */
+function withoutBanner(text) {
+  if (/^var __require = /m.test(text)) throw new Error('the chunk with the addons needs the banner')
+  return text.replace(REQUIRE_BANNER, REQUIRE_BANNER.replace(/.+/g, ''))
 }
 
 /** The name of a chunk changes with its content, so earlier builds leave files behind. */

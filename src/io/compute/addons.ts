@@ -13,23 +13,41 @@ import { EastGuardError, messageOf } from '../../base/errors.ts'
 // A bundler that writes CommonJS leaves `import.meta` empty.
 const require = nodeModule.createRequire(import.meta.url ?? __filename)
 
+/** webpack replaces this name with the `require` of the bundle. Elsewhere it is not defined. */
+declare const __non_webpack_require__: NodeJS.Require
+
 export interface Addon<Exports> {
   /** Throws ADDON_MISSING. */
   get(): Exports
   find(): Exports | undefined
 }
 
-export const crc32Addon: Addon<typeof Crc32> = addon('@node-rs/crc32', 'CRC32C', () =>
-  require('@node-rs/crc32'),
-)
-export const xxhashAddon: Addon<typeof Xxhash> = addon('@node-rs/xxhash', 'xxHash', () =>
-  require('@node-rs/xxhash'),
-)
-export const lz4Addon: Addon<typeof Lz4> = addon('lz4-napi', 'lz4', () => require('lz4-napi'))
-export const snappyAddon: Addon<typeof Snappy> = addon('snappy', 'snappy', () => require('snappy'))
-export const zstdAddon: Addon<typeof Zstd> = addon('@toondepauw/node-zstd', 'zstd', () =>
-  require('@toondepauw/node-zstd'),
-)
+/** Each spells out the package's name, so that tools which trace a program's files copy the addon. */
+interface Loaders<Exports> {
+  readonly own: () => Exports
+  readonly webpack: () => Exports
+}
+
+export const crc32Addon: Addon<typeof Crc32> = addon('@node-rs/crc32', 'CRC32C', {
+  own: () => require('@node-rs/crc32'),
+  webpack: () => __non_webpack_require__('@node-rs/crc32'),
+})
+export const xxhashAddon: Addon<typeof Xxhash> = addon('@node-rs/xxhash', 'xxHash', {
+  own: () => require('@node-rs/xxhash'),
+  webpack: () => __non_webpack_require__('@node-rs/xxhash'),
+})
+export const lz4Addon: Addon<typeof Lz4> = addon('lz4-napi', 'lz4', {
+  own: () => require('lz4-napi'),
+  webpack: () => __non_webpack_require__('lz4-napi'),
+})
+export const snappyAddon: Addon<typeof Snappy> = addon('snappy', 'snappy', {
+  own: () => require('snappy'),
+  webpack: () => __non_webpack_require__('snappy'),
+})
+export const zstdAddon: Addon<typeof Zstd> = addon('@toondepauw/node-zstd', 'zstd', {
+  own: () => require('@toondepauw/node-zstd'),
+  webpack: () => __non_webpack_require__('@toondepauw/node-zstd'),
+})
 
 let loadedZlib: typeof NodeZlib | undefined
 
@@ -42,11 +60,11 @@ export function zlib(): typeof NodeZlib {
  * `find` does not repeat a failed load, because each attempt searches the file system. A failed
  * `get` allows another, because its cause may pass, as a lack of file descriptors does.
  */
-function addon<Exports>(name: string, purpose: string, load: () => Exports): Addon<Exports> {
+function addon<Exports>(name: string, purpose: string, loaders: Loaders<Exports>): Addon<Exports> {
   let outcome: { readonly exports?: Exports; readonly cause?: unknown } | undefined
   const find = (): Exports | undefined => {
     try {
-      outcome ??= { exports: load() }
+      outcome ??= { exports: load(loaders) }
     } catch (cause) {
       outcome = { cause }
     }
@@ -63,5 +81,22 @@ function addon<Exports>(name: string, purpose: string, load: () => Exports): Add
       const message = `${purpose} needs a native addon that cannot be loaded (${reason}): run \`npm install ${name}\` where the program runs`
       throw new EastGuardError('ADDON_MISSING', message, { cause, detail: { package: name } })
     },
+  }
+}
+
+/**
+ * webpack replaces `import.meta.url` with this file's path at the time of the build. That path comes
+ * second: it is gone once the bundle is deployed, but is needed if addons are not hoisted, as with pnpm.
+ */
+function load<Exports>({ own, webpack }: Loaders<Exports>): Exports {
+  if (typeof __non_webpack_require__ !== 'function') return own()
+  try {
+    return webpack()
+  } catch (error) {
+    try {
+      return own()
+    } catch {
+      throw error
+    }
   }
 }

@@ -5,7 +5,7 @@ import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { test } from 'node:test'
-import type { Metafile } from 'esbuild'
+import { build, type Metafile } from 'esbuild'
 import { EXIT_CONFIG } from '../../../src/app/broker/exit-codes.ts'
 import { startBroker } from '../../../src/testing.ts'
 import { Project, run } from './project.ts'
@@ -29,6 +29,55 @@ test('importing the SDK loads no code of the broker or the CLI', () => {
     [],
   )
   assert.ok(sourcesOf('build/lib/testing.js').some((path) => others.test(path)))
+})
+
+test('NestJS and RxJS are never bundled, and only eastguard/nestjs imports them', () => {
+  const outputs = JSON.parse(readFileSync('build/bundles.json', 'utf8')) as Metafile['outputs']
+  const isPeer = (path: string): boolean => /(^|node_modules\/)(@nestjs|rxjs)\b/.test(path)
+  const files = Object.entries(outputs)
+  assert.deepEqual(files.flatMap(([, { inputs }]) => Object.keys(inputs)).filter(isPeer), [])
+  const importers = files.filter(([, { imports }]) => imports.some(({ path }) => isPeer(path)))
+  assert.deepEqual(importers.map(([file]) => file), ['build/lib/nestjs.js'])
+})
+
+// `make test-install` runs the real webpack. It puts `require` in the place of this name, and the
+// path of the build in the place of `import.meta.url`.
+test('in a webpack bundle, the addons are loaded from beside the bundle', async () => {
+  using bundle = new Project()
+  const program = `
+import { EastGuard } from '${resolve('build/lib/index.js')}'
+const client = new EastGuard()
+for (const codec of ['lz4', 'snappy']) {
+  try {
+    client.producer({ codec })
+    console.log('ok')
+  } catch (error) {
+    console.log(error.code)
+  }
+}
+client.close()`
+  const asWebpack = (path: string): string =>
+    readFileSync(path, 'utf8')
+      .replaceAll('import.meta.url', "'file:///gone/chunk.js'")
+      .replace(/__non_webpack_require__/g, (name, _, text) =>
+        /^const require = /m.test(text) ? 'require' : name,
+      )
+  await build({
+    stdin: { contents: program, resolveDir: '.' },
+    bundle: true,
+    platform: 'node',
+    outfile: join(bundle.dir, 'bundle.cjs'),
+    banner: { js: 'const __non_webpack_require__ = require' },
+    plugins: [
+      {
+        name: 'as-webpack',
+        setup: (bundler) => bundler.onLoad({ filter: /\.js$/ }, ({ path }) => ({ contents: asWebpack(path) })),
+      },
+    ],
+  })
+  mkdirSync(join(bundle.dir, 'node_modules'))
+  symlinkSync(resolve('node_modules/lz4-napi'), join(bundle.dir, 'node_modules/lz4-napi'))
+  assert.equal(await bundle.run('node', 'bundle.cjs'), 'ok\nADDON_MISSING\n')
 })
 
 test('eg-cli starts without the YAML and JWT libraries, and no bundle imports node:http', () => {
