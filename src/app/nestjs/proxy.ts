@@ -10,7 +10,7 @@ import { deadlineIn, remainingMs } from '../../base/timing.ts'
 import type { Client, Data, Producer, ProducerRecord, RecordPlace } from '../../client/api.ts'
 import { type AsyncSerializer, jsonSerde } from '../../client/serialization.ts'
 import { invalidArgument } from '../../client/validation/arguments.ts'
-import type { EastGuardProxyOptions, EastGuardStatus } from './api.ts'
+import type { EastGuardProxyOptions } from './api.ts'
 import { Connection } from './connection.ts'
 import { requestHeaders } from './messages.ts'
 import { EastGuardRecord } from './record.ts'
@@ -20,8 +20,8 @@ import { type ProxySettings, proxySettings, topicOf } from './settings.ts'
 /** The share of `closeTimeoutMs` for which a close waits for replies. The rest is for events. */
 const DRAIN_SHARE = 0.9
 
-/** The `customClass` of a NestJS client. */
-export class EastGuardProxy extends ClientProxy<Record<never, never>, EastGuardStatus> {
+/** The `customClass` of a NestJS client. Its `status` is 'running' or 'closed'. */
+export class EastGuardProxy extends ClientProxy {
   private readonly settings: ProxySettings
   private readonly connection: Connection
   private readonly events: Producer<Data, unknown>

@@ -1,6 +1,6 @@
 // Writes what a request's handler emits to the caller's partition.
 
-import type { Observable, Subscription } from 'rxjs'
+import { firstValueFrom, type Observable, Subject, takeUntil } from 'rxjs'
 import { messageOf } from '../../base/errors.ts'
 import { TIMER_MS_MAX, waitAtMost } from '../../base/timing.ts'
 import type { Producer } from '../../client/api.ts'
@@ -28,10 +28,8 @@ export class ReplyWriter {
   private readonly address: ReplyAddress
   private readonly call: RunContext
   private readonly sends = new Set<Promise<void>>()
-  private readonly ended: Promise<void>
-  private onEnded: () => void = () => {}
+  private readonly ended = new Subject<void>()
   private hasEnded = false
-  private subscription: Subscription | undefined
   /** The latest value waits a moment for the end, so that a single value takes one record. */
   private held: Reply | undefined
   private count = 0
@@ -45,9 +43,6 @@ export class ReplyWriter {
     this.producer = producer
     this.address = address
     this.call = call
-    this.ended = new Promise((resolve) => {
-      this.onEnded = resolve
-    })
   }
 
   /**
@@ -57,13 +52,13 @@ export class ReplyWriter {
   async write(results: Observable<unknown>): Promise<void> {
     const { clock } = this.connection
     const leftMs = Math.min(this.address.expiresAtMs - clock.wall(), TIMER_MS_MAX)
-    this.subscription = results.subscribe({
+    const stored = firstValueFrom(this.ended).then(() => this.untilStored())
+    results.pipe(takeUntil(this.ended)).subscribe({
       next: (response) => this.onValue(response),
       error: (error) => this.onError(error),
       complete: () => this.finish({ response: this.held?.response, isDisposed: true }),
     })
-    if (this.hasEnded) this.subscription.unsubscribe()
-    await waitAtMost(clock, leftMs, this.untilStored())
+    await waitAtMost(clock, leftMs, stored)
     this.end()
     if (this.retryAfter !== undefined) throw this.retryAfter
   }
@@ -106,10 +101,10 @@ export class ReplyWriter {
   }
 
   private readonly end = (): void => {
+    if (this.hasEnded) return
     this.hasEnded = true
     this.signal?.removeEventListener('abort', this.end)
-    this.subscription?.unsubscribe()
-    this.onEnded()
+    this.ended.next()
   }
 
   private send(index: number, reply: Reply): void {
@@ -136,7 +131,6 @@ export class ReplyWriter {
   }
 
   private async untilStored(): Promise<void> {
-    await this.ended
     await Promise.all(this.sends)
     if (this.failure === undefined) return
     const { index, error } = this.failure

@@ -168,6 +168,8 @@ eastguard server --auth required --admin-password-file admin.password --kafka-po
   },
   { page: 'docs/develop/producing.md', containing: 'event-7', prints: /0\n.*0, a duplicate\n$/ },
   { page: 'docs/develop/processing.md', containing: 'applied', skip: 'make test-install runs it' },
+  { page: 'docs/develop/nestjs.md', containing: '@nestjs', skip: 'make test-install runs it' },
+  { page: 'docs/develop/nestjs.md', containing: 'CREATE', skip: 'make test-install runs it' },
   { page: 'docs/develop/consuming.md', containing: 'isAlive', prints: /^true\n$/ },
   {
     page: 'docs/develop/processing.md',

@@ -12,7 +12,9 @@ import { pathToFileURL } from 'node:url'
 import type * as Sdk from '../../../src/index.ts'
 import type * as Testing from '../../../src/testing.ts'
 import { checkBundles } from './bundled-sdk.ts'
+import { checkNestGuide } from './nestjs-guide.ts'
 import { checkNestRecipe } from './nestjs-recipe.ts'
+import { checkNextStandalone } from './nextjs.ts'
 import { checkOrdersExample } from './orders-example.ts'
 import {
   checkInstalled,
@@ -100,6 +102,13 @@ test('the package works when installed from `npm pack` in a fresh clone', async 
   )
   await t.test('the NestJS recipe applies each record once', () =>
     checkNestRecipe([...INSTALL, join(clone, tarball)]),
+  )
+  for (const version of ['11.2.16', '12.9.0'])
+    await t.test(`the NestJS guide works with NestJS ${version}, as CommonJS and as ESM`, () =>
+      checkNestGuide([...INSTALL, join(clone, tarball)], version),
+    )
+  await t.test('a standalone build of Next.js with webpack has the addons', () =>
+    checkNextStandalone([...INSTALL, join(clone, tarball)]),
   )
   await t.test('a copy of examples/orders passes its test, and its bundle runs alone', () =>
     checkOrdersExample([...INSTALL, join(clone, tarball)]),

@@ -5,16 +5,15 @@ import { startBroker } from '../../../src/testing.ts'
 import { blocksOf } from '../docs/blocks.ts'
 import { Project } from './project.ts'
 
+export const POSTGRES_PACKAGES = ['@electric-sql/pglite@0.6.4', 'pg@8.23.1', '@types/pg@8']
 const PACKAGES = [
   '@nestjs/common@11.2.14',
   '@nestjs/core@11.2.14',
-  '@electric-sql/pglite@0.6.4',
-  'pg@8.23.1',
-  '@types/pg@8',
+  ...POSTGRES_PACKAGES,
   'typescript@5.6.3',
 ]
-const TSC =
-  '--strict --skipLibCheck --target es2022 --module node16 --experimentalDecorators --emitDecoratorMetadata'
+export const NEST_TSC =
+  '--strict --skipLibCheck --target es2022 --experimentalDecorators --emitDecoratorMetadata'.split(' ')
 
 /** The worker gets every credit twice, and the answers to some of its statements are lost. */
 const MAIN = `
@@ -61,7 +60,7 @@ export async function checkNestRecipe(install: readonly string[]): Promise<void>
   await project.run('npm', ...install, ...PACKAGES)
   await using broker = await startBroker()
   project.write('worker.ts', worker.replace('127.0.0.1:2921', broker.address))
-  await project.run('node_modules/.bin/tsc', ...TSC.split(' '), 'worker.ts')
+  await project.run('node_modules/.bin/tsc', ...NEST_TSC, '--module', 'node16', 'worker.ts')
   project.write('main.js', MAIN)
   const output = await project.run('node', 'main.js', broker.address, tables)
   assert.match(output, /CreditsWorker.*a record handler failed[^]*\nbalances: 150,150\n/)
