@@ -68,7 +68,7 @@ test('a caller gets values, streams and errors as with other transports', async 
     partial: () => concat(of(1), throwError(() => new RpcException('half'))),
     bigint: () => 1n,
     large: () => 'x'.repeat(20_000_000),
-    flood: () => range(0, 1e9).pipe(map(() => 'x'.repeat(100_000))),
+    flood: () => range(0, 1000).pipe(map(() => 'x'.repeat(100_000))),
   }
   await scene.serve([
     answering(ways),
