@@ -40,6 +40,8 @@ class Services {
   private readonly file = join(tempDir('nestjs'), 'history.jsonl')
   private readonly processes = new Map<string, ChildProcess>()
   private readonly seeds: readonly string[]
+  private readonly history: Entry[] = []
+  private readBytes = 0
   output = ''
 
   constructor(seeds: readonly string[]) {
@@ -48,16 +50,19 @@ class Services {
   }
 
   entries(kind: Entry['kind']): Entry[] {
-    const lines = readFileSync(this.file, 'utf8').split('\n').slice(0, -1)
-    return lines.map((line) => JSON.parse(line) as Entry).filter((entry) => entry.kind === kind)
+    const added = readFileSync(this.file).subarray(this.readBytes)
+    const whole = added.subarray(0, added.lastIndexOf('\n') + 1)
+    this.readBytes += whole.length
+    for (const line of whole.toString().split('\n').slice(0, -1)) this.history.push(JSON.parse(line))
+    return this.history.filter((entry) => entry.kind === kind)
   }
 
   /** An instance's name is that of its service, a dash and a number. */
   spawn(instance: string): ChildProcess {
-    const env = { ...process.env, ...loginAs(instance.replace(/-.*/, '')).env }
+    const env = { ...process.env, NO_COLOR: '1', ...loginAs(instance.replace(/-.*/, '')).env }
     const child = spawn(process.execPath, [MAIN, instance, this.seeds.join(), this.file], { env })
     for (const stream of [child.stdout, child.stderr])
-      stream.on('data', (text) => (this.output += text))
+      stream.on('data', (text) => (this.output += `${instance}: ${text}`))
     this.processes.set(instance, child)
     return child
   }
@@ -81,7 +86,7 @@ class Services {
       return calls.every((id) => ids.has(id))
     }
     await this.until(() => {
-      assert.deepEqual(this.entries('failed'), [])
+      assert.deepEqual(this.entries('failed'), [], this.output)
       return hasAll('answered') && hasAll('handled')
     })
     await pause(STEADY_MS)
