@@ -48,7 +48,9 @@ test('an event reaches its handler with its key, headers and metadata, once per 
     controller(EventPattern({ of: 'another transport' }, Transport.TCP), () => assert.fail()),
   ])
   const proxy = scene.proxy()
-  proxy.setOnDispatchHook((packet) => Object.assign(packet, { metadata: { tenant: 'x', trace: 't' } }))
+  proxy.setOnDispatchHook((packet) =>
+    Object.assign(packet, { metadata: { tenant: 'x', trace: 't' } }),
+  )
   const options = { key: 'k', headers: { tenant: 'a' }, deduplicationId: '1' }
   const emit = () => lastValueFrom(proxy.emit('orders', new EastGuardRecord({ id: 1 }, options)))
   assert.deepEqual([(await emit()).duplicate, (await emit()).duplicate], [undefined, true])
@@ -63,13 +65,20 @@ test('an event reaches its handler with its key, headers and metadata, once per 
 })
 
 /** Each makes controllers for a topic, in which `step` runs once per attempt, and may throw. */
-const PLACES: Record<string, (on: MethodDecorator, step: () => void) => ReturnType<typeof controller>[]> = {
+const PLACES: Record<
+  string,
+  (on: MethodDecorator, step: () => void) => ReturnType<typeof controller>[]
+> = {
   handler: (on, step) => [controller(on, step)],
   promise: (on, step) => [controller(on, () => pause(1).then(step))],
   observable: (on, step) => [controller(on, () => timer(1).pipe(mergeMap(async () => step())))],
   intercepted: (on, step) => [controller([on, UseInterceptors(PASS)], step)],
-  guard: (on, step) => [controller([on, UseGuards({ canActivate: () => (step(), true) })], () => {})],
-  pipe: (on, step) => [controller([on, UsePipes({ transform: (value) => value === 1 && step() })], () => {})],
+  guard: (on, step) => [
+    controller([on, UseGuards({ canActivate: () => (step(), true) })], () => {}),
+  ],
+  pipe: (on, step) => [
+    controller([on, UsePipes({ transform: (value) => value === 1 && step() })], () => {}),
+  ],
   scoped: (on, step) => [controller(on, step, Scope.REQUEST)],
   first: (on, step) => [controller(on, step), controller(on, () => pause(1))],
   second: (on, step) => [controller(on, () => EMPTY), controller(on, () => pause(1).then(step))],
@@ -199,7 +208,11 @@ test('a failed emit is reported to its subscriber, or else logged', async () => 
   await using scene = await Scene.with('orders')
   const proxy = scene.proxy()
   await assert.rejects(lastValueFrom(proxy.emit('missing', 1)), { code: 'UNKNOWN_TOPIC' })
-  for (const [pattern, data] of [[{ cmd: 'sum' }, 1], ['orders', undefined], ['orders', 1n]])
+  for (const [pattern, data] of [
+    [{ cmd: 'sum' }, 1],
+    ['orders', undefined],
+    ['orders', 1n],
+  ])
     await assert.rejects(lastValueFrom(proxy.emit(pattern, data)), { code: 'INVALID_ARGUMENT' })
   assert.deepEqual(scene.logged, [])
   proxy.emit('missing', 1)
@@ -222,5 +235,6 @@ test('options that would be ignored, or would break the transport, are refused',
     [proxy({ producer: { transactionalId: 't' } }), /has no 'producer.transactionalId'/],
     [() => new EastGuardRecord(1, { id: 1 } as object), /has no 'id'/],
   ]
-  for (const [create, message] of cases) assert.throws(create, { code: 'INVALID_ARGUMENT', message })
+  for (const [create, message] of cases)
+    assert.throws(create, { code: 'INVALID_ARGUMENT', message })
 })

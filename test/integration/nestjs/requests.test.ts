@@ -62,10 +62,15 @@ test('a caller gets values, streams and errors as with other transports', async 
     null: () => null,
     nothing: () => undefined,
     stream: () => range(1, 3),
-    delayed: () => (delays-- > 0 ? Promise.reject(new RetryAfter(5, { usesAttempt: true })) : 'late'),
+    delayed: () =>
+      delays-- > 0 ? Promise.reject(new RetryAfter(5, { usesAttempt: true })) : 'late',
     known: () => Promise.reject(new RpcException({ code: 7 })),
     secret: () => Promise.reject(new Error('a password')),
-    partial: () => concat(of(1), throwError(() => new RpcException('half'))),
+    partial: () =>
+      concat(
+        of(1),
+        throwError(() => new RpcException('half')),
+      ),
     bigint: () => 1n,
     large: () => 'x'.repeat(20_000_000),
     flood: () => range(0, 1000).pipe(map(() => 'x'.repeat(100_000))),
@@ -97,7 +102,10 @@ test('a slow event or request holds up no other request', async () => {
   const [released, release] = deferred()
   let running = 0
   const slow = () => (running++, released.then(() => 'slow'))
-  await scene.serve([answering({ slow, fast: () => 'fast' }), controller(EventPattern('orders'), slow)])
+  await scene.serve([
+    answering({ slow, fast: () => 'fast' }),
+    controller(EventPattern('orders'), slow),
+  ])
   const proxy = scene.proxy()
   proxy.emit('orders', 1)
   const first = all(proxy.send('ask', 'slow'))

@@ -53,7 +53,8 @@ class Services {
     const added = readFileSync(this.file).subarray(this.readBytes)
     const whole = added.subarray(0, added.lastIndexOf('\n') + 1)
     this.readBytes += whole.length
-    for (const line of whole.toString().split('\n').slice(0, -1)) this.history.push(JSON.parse(line))
+    for (const line of whole.toString().split('\n').slice(0, -1))
+      this.history.push(JSON.parse(line))
     return this.history.filter((entry) => entry.kind === kind)
   }
 
@@ -105,6 +106,7 @@ test('NestJS services lose no event or reply when brokers are killed and they ar
   const deployment = new Deployment()
   await using cluster = await startCluster({
     client: ADMIN,
+    timeoutMs: 3 * WAIT_MS,
     config: (index) => deployment.configOf(index),
   })
   await using client = new EastGuard({ ...ADMIN, seeds: cluster.seeds })
@@ -154,7 +156,9 @@ test('NestJS services lose no event or reply when brokers are killed and they ar
 
   // No dead-letter topic and no listener: the process must not live on without its workers.
   await client.producer().send({ topic: 'orders.placed', value: '"poison"' })
-  await within(WAIT_MS, 'the end of billing', () => /Error: a poison event[^]*Node\.js v/.test(services.output))
+  await within(WAIT_MS, 'the end of billing', () =>
+    /Error: a poison event[^]*Node\.js v/.test(services.output),
+  )
 
   for (const grant of [topicGrant('consume', 'billing.quote'), groupGrant('consume', 'billing')]) {
     await client.access().revoke('billing', [grant])
@@ -166,7 +170,11 @@ test('NestJS services lose no event or reply when brokers are killed and they ar
 })
 
 function checkHistory(services: Services): void {
-  const idsOf = (kind: Entry['kind']): string[] => services.entries(kind).map(({ id }) => id).sort()
+  const idsOf = (kind: Entry['kind']): string[] =>
+    services
+      .entries(kind)
+      .map(({ id }) => id)
+      .sort()
   assert.deepEqual(services.entries('failed'), [])
   assert.deepEqual(idsOf('stored'), idsOf('emitted'))
   assert.deepEqual([...new Set(idsOf('handled'))], idsOf('emitted'))

@@ -37,7 +37,10 @@ test('NestJS and RxJS are never bundled, and only eastguard/nestjs imports them'
   const files = Object.entries(outputs)
   assert.deepEqual(files.flatMap(([, { inputs }]) => Object.keys(inputs)).filter(isPeer), [])
   const importers = files.filter(([, { imports }]) => imports.some(({ path }) => isPeer(path)))
-  assert.deepEqual(importers.map(([file]) => file), ['build/lib/nestjs.js'])
+  assert.deepEqual(
+    importers.map(([file]) => file),
+    ['build/lib/nestjs.js'],
+  )
 })
 
 // `make test-install` runs the real webpack. It puts `require` in the place of this name, and the
@@ -71,7 +74,8 @@ client.close()`
     plugins: [
       {
         name: 'as-webpack',
-        setup: (bundler) => bundler.onLoad({ filter: /\.js$/ }, ({ path }) => ({ contents: asWebpack(path) })),
+        setup: (bundler) =>
+          bundler.onLoad({ filter: /\.js$/ }, ({ path }) => ({ contents: asWebpack(path) })),
       },
     ],
   })

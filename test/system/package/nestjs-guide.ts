@@ -77,9 +77,9 @@ main(process.argv[2], process.argv[3])`
 
 /** `install` holds npm's arguments that add the package. */
 export async function checkNestGuide(install: readonly string[], version: string): Promise<void> {
-  const [topics = '', billing = '', tables = '', shop = ''] = blocksOf('docs/develop/nestjs.md').map(
-    ({ text }) => text,
-  )
+  const [topics = '', billing = '', tables = '', shop = ''] = blocksOf(
+    'docs/develop/nestjs.md',
+  ).map(({ text }) => text)
   const nest = ['common', 'core', 'microservices', 'platform-express']
   using project = new Project()
   const packages = nest.map((name) => `@nestjs/${name}@${version}`)

@@ -13,7 +13,9 @@ const PACKAGES = [
   'typescript@5.6.3',
 ]
 export const NEST_TSC =
-  '--strict --skipLibCheck --target es2022 --experimentalDecorators --emitDecoratorMetadata'.split(' ')
+  '--strict --skipLibCheck --target es2022 --experimentalDecorators --emitDecoratorMetadata'.split(
+    ' ',
+  )
 
 /** The worker gets every credit twice, and the answers to some of its statements are lost. */
 const MAIN = `
