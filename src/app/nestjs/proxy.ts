@@ -10,7 +10,7 @@ import { deadlineIn, remainingMs } from '../../base/timing.ts'
 import type { Client, Data, Producer, ProducerRecord, RecordPlace } from '../../client/api.ts'
 import { type AsyncSerializer, jsonSerde } from '../../client/serialization.ts'
 import { invalidArgument } from '../../client/validation/arguments.ts'
-import type { EastGuardProxyOptions } from './api.ts'
+import type { EastGuardProxyOptions, EastGuardRecordOptions } from './api.ts'
 import { Connection } from './connection.ts'
 import { requestHeaders } from './messages.ts'
 import { EastGuardRecord } from './record.ts'
@@ -154,7 +154,8 @@ function recordOf({
   pattern,
   data,
   metadata,
-}: ReadPacket<unknown>): ProducerRecord<Data, unknown> & EastGuardRecord['options'] {
+}: ReadPacket<unknown>): Pick<ProducerRecord<Data, unknown>, 'topic' | 'value'> &
+  EastGuardRecordOptions {
   const { value, options } = data instanceof EastGuardRecord ? data : { value: data, options: {} }
   return {
     topic: topicOf(pattern),

@@ -94,7 +94,7 @@ class Services {
   }
 
   private until(holds: () => boolean): Promise<unknown> {
-    return within(WAIT_MS, () => `${holds}\n${this.output}`, holds, 200)
+    return within(WAIT_MS, () => `${String(holds)}\n${this.output}`, holds, 200)
   }
 
   [Symbol.dispose](): void {
