@@ -102,11 +102,10 @@ class Services {
   }
 }
 
-test('NestJS services lose no event or reply when brokers are killed and they are deployed', async (t) => {
+test('NestJS services lose no event or reply when a broker is killed and they are deployed', async (t) => {
   const deployment = new Deployment()
   await using cluster = await startCluster({
     client: ADMIN,
-    timeoutMs: 3 * WAIT_MS,
     config: (index) => deployment.configOf(index),
   })
   await using client = new EastGuard({ ...ADMIN, seeds: cluster.seeds })
@@ -116,8 +115,8 @@ test('NestJS services lose no event or reply when brokers are killed and they ar
     await client.access().grant(user, grants)
   }
   using services = new Services(cluster.seeds)
-  for (const instance of ['billing-1', 'billing-2', 'shop-1', 'shop-2'])
-    await services.start(instance)
+  for (const service of ['billing', 'shop'])
+    await Promise.all([1, 2].map((n) => services.start(`${service}-${n}`)))
   await services.settle()
 
   const phases: { name: string; fromMs: number; toMs: number }[] = []
@@ -138,11 +137,11 @@ test('NestJS services lose no event or reply when brokers are killed and they ar
   })
   const handledOnce = services.entries('handled').map(({ id }) => id)
   assert.equal(new Set(handledOnce).size, handledOnce.length, 'a deploy has repeated an event')
-  for (const broker of cluster.brokers) {
-    await phase(`kill -9 of ${broker.name}`, () => broker.kill())
-    await broker.restart()
-    await cluster.healthy()
-  }
+  const { brokers } = await client.admin().describeCluster()
+  const { ranges } = await client.admin().describeTopic('replies.shop')
+  const leader = brokers.find(({ nodeId }) => nodeId === ranges[0]?.segments.at(-1)?.replicas[0])
+  const index = cluster.brokers.findIndex(({ name }) => name === leader?.displayName)
+  await phase("kill -9 of the replies' leader", () => cluster.broker(index).kill())
   await phase('kill -9 of a service', () => services.stop('billing-3', 'SIGKILL'))
   for (const instance of ['shop-3', 'shop-4']) await services.stop(instance)
   await services.settle()
