@@ -10,7 +10,7 @@ import type { Consumer, ConsumerOptions, TypedConsumerOptions } from './consumer
 import type { GroupConsumer, GroupConsumerOptions, TypedGroupConsumerOptions } from './group/api.ts'
 import type { Pipeline, TypedPipelineOptions } from './pipeline/api.ts'
 import type { Scheduler } from './producer/schedule-api.ts'
-import type { Search, SearchOptions } from './search/api.ts'
+import type { Search, SearchOptions, TypedSearchOptions } from './search/api.ts'
 import type { AsyncDeserializers, AsyncSerializers } from './serialization.ts'
 import type { Table, TableOptions, TypedTableOptions } from './table/api.ts'
 import type { TlsOptions } from './tls-options.ts'
@@ -130,7 +130,8 @@ export interface Client extends AsyncDisposable {
   ): Table<KeyOf<T>, ValueOf<T>, KeyInputOf<T>>
   table<K = Bytes, V = Bytes>(topic: string, options?: TableOptions<K, V>): Table<K, V>
   /** Finds records by key and time in all partitions, and returns them in the order of time. */
-  search<K = Bytes, V = Bytes>(options: SearchOptions & AsyncDeserializers<K, V>): Search<K, V>
+  search<T extends TopicDefinition>(options: TypedSearchOptions<T>): Search<KeyOf<T>, ValueOf<T>>
+  search<K = Bytes, V = Bytes, Key = Data>(options: SearchOptions<Key> & AsyncDeserializers<K, V>): Search<K, V>
   admin(): Admin
   /** Manages users, grants and tokens. The options apply to each of its calls. */
   access(options?: CallOptions): Access

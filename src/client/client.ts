@@ -43,14 +43,14 @@ import type { ClientPorts } from './ports.ts'
 import { BatchingProducer, type ProducerOwner } from './producer/producer.ts'
 import { isTransactional, producerSettings } from './producer/settings.ts'
 import { RunningConsumer } from './run/running-consumer.ts'
-import type { Search, SearchOptions } from './search/api.ts'
+import type { Search, SearchOptions, TypedSearchOptions } from './search/api.ts'
 import { TopicSearch } from './search/search.ts'
 import type { AsyncDeserializers, AsyncSerializers } from './serialization.ts'
 import type { Table, TableOptions, TypedTableOptions } from './table/api.ts'
 import { TopicTable } from './table/table.ts'
 import { telemetryOf } from './telemetry/telemetry.ts'
 import { tracedProducer } from './telemetry/traced-producer.ts'
-import { forReading, forTable, nameOf } from './topic-definition.ts'
+import { forReading, forSearch, forTable, nameOf } from './topic-definition.ts'
 import { TransactionalProducer } from './transaction/transactional-producer.ts'
 import { hasFields, TEXT_LENGTH_MAX } from './validation/arguments.ts'
 import { explainMissingRun } from './validation/equivalents.ts'
@@ -186,9 +186,11 @@ export class EastGuardClient implements Client {
     return this.track(table)
   }
 
-  search<K = Bytes, V = Bytes>(options: SearchOptions & AsyncDeserializers<K, V>): Search<K, V> {
+  search<T extends TopicDefinition>(options: TypedSearchOptions<T>): Search<KeyOf<T>, ValueOf<T>>
+  search<K = Bytes, V = Bytes, Key = Data>(options: SearchOptions<Key> & AsyncDeserializers<K, V>): Search<K, V>
+  search(options: unknown): Search<unknown, unknown> {
     this.checkOpenToHandlers()
-    return new TopicSearch((reading) => this.consumer(reading), options) as Search<K, V>
+    return new TopicSearch((reading) => this.consumer(reading), forSearch(options))
   }
 
   admin(): Admin {

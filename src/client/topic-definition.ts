@@ -88,6 +88,12 @@ export function forTable(topic: unknown, options: unknown): unknown {
   return withSerdes(given, { keySerializer: topic.key, ...deserializersOf(topic) })
 }
 
+/** Throws INVALID_ARGUMENT. */
+export function forSearch(options: unknown): unknown {
+  if (!hasFields(options) || !isDefinition(options['topic'])) return options
+  return { ...(forTable(options['topic'], options) as Fields), topic: options['topic'].name }
+}
+
 function deserializersOf({ key, value }: AnyDefinition): Fields {
   return { keyDeserializer: key, valueDeserializer: value }
 }

@@ -1,11 +1,13 @@
 // Plans the change of one topic. The previews and refusals are those of alter-topic and delete-topic.
 
+import { checkPolicyBasis, planPolicy } from '../../model/plan/policy.ts'
+import { writeRisks } from '../../model/plan/policy-risks.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import {
   checkKeysMayMove,
   checkLimitStaysPerPartition,
 } from '../../model/topic/added-partitions.ts'
-import { protectionFault } from '../../model/topic/change-faults.ts'
+import { protectionFault, throwFault } from '../../model/topic/change-faults.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import {
   POLICY_ROWS,
@@ -16,7 +18,7 @@ import {
 } from '../../model/topic/policy.ts'
 import { effectiveValue } from '../../model/topic/policy-keys.ts'
 import { idleLocalRetention } from '../../model/topic/remote-storage.ts'
-import { alteredPolicy, isSamePolicy } from '../../model/topic/stored-policy.ts'
+import { alteredPolicy } from '../../model/topic/stored-policy.ts'
 import { exactRetention } from '../../model/topic/typed-window.ts'
 import { impactJson } from '../commands/impact.ts'
 import { summaryJson } from '../commands/list-schedules.ts'
@@ -94,6 +96,7 @@ export async function alteration(
     lines: [
       ...differing.map((row) => `${row.name}: ${show(before, row)} -> ${show(after, row)}`),
       ...(grows ? ['some keys go to other partitions from now on'] : []),
+      ...writeRisks(before, after),
       ...(removal?.consequences ?? []),
     ],
     fields: {
@@ -133,8 +136,7 @@ export async function deletion(context: CommandContext, topic: TopicView): Promi
 
 /** The preview refuses this too, unless it runs out of time. */
 function checkUnprotected(topic: TopicView, what: string): void {
-  const fault = protectionFault(topic, what)
-  if (fault !== undefined) throw new EastGuardError(fault.code, fault.message)
+  throwFault(protectionFault(topic, what))
 }
 
 function removalJson({ preview }: Removal): Change['fields'] {
@@ -228,11 +230,8 @@ function checkGrowth(
 
 /** A confirmation may take long, and applies only to the topic that was shown. */
 async function checkUnchanged({ client, call }: CommandContext, shown: TopicView): Promise<void> {
-  const { topicId, policy } = await client.admin().describeTopic(shown.name, call)
-  if (topicId !== shown.topicId || !isSamePolicy(policy, shown.policy))
-    throw new EastGuardError('METADATA_CONFLICT', 'it has been changed since the plan was made', {
-      hint: '',
-    })
+  const current = await client.admin().describeTopic(shown.name, call)
+  checkPolicyBasis(current, {}, planPolicy(shown, {}).basis)
 }
 
 function warnOfIdleKeys(out: CommandContext['out'], name: string, policy: TopicPolicy): void {

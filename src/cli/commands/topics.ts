@@ -1,5 +1,7 @@
 // The commands that create, delete, alter and list topics.
 
+import { planPolicy } from '../../model/plan/policy.ts'
+import { writeRisks } from '../../model/plan/policy-risks.ts'
 import { type Command, Option } from 'commander'
 import { policyArgument } from '../../client/admin/arguments.ts'
 import type { RemovalPreview } from '../../client/admin/preview-api.ts'
@@ -268,7 +270,9 @@ async function alterTopic(
   const review = await reviewPolicy(context, before, changes, options)
   let topic: TopicView | undefined
   if (Object.keys(changes).length > 0) {
-    topic = await client.admin().alterTopic(name, changes, call)
+    const previewed = review && planPolicy(before, policyArgument(changes))
+    topic = await client.admin().alterTopic(name, changes, { ...call, previewed })
+    for (const risk of writeRisks(previous, topic.policy)) out.warn(risk)
   }
   if (partitions !== undefined) {
     topic = await client.admin().addPartitions(name, partitions, { ...call, moveKeys })

@@ -1,7 +1,8 @@
 // The public types of a search, documented in docs/reference/search.md.
 
+import type { AsyncSerializer } from '../serialization.ts'
 import type { ConsumerOptions, TransactionReadOptions } from '../consumer/api.ts'
-import type { Bytes, ConsumerRecord, Data } from '../types.ts'
+import type { Bytes, ConsumerRecord, Data, KeyInputOf, TopicDefinition } from '../types.ts'
 
 export interface SearchOptions<K = Data>
   extends TransactionReadOptions,
@@ -9,6 +10,7 @@ export interface SearchOptions<K = Data>
   readonly topic: string
   /** Only the records with exactly this key. */
   readonly key?: K | undefined
+  readonly keySerializer?: AsyncSerializer<K> | undefined
   /** Only the records whose timestamp is at or after this time. A number is in ms since 1970. */
   readonly start?: Date | number | undefined
   /** Only those before this time. */
@@ -17,6 +19,11 @@ export interface SearchOptions<K = Data>
   readonly limit?: number | undefined
   /** Called after each batch, with the number of records read and matched so far. */
   readonly onProgress?: ((progress: { scanned: number; matched: number }) => void) | undefined
+}
+
+export interface TypedSearchOptions<T extends TopicDefinition>
+  extends Omit<SearchOptions<KeyInputOf<T>>, 'topic' | 'keySerializer'> {
+  readonly topic: T
 }
 
 /** The matches, oldest first. Each iteration searches again. */

@@ -1,5 +1,6 @@
 // Implements Client.search with consumers that stop at the end.
 
+import type { AsyncSerializer } from '../serialization.ts'
 import { Buffer } from 'node:buffer'
 import * as z from 'zod'
 import { type Selector, selectorOf } from '../../model/search/filter.ts'
@@ -15,6 +16,8 @@ import {
   DESERIALIZER_OPTIONS,
   deserializeRecord,
   hasDeserializer,
+  SERIALIZER_OPTIONS,
+  serializerError,
 } from '../record-conversion.ts'
 import { invalidArgument, timeArgument } from '../validation/arguments.ts'
 import { callback, checkOptions, whole } from '../validation/options.ts'
@@ -44,6 +47,7 @@ const OPTIONS = z.object({
     z.ZodOptional<z.ZodUnknown>
   >),
   ...DESERIALIZER_OPTIONS,
+  keySerializer: SERIALIZER_OPTIONS.keySerializer,
   limit: whole(1, Number.MAX_SAFE_INTEGER).optional(),
   onProgress: callback<SearchOptions['onProgress']>().optional(),
 })
@@ -51,17 +55,21 @@ const OPTIONS = z.object({
 export class TopicSearch implements Search<unknown, unknown> {
   private readonly open: (options: ConsumerOptions) => Consumer
   private readonly reading: ConsumerOptions
-  private readonly selects: Selector
+  private readonly selector: () => Promise<Selector>
   private readonly limit: number | undefined
   private readonly onProgress: SearchOptions['onProgress']
   private readonly deserializers: AnyDeserializers
 
   /** Throws INVALID_ARGUMENT. */
   constructor(open: (options: ConsumerOptions) => Consumer, options: unknown) {
-    const { key, start, end, limit, onProgress, keyDeserializer, valueDeserializer, ...reading } =
+    const { key, start, end, limit, onProgress, keySerializer, keyDeserializer, valueDeserializer, ...reading } =
       checkOptions('a search', OPTIONS, options)
     const startMs = timeIn('start', start)
-    this.selects = selectorOf({ key: keyIn(key), start: startMs, end: timeIn('end', end) })
+    const span = { start: startMs, end: timeIn('end', end) }
+    const isSerialized = keySerializer !== undefined && key !== undefined
+    const selects = selectorOf({ ...span, key: isSerialized ? undefined : keyIn(key) })
+    this.selector = async () =>
+      isSerialized ? selectorOf({ ...span, key: await serialized(key, keySerializer) }) : selects
     this.reading = {
       ...(reading as ConsumerOptions),
       from: startMs === undefined ? 'earliest' : { timestampMs: startMs },
@@ -93,9 +101,10 @@ export class TopicSearch implements Search<unknown, unknown> {
   }
 
   private async *sorted(): AsyncGenerator<readonly ConsumerRecord[]> {
+    const selects = await this.selector()
     const progress = { scanned: 0 }
     const source = {
-      read: (spans: Spans | undefined) => this.read(spans, progress),
+      read: (spans: Spans | undefined) => this.read(spans, selects, progress),
       sizeOf,
       detach,
     }
@@ -109,12 +118,13 @@ export class TopicSearch implements Search<unknown, unknown> {
 
   private async *read(
     spans: Spans | undefined,
+    selects: Selector,
     progress: { scanned: number },
   ): AsyncGenerator<readonly ConsumerRecord[]> {
     await using consumer = this.open({ ...this.reading, ...(spans && withinSpans(spans)) })
     for await (const { records } of consumer.batches()) {
       if (spans === undefined) progress.scanned += records.length
-      yield records.filter(this.selects)
+      yield records.filter(selects)
     }
   }
 }
@@ -127,6 +137,15 @@ function keyIn(key: unknown): Uint8Array | undefined {
   if (typeof key === 'string') return Buffer.from(key)
   if (key === undefined || key instanceof Uint8Array) return key
   throw invalidArgument('key', key, 'a string or a Uint8Array is needed')
+}
+
+async function serialized(key: unknown, serializer: AsyncSerializer<unknown>): Promise<Uint8Array | undefined> {
+  try {
+    // Without a result, the search would match every key.
+    return keyIn((await serializer.serialize(key)) ?? null)
+  } catch (cause) {
+    throw serializerError(cause)
+  }
 }
 
 function withinSpans(spans: Spans): Partial<ConsumerOptions> {

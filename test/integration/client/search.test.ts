@@ -1,10 +1,11 @@
 // The SDK, the CLI and HTTP find the same records.
 
+import * as z from 'zod'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromUtf8 } from '../../../src/base/bytes.ts'
 import type { ProducerRecord } from '../../../src/client/api.ts'
-import { jsonSerde } from '../../../src/index.ts'
+import { defineTopic, jsonSerde } from '../../../src/index.ts'
 import { SEARCH_LINE } from '../../../src/listeners/http/schemas.ts'
 import type { ApiSearchLine } from '../../../src/model/http-api.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
@@ -110,6 +111,17 @@ test("one key's hour comes in the order of time, from every partition and despit
       /^-1these are the first of 7/,
     )
     assertEnded(await runCli(c, 'consume t -k ada -p 0 --last 2 --format %s,'), 0, /^90,10,$/)
+  }))
+
+test("a definition's key schema applies to the key of a search", () =>
+  simulate(unsecured(1), async (c) => {
+    await c.admin.createTopic('t')
+    const topic = defineTopic('t', { key: z.object({ id: z.int() }), value: z.number() })
+    await c.client.producer().sendBatch([1, 2].map((id) => ({ topic, key: { id }, value: 10 * id })))
+    const values: number[] = []
+    for await (const { value } of c.client.search({ topic, key: { id: 2 } })) values.push(value ?? 0)
+    assert.deepEqual(values, [20])
+    await assert.rejects(bySdk(c, { topic, key: { id: 'x' } }), { code: 'INVALID_ARGUMENT' })
   }))
 
 test('a time in seconds, an empty span and a key of another type are refused', () =>
