@@ -10,12 +10,13 @@ import { buildCommit } from '../../test/compat/checkout.ts'
 import { OPERATIONS } from '../interfaces/operations.ts'
 import { READS } from '../interfaces/reads.ts'
 import { Rig } from '../interfaces/rig.ts'
+import { SEARCHES } from '../interfaces/searches.ts'
 import type { Feature, Way } from '../interfaces/types.ts'
 import { WRITES } from '../interfaces/writes.ts'
 import { allThreadsSeconds } from '../process.ts'
 import { median, summary } from '../report.ts'
 
-const FEATURES = { ...WRITES, ...READS, ...OPERATIONS }
+const FEATURES = { ...WRITES, ...READS, ...SEARCHES, ...OPERATIONS }
 const ROWS = Object.entries(FEATURES).flatMap(([name, feature]) =>
   Object.entries(feature.ways).map(([via, way]) => ({
     title: `${name}: ${via}`,

@@ -80,7 +80,7 @@ export const READS: Readonly<Record<string, Feature>> = {
         }
       },
       HTTP: pages('limit=10000'),
-      'console search': pages('contains=nobody&ignoreCase=true&searchHeaders=true'),
+      'HTTP with contains': pages('contains=nobody&ignoreCase=true&searchHeaders=true'),
     },
   },
   'read one': {

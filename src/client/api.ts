@@ -131,7 +131,9 @@ export interface Client extends AsyncDisposable {
   table<K = Bytes, V = Bytes>(topic: string, options?: TableOptions<K, V>): Table<K, V>
   /** Finds records by key and time in all partitions, and returns them in the order of time. */
   search<T extends TopicDefinition>(options: TypedSearchOptions<T>): Search<KeyOf<T>, ValueOf<T>>
-  search<K = Bytes, V = Bytes, Key = Data>(options: SearchOptions<Key> & AsyncDeserializers<K, V>): Search<K, V>
+  search<K = Bytes, V = Bytes, Key = Data>(
+    options: SearchOptions<Key> & AsyncDeserializers<K, V>,
+  ): Search<K, V>
   admin(): Admin
   /** Manages users, grants and tokens. The options apply to each of its calls. */
   access(options?: CallOptions): Access

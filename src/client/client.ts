@@ -187,7 +187,9 @@ export class EastGuardClient implements Client {
   }
 
   search<T extends TopicDefinition>(options: TypedSearchOptions<T>): Search<KeyOf<T>, ValueOf<T>>
-  search<K = Bytes, V = Bytes, Key = Data>(options: SearchOptions<Key> & AsyncDeserializers<K, V>): Search<K, V>
+  search<K = Bytes, V = Bytes, Key = Data>(
+    options: SearchOptions<Key> & AsyncDeserializers<K, V>,
+  ): Search<K, V>
   search(options: unknown): Search<unknown, unknown> {
     this.checkOpenToHandlers()
     return new TopicSearch((reading) => this.consumer(reading), forSearch(options))

@@ -1,11 +1,7 @@
 // Calls the HTTP API of the broker that served the page.
 
 import { messageOf } from '../base/errors.ts'
-import {
-  type ApiError,
-  type ApiTopic,
-  REQUEST_ID_HEADER,
-} from '../model/http-api.ts'
+import { type ApiError, type ApiTopic, REQUEST_ID_HEADER } from '../model/http-api.ts'
 import { toPathSegment } from '../model/path-segment.ts'
 import { forConsole } from './hints.ts'
 

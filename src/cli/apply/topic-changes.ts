@@ -1,8 +1,8 @@
 // Plans the change of one topic. The previews and refusals are those of alter-topic and delete-topic.
 
+import { EastGuardError } from '../../base/errors.ts'
 import { checkPolicyBasis, planPolicy } from '../../model/plan/policy.ts'
 import { writeRisks } from '../../model/plan/policy-risks.ts'
-import { EastGuardError } from '../../base/errors.ts'
 import {
   checkKeysMayMove,
   checkLimitStaysPerPartition,

@@ -1,13 +1,13 @@
 // The commands that create, delete, alter and list topics.
 
-import { planPolicy } from '../../model/plan/policy.ts'
-import { writeRisks } from '../../model/plan/policy-risks.ts'
 import { type Command, Option } from 'commander'
 import { policyArgument } from '../../client/admin/arguments.ts'
 import type { RemovalPreview } from '../../client/admin/preview-api.ts'
 import type { ScheduleSummary } from '../../client/admin/schedules-api.ts'
 import type { CreatedTopic, PolicyChanges } from '../../client/api.ts'
 import { countServers, serverOfListed } from '../../model/cluster/servers.ts'
+import { planPolicy } from '../../model/plan/policy.ts'
+import { writeRisks } from '../../model/plan/policy-risks.ts'
 import { checkKeysMayMove } from '../../model/topic/added-partitions.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import {

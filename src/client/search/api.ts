@@ -1,7 +1,7 @@
 // The public types of a search, documented in docs/reference/search.md.
 
-import type { AsyncSerializer } from '../serialization.ts'
 import type { ConsumerOptions, TransactionReadOptions } from '../consumer/api.ts'
+import type { AsyncSerializer } from '../serialization.ts'
 import type { Bytes, ConsumerRecord, Data, KeyInputOf, TopicDefinition } from '../types.ts'
 
 export interface SearchOptions<K = Data>

@@ -1,6 +1,5 @@
 // Implements Client.search with consumers that stop at the end.
 
-import type { AsyncSerializer } from '../serialization.ts'
 import { Buffer } from 'node:buffer'
 import * as z from 'zod'
 import { type Selector, selectorOf } from '../../model/search/filter.ts'
@@ -19,6 +18,7 @@ import {
   SERIALIZER_OPTIONS,
   serializerError,
 } from '../record-conversion.ts'
+import type { AsyncSerializer } from '../serialization.ts'
 import { invalidArgument, timeArgument } from '../validation/arguments.ts'
 import { callback, checkOptions, whole } from '../validation/options.ts'
 import type { Search, SearchOptions } from './api.ts'
@@ -62,8 +62,17 @@ export class TopicSearch implements Search<unknown, unknown> {
 
   /** Throws INVALID_ARGUMENT. */
   constructor(open: (options: ConsumerOptions) => Consumer, options: unknown) {
-    const { key, start, end, limit, onProgress, keySerializer, keyDeserializer, valueDeserializer, ...reading } =
-      checkOptions('a search', OPTIONS, options)
+    const {
+      key,
+      start,
+      end,
+      limit,
+      onProgress,
+      keySerializer,
+      keyDeserializer,
+      valueDeserializer,
+      ...reading
+    } = checkOptions('a search', OPTIONS, options)
     const startMs = timeIn('start', start)
     const span = { start: startMs, end: timeIn('end', end) }
     const isSerialized = keySerializer !== undefined && key !== undefined
@@ -139,7 +148,10 @@ function keyIn(key: unknown): Uint8Array | undefined {
   throw invalidArgument('key', key, 'a string or a Uint8Array is needed')
 }
 
-async function serialized(key: unknown, serializer: AsyncSerializer<unknown>): Promise<Uint8Array | undefined> {
+async function serialized(
+  key: unknown,
+  serializer: AsyncSerializer<unknown>,
+): Promise<Uint8Array | undefined> {
   try {
     // Without a result, the search would match every key.
     return keyIn((await serializer.serialize(key)) ?? null)

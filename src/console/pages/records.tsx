@@ -61,12 +61,7 @@ function Filters({
   }
   return (
     <form class="filters" onSubmit={onSubmit}>
-      <PositionFields
-        label="Start at"
-        first={first}
-        at={offset ?? timestamp}
-        partition={partition}
-      >
+      <PositionFields label="Start at" first={first} at={offset ?? timestamp} partition={partition}>
         <TimeField label="End before (optional)" name="end" ms={end} />
       </PositionFields>
       <label class="wide">

@@ -1,8 +1,8 @@
 // The SDK, the CLI and HTTP find the same records.
 
-import * as z from 'zod'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import * as z from 'zod'
 import { fromUtf8 } from '../../../src/base/bytes.ts'
 import type { ProducerRecord } from '../../../src/client/api.ts'
 import { defineTopic, jsonSerde } from '../../../src/index.ts'
@@ -117,9 +117,12 @@ test("a definition's key schema applies to the key of a search", () =>
   simulate(unsecured(1), async (c) => {
     await c.admin.createTopic('t')
     const topic = defineTopic('t', { key: z.object({ id: z.int() }), value: z.number() })
-    await c.client.producer().sendBatch([1, 2].map((id) => ({ topic, key: { id }, value: 10 * id })))
+    await c.client
+      .producer()
+      .sendBatch([1, 2].map((id) => ({ topic, key: { id }, value: 10 * id })))
     const values: number[] = []
-    for await (const { value } of c.client.search({ topic, key: { id: 2 } })) values.push(value ?? 0)
+    for await (const { value } of c.client.search({ topic, key: { id: 2 } }))
+      values.push(value ?? 0)
     assert.deepEqual(values, [20])
     await assert.rejects(bySdk(c, { topic, key: { id: 'x' } }), { code: 'INVALID_ARGUMENT' })
   }))
