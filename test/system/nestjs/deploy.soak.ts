@@ -102,7 +102,7 @@ class Services {
   }
 }
 
-test('NestJS services lose no event or reply when a broker is killed and they are deployed', async (t) => {
+test('NestJS services lose no event or reply when brokers are killed and they are deployed', async (t) => {
   const deployment = new Deployment()
   await using cluster = await startCluster({
     client: ADMIN,
@@ -137,11 +137,13 @@ test('NestJS services lose no event or reply when a broker is killed and they ar
   })
   const handledOnce = services.entries('handled').map(({ id }) => id)
   assert.equal(new Set(handledOnce).size, handledOnce.length, 'a deploy has repeated an event')
-  const { brokers } = await client.admin().describeCluster()
-  const { ranges } = await client.admin().describeTopic('replies.shop')
-  const leader = brokers.find(({ nodeId }) => nodeId === ranges[0]?.segments.at(-1)?.replicas[0])
-  const index = cluster.brokers.findIndex(({ name }) => name === leader?.displayName)
-  await phase("kill -9 of the replies' leader", () => cluster.broker(index).kill())
+  for (const broker of cluster.brokers) {
+    await phase(`kill -9 of ${broker.name}`, () => broker.kill())
+    await phase('its restart', async () => {
+      await broker.restart()
+      await cluster.healthy()
+    })
+  }
   await phase('kill -9 of a service', () => services.stop('billing-3', 'SIGKILL'))
   for (const instance of ['shop-3', 'shop-4']) await services.stop(instance)
   await services.settle()
