@@ -23,12 +23,23 @@ function waysOf(byKey: boolean): Record<string, Way> {
     SDK: way(({ client }, topic, filter) => countOf(client.search({ topic, ...filter }))),
     HTTP: way(async ({ broker }, topic, { key }) => {
       const query = key === undefined ? '' : `?key=${key}`
-      const response = await fetch(`http://127.0.0.1:${broker.httpPort}/v1/topics/${topic}/search${query}`)
+      const response = await fetch(
+        `http://127.0.0.1:${broker.httpPort}/v1/topics/${topic}/search${query}`,
+      )
       const lines = (await response.text()).trim().split('\n')
-      return lines.reduce((sum, line) => sum + (JSON.parse(line) as ApiSearchLine).records.length, 0)
+      return lines.reduce(
+        (sum, line) => sum + (JSON.parse(line) as ApiSearchLine).records.length,
+        0,
+      )
     }),
     CLI: way((rig, topic, { key }) =>
-      rig.cli('consume', topic, '--raw', '--start=-1d', ...(key === undefined ? [] : ['--key', key])),
+      rig.cli(
+        'consume',
+        topic,
+        '--raw',
+        '--start=-1d',
+        ...(key === undefined ? [] : ['--key', key]),
+      ),
     ),
   }
 }

@@ -29,7 +29,7 @@ import type {
 import { type Closeable, closeWithin } from './closing.ts'
 import { LogConsumer } from './consumer/consumer.ts'
 import { ReadToEnd } from './consumer/read-to-end.ts'
-import { consumerSettings } from './consumer/settings.ts'
+import { type ConsumerSettings, consumerSettings } from './consumer/settings.ts'
 import { deserializing } from './deserializing.ts'
 import type { GroupConsumer, GroupConsumerOptions, TypedGroupConsumerOptions } from './group/api.ts'
 import { groupSettings } from './group/settings.ts'
@@ -192,7 +192,12 @@ export class EastGuardClient implements Client {
   ): Search<K, V>
   search(options: unknown): Search<unknown, unknown> {
     this.checkOpenToHandlers()
-    return new TopicSearch((reading) => this.consumer(reading), forSearch(options))
+    const open = (settings: ConsumerSettings): Consumer => {
+      this.checkOpenToHandlers()
+      const consumer: Consumer = new ReadToEnd(this.cluster, settings, () => this.untrack(consumer))
+      return this.track(consumer)
+    }
+    return new TopicSearch(this.cluster, open, forSearch(options))
   }
 
   admin(): Admin {

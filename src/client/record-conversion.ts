@@ -6,7 +6,7 @@ import type { ConsumerBatch, ConsumerRecord } from './api.ts'
 import { describeFailure } from './schema-issues.ts'
 import type { AsyncDeserializers, AsyncSerializers } from './serialization.ts'
 import { deserializerFor, isDefinition } from './topic-definition.ts'
-import { type Fields, hasFields, isOmitted, isThenable } from './validation/arguments.ts'
+import { type Fields, hasFields, isThenable } from './validation/arguments.ts'
 
 export type AnySerializers = AsyncSerializers<unknown, unknown>
 export type AnyDeserializers = AsyncDeserializers<unknown, unknown>
@@ -54,14 +54,18 @@ export function serializeRecord(record: unknown, serializers: AnySerializers): u
   let keyData: unknown
   try {
     // `false` makes `encodeRecord` reject a missing result instead of sending no key.
-    keyData = keys === undefined || isOmitted(key) ? key : (keys.serialize(key) ?? false)
+    keyData = keys === undefined || isAbsent(key) ? key : (keys.serialize(key) ?? false)
     copy['key'] = keyData
-    copy['value'] = values === undefined || isOmitted(value) ? value : values.serialize(value)
+    copy['value'] = values === undefined || isAbsent(value) ? value : values.serialize(value)
     return copy
   } catch (cause) {
     ignoreRejection(keyData)
     throw serializerError(cause)
   }
+}
+
+function isAbsent(data: unknown): boolean {
+  return data === undefined || data === null
 }
 
 export function serializerError(cause: unknown): EastGuardError {

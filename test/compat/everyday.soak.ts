@@ -47,10 +47,16 @@ async function bySdk(client: EastGuard, topic: string, filter: Filter): Promise<
 async function overHttp({ httpPort: port }: LocalBroker, filter: Filter): Promise<unknown[]> {
   const path = `/v1/topics/orders/search?${new URLSearchParams(filter as never).toString()}`
   const options = { host: '127.0.0.1', port, path, ca: CA, auth: `service:${PASSWORD}` }
-  const response = await new Promise<IncomingMessage>((done, fail) => get(options, done).on('error', fail))
+  const response = await new Promise<IncomingMessage>((done, fail) =>
+    get(options, done).on('error', fail),
+  )
   const lines = (await text(response)).trim().split('\n')
   const parsed = lines.map((line) => JSON.parse(line) as ApiSearchLine)
-  assert.deepEqual([parsed.at(-1)?.atEnd, parsed.at(-1)?.unsearched], [true, undefined], lines.at(-1))
+  assert.deepEqual(
+    [parsed.at(-1)?.atEnd, parsed.at(-1)?.unsearched],
+    [true, undefined],
+    lines.at(-1),
+  )
   return parsed.flatMap(({ records }) => records.map(({ value }) => value))
 }
 
@@ -105,13 +111,18 @@ async function run(t: TestContext, program: string, hasRoute: boolean): Promise<
     const victim = cluster.brokers[random.below(3)] as LocalBroker
     const survivor = cluster.brokers.find((each) => each !== victim) as LocalBroker
     await admin.deleteRecords('orders', { previewed })
-    history = history.filter((each) => each.offset >= (previewed.partitions[each.partition]?.offset ?? 0))
+    history = history.filter(
+      (each) => each.offset >= (previewed.partitions[each.partition]?.offset ?? 0),
+    )
     const { ranges } = await admin.describeTopic('orders')
-    const wide = ranges.find((each) => each.state === 'active' && each.endPartition - each.firstPartition > 3)
+    const wide = ranges.find(
+      (each) => each.state === 'active' && each.endPartition - each.firstPartition > 3,
+    )
     const searches = clients.map(async (client, i) => {
       const filter = anyFilter()
       await sleep(random.below(3000))
-      const found = hasRoute && i % 10 === 0 ? overHttp(survivor, filter) : bySdk(client, 'orders', filter)
+      const found =
+        hasRoute && i % 10 === 0 ? overHttp(survivor, filter) : bySdk(client, 'orders', filter)
       assert.deepEqual(await found, expected(filter), JSON.stringify(filter))
     })
     const faults = async (): Promise<void> => {
@@ -130,7 +141,7 @@ async function run(t: TestContext, program: string, hasRoute: boolean): Promise<
   assert.deepEqual(await bySdk(service, 'orders-restored', filter), expected(filter))
 
   const stuck = history[0] as Written
-  const work = async (fails: boolean, whileRunning: () => Promise<void>): Promise<void> => {
+  const work = async (fails: boolean, whileRunning: () => Promise<unknown>): Promise<void> => {
     const handled = new Set<string>()
     const consumer = service.consumer({ group: 'billing', topic: 'orders' })
     const running = consumer.run({
@@ -141,7 +152,9 @@ async function run(t: TestContext, program: string, hasRoute: boolean): Promise<
         handled.add(String(value))
       },
     })
-    const blocked = history.filter(({ key, partition }) => fails && key === stuck.key && partition === stuck.partition)
+    const blocked = history.filter(
+      ({ key, partition }) => fails && key === stuck.key && partition === stuck.partition,
+    )
     await within(120_000, 'the records', () => handled.size === history.length - blocked.length)
     await whileRunning()
     await consumer.close()

@@ -3,8 +3,9 @@
 // dead letter. A transport cannot register a filter, and a global one would miss hybrid
 // applications, so two methods of NestJS are wrapped. Calls of other transports pass unchanged.
 
+import { inspect } from 'node:util'
 import type { ArgumentsHost } from '@nestjs/common'
-import { BaseRpcExceptionFilter } from '@nestjs/microservices'
+import { BaseRpcExceptionFilter, RpcException } from '@nestjs/microservices'
 import { RpcExceptionsHandler } from '@nestjs/microservices/exceptions/rpc-exceptions-handler.js'
 import { defer, isObservable, mergeMap, type Observable, of, throwError } from 'rxjs'
 import { isRetryAfter } from '../../client/run/retry-after.ts'
@@ -26,7 +27,11 @@ export function passErrorsToWorkers(): void {
   // Runs before the application's filters.
   wrap(RpcExceptionsHandler.prototype, 'handle', (exception, context, proceed) => {
     if (isRetryAfter(exception)) return throwError(() => exception)
-    return context.isEvent() ? filtered(exception, proceed) : proceed()
+    if (!context.isEvent()) return proceed()
+    // NestJS gives an object without a message this text, which is all that a dead letter would keep.
+    if (exception instanceof RpcException && exception.message === 'Rpc Exception')
+      exception.message = inspect(exception.getError(), { breakLength: Infinity })
+    return filtered(exception, proceed)
   })
 
   // Runs if no filter applies, or if one calls `super.catch`.

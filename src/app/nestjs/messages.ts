@@ -3,6 +3,7 @@
 
 import type { ConsumerRecord, ProducerRecord } from '../../client/api.ts'
 import { headerValue } from '../../client/headers.ts'
+import { jsonText } from '../../client/json-text.ts'
 import { topicNameFault } from '../../model/topic/name.ts'
 
 /** A caller chooses where a server writes, so it must not be able to name the server's other topics. */
@@ -64,7 +65,9 @@ export function replyRecord(
   reply: Reply,
 ): ProducerRecord & { readonly value: string } {
   const headers = { [ID]: id, [INDEX]: String(index) }
-  return { topic, partition, headers, value: JSON.stringify(reply) }
+  // An error is passed on as well as JSON allows.
+  const value = reply.err === undefined ? jsonText(reply) : JSON.stringify(reply)
+  return { topic, partition, headers, value }
 }
 
 export function requestIdOf(reply: ConsumerRecord): string | undefined {

@@ -1,8 +1,9 @@
 // Plans the change of one topic. The previews and refusals are those of alter-topic and delete-topic.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { checkPolicyBasis, planPolicy } from '../../model/plan/policy.ts'
+import { planPolicy } from '../../model/plan/policy.ts'
 import { writeRisks } from '../../model/plan/policy-risks.ts'
+import { checkSameTopic, previewOutdated } from '../../model/plan/source.ts'
 import {
   checkKeysMayMove,
   checkLimitStaysPerPartition,
@@ -18,7 +19,7 @@ import {
 } from '../../model/topic/policy.ts'
 import { effectiveValue } from '../../model/topic/policy-keys.ts'
 import { idleLocalRetention } from '../../model/topic/remote-storage.ts'
-import { alteredPolicy } from '../../model/topic/stored-policy.ts'
+import { isSamePolicy } from '../../model/topic/stored-policy.ts'
 import { exactRetention } from '../../model/topic/typed-window.ts'
 import { impactJson } from '../commands/impact.ts'
 import { summaryJson } from '../commands/list-schedules.ts'
@@ -69,7 +70,7 @@ export async function alteration(
   } = entry.policy
   checkLayout(out, topic, entry.policy)
   const grown = withPartitions(before, partitions)
-  const after = alteredPolicy(grown, keys)
+  const { policy: after, basis } = planPolicy({ ...topic, policy: grown }, keys)
   const differing = differingRows(before, after)
   if (differing.length === 0) return undefined
   const grows = partitions > before.partitions
@@ -77,13 +78,15 @@ export async function alteration(
   const alters = differingRows(grown, after).length > 0
   const changes = inputOf(keys)
   const removal = alters ? await describePolicyRemoval(context, topic, changes) : undefined
-  if (removal !== undefined) checkUnprotected(topic, 'a lower retention or another cleanup policy')
-  else if (alters) await client.admin().alterTopic(name, changes, { ...call, dryRun: true })
   const alter = async (): Promise<void> => {
-    if (removal !== undefined) await checkUnchanged(context, topic)
-    if (grows) await client.admin().addPartitions(name, partitions, { ...call, moveKeys })
-    if (alters)
-      warnOfIdleKeys(out, name, (await client.admin().alterTopic(name, changes, call)).policy)
+    if (grows) {
+      await checkUnchanged(context, topic)
+      await client.admin().addPartitions(name, partitions, { ...call, moveKeys })
+    }
+    if (!alters) return
+    const previewed = grows ? undefined : { basis }
+    const { policy } = await client.admin().alterTopic(name, changes, { ...call, previewed })
+    warnOfIdleKeys(out, name, policy)
   }
   const valuesOf = (policy: TopicPolicy): Partial<TopicPolicy> =>
     Object.fromEntries(differing.map((row) => [row.property, effectiveValue(policy, row) ?? null]))
@@ -113,11 +116,11 @@ export async function alteration(
 /** Throws if the topic is protected. */
 export async function deletion(context: CommandContext, topic: TopicView): Promise<Change> {
   const { name } = topic
-  checkUnprotected(topic, 'deletion')
+  // The preview refuses this too, unless it runs out of time.
+  throwFault(protectionFault(topic, 'deletion'))
   const removal = await describeDeletion(context, name)
   const remove = async (): Promise<void> => {
-    await checkUnchanged(context, topic)
-    await context.client.admin().deleteTopic(name, context.call)
+    await context.client.admin().deleteTopic(name, { ...context.call, previewed: topic })
   }
   return {
     action: 'delete',
@@ -132,11 +135,6 @@ export async function deletion(context: CommandContext, topic: TopicView): Promi
     isUndoable: isUndoable(removal),
     work: { deletions: remove },
   }
-}
-
-/** The preview refuses this too, unless it runs out of time. */
-function checkUnprotected(topic: TopicView, what: string): void {
-  throwFault(protectionFault(topic, what))
 }
 
 function removalJson({ preview }: Removal): Change['fields'] {
@@ -231,7 +229,9 @@ function checkGrowth(
 /** A confirmation may take long, and applies only to the topic that was shown. */
 async function checkUnchanged({ client, call }: CommandContext, shown: TopicView): Promise<void> {
   const current = await client.admin().describeTopic(shown.name, call)
-  checkPolicyBasis(current, {}, planPolicy(shown, {}).basis)
+  checkSameTopic(current, shown.topicId)
+  if (!isSamePolicy(current.policy, shown.policy))
+    throw previewOutdated(`the policy of '${shown.name}' has changed`)
 }
 
 function warnOfIdleKeys(out: CommandContext['out'], name: string, policy: TopicPolicy): void {

@@ -27,7 +27,9 @@ export function addSearchFlags(command: Command): void {
   const others = ['group', 'follow', 'last', 'offset']
   command
     .addOption(
-      new Option('-k, --key <text>', 'only records with exactly this key').conflicts('group'),
+      new Option('-k, --key <text>', 'only records with exactly this key')
+        .argParser(once)
+        .conflicts('group'),
     )
     .addOption(
       new Option('--key-base64 <bytes>', 'the same for a key that is not text')
@@ -40,7 +42,13 @@ export function addSearchFlags(command: Command): void {
     )
 }
 
-function base64(text: string): Uint8Array {
+function once(text: string, earlier: unknown): string {
+  if (earlier === undefined) return text
+  throw new InvalidArgumentError('a search takes only one key.')
+}
+
+function base64(text: string, earlier: unknown): Uint8Array {
+  once(text, earlier)
   if (/^[\w+/-]*={0,2}$/.test(text)) return Buffer.from(text, 'base64')
   throw new InvalidArgumentError('write the key in base64, as --json prints it.')
 }

@@ -24,10 +24,10 @@ export function startLookups({ client, call, time }: CommandContext): Lookup {
 }
 
 /** Fails only if the change itself would, so that no question comes before such a refusal. */
-export async function previewOf(
+export async function previewOf<Preview extends RemovalPreview>(
   context: CommandContext,
-  ask: (admin: Admin, options: DryRunOptions) => Promise<RemovalPreview>,
-): Promise<RemovalPreview> {
+  ask: (admin: Admin, options: DryRunOptions) => Promise<Preview>,
+): Promise<Preview | RemovalPreview> {
   let refusal: Error | undefined
   const preview = await startLookups(context)((admin, call) =>
     ask(admin, { ...call, dryRun: true }).catch((error: Error) => {

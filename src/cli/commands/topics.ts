@@ -2,7 +2,7 @@
 
 import { type Command, Option } from 'commander'
 import { policyArgument } from '../../client/admin/arguments.ts'
-import type { RemovalPreview } from '../../client/admin/preview-api.ts'
+import type { DeletionPreview, RemovalPreview } from '../../client/admin/preview-api.ts'
 import type { ScheduleSummary } from '../../client/admin/schedules-api.ts'
 import type { CreatedTopic, PolicyChanges } from '../../client/api.ts'
 import { countServers, serverOfListed } from '../../model/cluster/servers.ts'
@@ -182,15 +182,16 @@ function addDelete(program: Command, context: () => CommandContext): void {
 }
 
 /** What a change would remove, with the lines that say so. */
-export interface Removal {
-  readonly preview: RemovalPreview
+export interface Removal<Preview = RemovalPreview> {
+  /** Only a RemovalPreview if the cluster was too slow. */
+  readonly preview: Preview | RemovalPreview
   readonly consequences: readonly string[]
 }
 
 export async function describeDeletion(
   context: CommandContext,
   name: string,
-): Promise<Removal & { readonly schedules: ScheduleSummary | undefined }> {
+): Promise<Removal<DeletionPreview> & { readonly schedules: ScheduleSummary | undefined }> {
   const [preview, schedules] = await Promise.all([
     previewOf(context, (admin, dryRun) => admin.deleteTopic(name, dryRun)),
     findSchedules(context, name),
@@ -218,7 +219,9 @@ async function deleteTopic(
     question: `delete ${name} and all its records?`,
     declined: `${name} was not deleted`,
   })
-  await client.admin().deleteTopic(name, call)
+  await client
+    .admin()
+    .deleteTopic(name, { ...call, previewed: 'topicId' in preview ? preview : undefined })
   if (!out.json) await out.line(`deleted ${name}`)
   const deadlineMs = await noteUndo(context, name, windowMs)
   if (out.json)

@@ -8,6 +8,7 @@ import { FORCE_END_DRY_RUN } from '../../model/cluster/admin.ts'
 import type { GroupProgress, GroupSummary } from '../../model/group/summary.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { checkPolicyBasis, previewPolicy } from '../../model/plan/policy.ts'
+import { checkSameTopic } from '../../model/plan/source.ts'
 import { planTrim, previewDeletion, previewTrim } from '../../model/plan/trim.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import { checkKeysMayMove } from '../../model/topic/added-partitions.ts'
@@ -66,7 +67,7 @@ import {
   wholeArgument,
 } from '../validation/arguments.ts'
 import { checkNames } from '../validation/names.ts'
-import { basisArgument, checkTopicView, flagArgument, policyArgument } from './arguments.ts'
+import { checkTopicView, flagArgument, policyArgument, previewedArgument } from './arguments.ts'
 import { CALL_OPTIONS, ClusterBrokers } from './brokers.ts'
 import { compactAndWait } from './compaction.ts'
 import { applyTrim, trimPositionArgument } from './delete-records.ts'
@@ -84,9 +85,10 @@ import { planSource } from './plan-source.ts'
 import type {
   AlterOptions,
   ChangeOptions,
+  DeleteOptions,
+  DeletionPreview,
   DryRunOptions,
   PolicyPreview,
-  RemovalPreview,
   TrimPreview,
 } from './preview-api.ts'
 import { endRemoval, listRemovals } from './removals.ts'
@@ -137,12 +139,17 @@ export class ClusterAdmin extends ClusterBrokers implements Admin {
     return { ...view, created }
   }
 
-  deleteTopic(name: string, options: DryRunOptions): Promise<RemovalPreview>
-  deleteTopic(name: string, options?: ChangeOptions): Promise<void>
+  deleteTopic(name: string, options: DryRunOptions): Promise<DeletionPreview>
+  deleteTopic(name: string, options?: DeleteOptions): Promise<void>
   async deleteTopic(name: string, options: unknown = {}): Promise<unknown> {
-    const input = this.cluster.callOptions.check('deleteTopic', options, DRY_RUN_OPTIONS)
+    const input = this.cluster.callOptions.check('deleteTopic', options, [
+      ...DRY_RUN_OPTIONS,
+      'previewed',
+    ])
     const deadline = this.deadlineOf(input)
     topicArgument(name)
+    const shownId = previewedArgument(input['previewed'], 'topicId')
+    if (shownId !== undefined) checkSameTopic(await this.describe(name, deadline), shownId)
     if (!flagArgument('dryRun', input['dryRun'])) return await this.delete(name, deadline)
     return await previewDeletion(
       planSource(this.cluster, deadline),
@@ -221,7 +228,7 @@ export class ClusterAdmin extends ClusterBrokers implements Admin {
       'previewed',
     ])
     const deadline = this.deadlineOf(input)
-    const basis = basisArgument(input['previewed'])
+    const basis = previewedArgument(input['previewed'], 'basis')
     if (basis !== undefined)
       checkPolicyBasis(await this.describe(name, deadline), request.changes, basis)
     if (flagArgument('dryRun', input['dryRun'])) {

@@ -36,9 +36,10 @@ import type {
 import type {
   AlterOptions,
   ChangeOptions,
+  DeleteOptions,
+  DeletionPreview,
   DryRunOptions,
   PolicyPreview,
-  RemovalPreview,
   TrimPreview,
 } from './preview-api.ts'
 import type { RecoveryAdmin } from './recovery-api.ts'
@@ -147,9 +148,9 @@ export interface Admin extends BackupAdmin, ConfigAdmin, RecoveryAdmin, Schedule
    * brokers are up to write to it.
    */
   createTopic(name: string, options?: CreateTopicOptions): Promise<CreatedTopic>
-  deleteTopic(name: string, options: DryRunOptions): Promise<RemovalPreview>
+  deleteTopic(name: string, options: DryRunOptions): Promise<DeletionPreview>
   /** Rejects with UNKNOWN_TOPIC, TOPIC_PROTECTED. */
-  deleteTopic(name: string, options?: ChangeOptions): Promise<void>
+  deleteTopic(name: string, options?: DeleteOptions): Promise<void>
   /** The deleted topics and changes of policy whose records are kept for `undo_window_ms`. */
   listRemovals(options?: CallOptions & { readonly topic?: string }): Promise<PendingRemovals>
   /** Brings a deleted topic back, or restores its retention and cleanup policy. Rejects with NO_PENDING_REMOVAL. */

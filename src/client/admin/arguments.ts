@@ -45,10 +45,12 @@ export function policyArgument(value: unknown): Partial<TopicPolicy> {
   return policy
 }
 
-export function basisArgument(previewed: unknown): string | undefined {
+/** One field of the result of a dry run. */
+export function previewedArgument(previewed: unknown, field: string): string | undefined {
   if (previewed === undefined) return undefined
-  if (hasFields(previewed) && typeof previewed['basis'] === 'string') return previewed['basis']
-  throw invalidArgument('previewed', previewed, 'the result of a dry run of alterTopic is needed')
+  const value = hasFields(previewed) ? previewed[field] : undefined
+  if (typeof value === 'string') return value
+  throw invalidArgument('previewed', previewed, "the result of this call's dry run is needed")
 }
 
 export function flagArgument(name: string, value: unknown): boolean {

@@ -1,9 +1,10 @@
 // The options of the calls that have a preview.
 
-import type { PolicyPreview } from '../../model/plan/types.ts'
+import type { DeletionPreview, PolicyPreview } from '../../model/plan/types.ts'
 import type { CallOptions } from '../types.ts'
 
 export type {
+  DeletionPreview,
   Impact,
   PolicyPreview,
   RemovalPreview,
@@ -17,6 +18,11 @@ export interface DryRunOptions extends CallOptions {
 
 export interface ChangeOptions extends CallOptions {
   readonly dryRun?: false | undefined
+}
+
+export interface DeleteOptions extends ChangeOptions {
+  /** The result of a dry run. PREVIEW_OUTDATED if the topic has been created again since. */
+  readonly previewed?: Pick<DeletionPreview, 'topicId'> | undefined
 }
 
 export interface AlterOptions extends ChangeOptions {

@@ -27,17 +27,19 @@ import { groupArgument, groupPartitionsIn, topicsIn } from './groups.ts'
 import type { GroupPartition, OffsetReset, ResetTarget } from './groups-api.ts'
 import { planSource } from './plan-source.ts'
 
-const PREVIEW = z.array(
-  z.object({
-    topic: z.string(),
-    topicId: z.string(),
-    partition: z.int().min(0),
-    previous: z.int().nullable(),
-    offset: z.int().min(-1),
-    skipped: z.int(),
-    dropped: z.object({ waitingRecords: z.array(z.object({ offset: z.int() })) }).optional(),
-  }),
-)
+const PREVIEW = z
+  .array(
+    z.object({
+      topic: z.string(),
+      topicId: z.string(),
+      partition: z.int().min(0),
+      previous: z.int().nullable(),
+      offset: z.int().min(-1),
+      skipped: z.int(),
+      dropped: z.object({ waitingRecords: z.array(z.object({ offset: z.int() })) }).optional(),
+    }),
+  )
+  .min(1)
 
 export async function resetOffsets(
   cluster: Cluster,

@@ -181,7 +181,9 @@ export class PendingSendBatch extends SendCall {
     })
     const storedCount = results.filter(({ status }) => status === 'stored').length
     const maybeStored = results.some(({ status }) => status === 'unknown')
-    const { code, message, hint, retriable, cause } = first
+    const stored = `; ${storedCount} of the ${results.length} records were stored, as detail.results shows`
+    const message = storedCount === 0 ? first.message : first.message + stored
+    const { code, hint, retriable, cause } = first
     const detail = { ...first.detail, maybeStored, storedCount, results }
     return new EastGuardError(code, message, { hint, retriable, cause, detail })
   }

@@ -2,13 +2,19 @@
 
 import { Buffer } from 'node:buffer'
 import * as z from 'zod'
+import { deadlineIn } from '../../base/timing.ts'
 import { type Selector, selectorOf } from '../../model/search/filter.ts'
 import type { Spans } from '../../model/search/match-index.ts'
 import { oldestFirst } from '../../model/search/place.ts'
 import { inTimeOrder } from '../../model/search/time-order.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import type { Bytes, Consumer, ConsumerOptions, ConsumerRecord } from '../api.ts'
-import { consumerSettings, TRANSACTION_READ_OPTIONS } from '../consumer/settings.ts'
+import {
+  type ConsumerSettings,
+  consumerSettings,
+  TRANSACTION_READ_OPTIONS,
+} from '../consumer/settings.ts'
+import type { Cluster } from '../network/cluster.ts'
 import {
   type AnyDeserializers,
   type AnyRecord,
@@ -53,15 +59,16 @@ const OPTIONS = z.object({
 })
 
 export class TopicSearch implements Search<unknown, unknown> {
-  private readonly open: (options: ConsumerOptions) => Consumer
-  private readonly reading: ConsumerOptions
+  private readonly open: (settings: ConsumerSettings) => Consumer
+  private readonly cluster: Cluster
+  private readonly reading: ConsumerSettings
   private readonly selector: () => Promise<Selector>
   private readonly limit: number | undefined
   private readonly onProgress: SearchOptions['onProgress']
   private readonly deserializers: AnyDeserializers
 
   /** Throws INVALID_ARGUMENT. */
-  constructor(open: (options: ConsumerOptions) => Consumer, options: unknown) {
+  constructor(cluster: Cluster, open: (settings: ConsumerSettings) => Consumer, options: unknown) {
     const {
       key,
       start,
@@ -79,14 +86,14 @@ export class TopicSearch implements Search<unknown, unknown> {
     const selects = selectorOf({ ...span, key: isSerialized ? undefined : keyIn(key) })
     this.selector = async () =>
       isSerialized ? selectorOf({ ...span, key: await serialized(key, keySerializer) }) : selects
-    this.reading = {
+    this.reading = consumerSettings({
       ...(reading as ConsumerOptions),
       from: startMs === undefined ? 'earliest' : { timestampMs: startMs },
       stopAtEnd: true,
       // Retention may remove records during a long search.
       onOffsetOutOfRange: 'earliest',
-    }
-    consumerSettings(this.reading)
+    })
+    this.cluster = cluster
     this.open = open
     this.limit = limit
     this.onProgress = onProgress
@@ -111,9 +118,18 @@ export class TopicSearch implements Search<unknown, unknown> {
 
   private async *sorted(): AsyncGenerator<readonly ConsumerRecord[]> {
     const selects = await this.selector()
+    const { cluster, reading } = this
+    const deadline = deadlineIn(
+      cluster.ports.clock,
+      cluster.settings.requestTimeoutMs,
+      reading.signal,
+    )
+    // The offsets of one round must not be applied to a topic that was created again.
+    const { topicId } = (await cluster.freshRoute(reading.topic, deadline)).view
     const progress = { scanned: 0 }
     const source = {
-      read: (spans: Spans | undefined) => this.read(spans, selects, progress),
+      read: (spans: Spans | undefined) =>
+        this.read({ ...reading, topicId, ...(spans && withinSpans(spans)) }, selects, progress),
       sizeOf,
       detach,
     }
@@ -126,19 +142,21 @@ export class TopicSearch implements Search<unknown, unknown> {
   }
 
   private async *read(
-    spans: Spans | undefined,
+    settings: ConsumerSettings,
     selects: Selector,
     progress: { scanned: number },
   ): AsyncGenerator<readonly ConsumerRecord[]> {
-    await using consumer = this.open({ ...this.reading, ...(spans && withinSpans(spans)) })
+    await using consumer = this.open(settings)
     for await (const { records } of consumer.batches()) {
-      if (spans === undefined) progress.scanned += records.length
+      if (settings.endOffsets === undefined) progress.scanned += records.length
       yield records.filter(selects)
     }
   }
 }
 
 function timeIn(name: string, value: unknown): number | undefined {
+  if (typeof value === 'string')
+    throw invalidArgument(name, value, 'a Date, or milliseconds since 1970, are needed')
   return value === undefined ? undefined : timeArgument(name, value, Number.MAX_SAFE_INTEGER)
 }
 
@@ -160,7 +178,7 @@ async function serialized(
   }
 }
 
-function withinSpans(spans: Spans): Partial<ConsumerOptions> {
+function withinSpans(spans: Spans): Partial<ConsumerSettings> {
   const all = [...spans]
   return {
     partitions: [...spans.keys()],

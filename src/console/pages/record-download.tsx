@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { ApiError, ApiRecord, ApiSearchGaps } from '../../model/http-api.ts'
+import type { ApiError, ApiRecord, ApiSearchGaps, ApiTopic } from '../../model/http-api.ts'
 import { errorOf, pathOf, refusal } from '../api.ts'
 import { count } from '../format.ts'
 import { download } from '../ui/export.tsx'
@@ -18,7 +18,7 @@ interface Matches extends ApiSearchGaps {
 }
 
 interface DownloadProps {
-  readonly topic: string
+  readonly topic: ApiTopic
   readonly search: Search
   readonly found: Found
 }
@@ -32,7 +32,7 @@ async function allMatches(
   let gaps: ApiSearchGaps = {}
   let length = 0
   const query = { ...search.query, order: 'oldest' }
-  for await (const line of searchLines(pathOf('topics', topic), query, signal)) {
+  for await (const line of searchLines(pathOf('topics', topic.name), query, signal)) {
     records.push(...line.records)
     length += JSON.stringify(line.records).length
     if (length > LENGTH_MAX)
@@ -62,7 +62,7 @@ export function Downloads(props: DownloadProps): VNode {
     setError(undefined)
     try {
       const matches = hasMore ? await allMatches(props, controller.signal, setReceived) : found
-      const name = `${topic}${matches.unsearched ? '.incomplete' : ''}.${extension}`
+      const name = `${topic.name}${matches.unsearched ? '.incomplete' : ''}.${extension}`
       download(name, format(matches.records, topic))
     } catch (thrown) {
       if (!controller.signal.aborted) setError(errorOf(thrown))

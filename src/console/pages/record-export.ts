@@ -1,7 +1,7 @@
 // The files in which the record browser saves its records.
 
 import { groupBy } from '../../base/collections/maps.ts'
-import type { ApiRecord, JsonBytes } from '../../model/http-api.ts'
+import type { ApiRecord, ApiTopic, JsonBytes } from '../../model/http-api.ts'
 import { oldestFirst } from '../../model/search/place.ts'
 
 /** In the order of time, but each partition keeps its own order, so that a write-back restores it. */
@@ -20,15 +20,16 @@ function field(name: string, content: JsonBytes): Record<string, string | null> 
 }
 
 /** As `eg-cli consume --json` prints them, and `eg-cli produce --jsonl` reads them. */
-export function asJsonLines(records: readonly ApiRecord[], topic: string): string {
+export function asJsonLines(records: readonly ApiRecord[], { name, partitions }: ApiTopic): string {
   const lines = ordered(records).map(({ partition, offset, timestamp, key, value, headers }) => ({
-    topic,
+    topic: name,
     partition,
     offset,
     timestamp_ms: timestamp,
     ...field('key', key),
     ...field('value', value),
     headers: headers.map((header) => ({ key: header.key, ...field('value', header.value) })),
+    partition_count: Math.max(partitions, partition + 1),
   }))
   return lines.map((line) => `${JSON.stringify(line)}\n`).join('')
 }

@@ -82,6 +82,10 @@ export async function* searchLines(
   throw refusal('the search broke off before its end', 'search again')
 }
 
+function joined<T>(a: readonly T[] = [], b: readonly T[] = []): readonly T[] | undefined {
+  return a.length + b.length === 0 ? undefined : [...a, ...b]
+}
+
 async function runSearch(
   path: string,
   { mode, query, after = NOTHING }: Search,
@@ -96,6 +100,10 @@ async function runSearch(
     const matched = after.records.length + line.matched
     show({
       ...line,
+      // A later page does not return the matches that an earlier one has missed.
+      unsearched: joined(after.unsearched, line.unsearched),
+      lost: joined(after.lost, line.lost),
+      undecoded: after.undecoded ?? line.undecoded,
       records,
       matched,
       cursor,

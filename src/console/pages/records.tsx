@@ -196,7 +196,8 @@ function useForm(wanted: string): { key: number; submitted?: string } {
   return form
 }
 
-function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
+function Browser({ topic }: { topic: ApiTopic }): VNode {
+  const { name, partitions } = topic
   const { view = '', ...query }: Query = useRoute().query
   const wanted = queryOf(query)
   const asked = searchOf(query, partitions)
@@ -257,7 +258,7 @@ function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
           </button>
         )}
         <ViewChoice view={view} />
-        <Downloads key={wanted} topic={name} search={asked} found={found} />
+        <Downloads key={wanted} topic={topic} search={asked} found={found} />
       </div>
       {records.length > 0 && (
         <RecordTable

@@ -65,7 +65,7 @@ export function undonePolicy({ policy, policyChange }: Topic): StoredPolicy {
 /** Retention pauses for a pending removal, and catches up after an undo. */
 export function expiredAfterUndo(topic: Topic, nowMs: number): ExpiredRecords | undefined {
   const { deletion, ...undeleted } = topic
-  const policy = deletion === undefined ? undonePolicy(topic) : policyInEffect(undeleted)
+  const policy = deletion === undefined ? undonePolicy(undeleted) : policyInEffect(undeleted)
   const { retentionMs } = retentionLimits(policy)
   if (retentionMs < 0) return undefined
   const beforeMs = Math.floor(nowMs - retentionMs)

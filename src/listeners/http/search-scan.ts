@@ -32,6 +32,8 @@ export class SearchScan {
   private readonly spans = new Map<number, OffsetSpan>()
   private readonly failures = new Map<number, EastGuardError>()
   private readonly lost: ApiLostOffsets[] = []
+  /** The partitions that the current read has not begun. */
+  private unread = new Set<number>()
   private readonly noted: Gaps = {}
   /** Shared by all partitions, so that a broker that is down does not cost this for each of its own. */
   private stalledMs = 0
@@ -91,8 +93,13 @@ export class SearchScan {
   }
 
   async *read(spans: Spans | undefined): AsyncIterable<readonly ApiRecord[]> {
-    for (const [partition, span] of spans ?? this.spans)
-      yield* this.readPartition(partition, span, spans === undefined)
+    this.unread = new Set((spans ?? this.spans).keys())
+    for (const [partition, span] of spans ?? this.spans) {
+      this.unread.delete(partition)
+      if (!this.failures.has(partition))
+        yield* this.readPartition(partition, span, spans === undefined)
+      else if (spans === undefined) this.passed += span.to - span.from
+    }
   }
 
   private async *readPartition(
@@ -146,6 +153,9 @@ export class SearchScan {
     }
     if (!error.retriable || this.stalledMs >= SEARCH_STALL_MS) {
       this.failures.set(partition, error)
+      // One lookup finds the others that are down, where a read would wait for each in turn.
+      const others = [...this.unread].filter((each) => !this.failures.has(each))
+      if (error.retriable) await this.offsetsAt(others, 'latest', this.topic.isolation)
       return Infinity
     }
     await sleep(ports.clock, SEARCH_RETRY_MS, signal)

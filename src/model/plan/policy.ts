@@ -2,7 +2,7 @@
 
 import { utf8 } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
-import { FEATURE_LEVEL_6 } from '../cluster/versions.ts'
+import { OLDEST_SERVED_LEVEL } from '../cluster/versions.ts'
 import { fixedKeyFault, protectionFault, throwFault } from '../topic/change-faults.ts'
 import { defaultMode } from '../topic/deduplication-mode.ts'
 import type { TopicView } from '../topic/metadata.ts'
@@ -26,7 +26,10 @@ export function planPolicy(topic: TopicView, given: Partial<TopicPolicy>): Plan 
   checkAlterable(changes)
   const altered = alteredPolicy(topic.policy, changes)
   const setsWindow = changes.deduplicationWindowMs !== undefined
-  const policy = { ...altered, ...(setsWindow && defaultMode({}, altered, FEATURE_LEVEL_6)) }
+  const policy = {
+    ...altered,
+    ...(setsWindow && defaultMode(topic.policy, altered, OLDEST_SERVED_LEVEL)),
+  }
   checkPolicy(policy)
   checkSystemPolicy(topic.name, changes)
   throwFault(fixedKeyFault(topic.policy, policy))
@@ -63,7 +66,7 @@ export function checkPolicyBasis(
   if (current !== before && current !== after)
     throw previewOutdated(`the policy of '${topic.name}' has changed`)
   if (digestOf(planPolicy(topic, changes).policy) !== after)
-    throw previewOutdated('the requested changes have become others')
+    throw previewOutdated('other changes have been requested')
 }
 
 function digestOf(policy: TopicPolicy): string {

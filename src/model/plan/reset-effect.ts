@@ -24,7 +24,7 @@ export function effectOf(
   const kept = Math.max(from, to)
   const unfinished = keys
     .filter(({ lastOffset }) => lastOffset >= kept)
-    // Of a key's records, those before `kept` take at least one offset each.
+    // At most `kept - key.offset` of a key's records lie before `kept`, and its last one does not.
     .reduce((sum, key) => sum + Math.max(1, (key.count ?? 0) - Math.max(0, kept - key.offset)), 0)
   return {
     skipped: Math.min(kept - from, dropped?.records ?? Infinity),

@@ -44,6 +44,7 @@ export function previewOutdated(what: string): EastGuardError {
 }
 
 export function checkSameTopic({ name, topicId }: TopicView, previewedId: string): void {
-  if (topicId !== previewedId)
-    throw previewOutdated(`the topic '${name}' was deleted and created again`)
+  if (topicId === previewedId) return
+  const message = `the preview is of another topic, or '${name}' has since been deleted and created again; nothing was changed`
+  throw new EastGuardError('PREVIEW_OUTDATED', message)
 }

@@ -8,7 +8,7 @@ import { checkTrimTime } from '../topic/position-time.ts'
 import { impactOf } from './impact.ts'
 import { boundsOf, findPositions } from './positions.ts'
 import { checkSameTopic, type PlanSource } from './source.ts'
-import type { Cut, RemovalPreview, TrimPlan, TrimPreview } from './types.ts'
+import type { Cut, DeletionPreview, TrimPlan, TrimPreview } from './types.ts'
 
 type Offsets = readonly Pick<Cut, 'partition' | 'offset'>[]
 
@@ -52,8 +52,14 @@ export async function planTrim(
     throw new EastGuardError('INVALID_ARGUMENT', 'a list of offsets names its own partitions')
   if ('offsets' in before)
     return { topicId, partitions: await cutsAt(source, topic, before.offsets) }
-  checkSameTopic(topic, before.previewed.topicId)
-  return before.previewed
+  const { previewed } = before
+  checkSameTopic(topic, previewed.topicId)
+  const cuts = await cutsAt(source, topic, previewed.partitions)
+  const partitions = cuts.map((cut, i) => {
+    const heldBack = previewed.partitions[i]?.heldBack
+    return heldBack === undefined ? cut : { ...cut, heldBack }
+  })
+  return { topicId, partitions }
 }
 
 async function cutsAt(source: PlanSource, topic: TopicView, offsets: Offsets): Promise<Cut[]> {
@@ -90,11 +96,11 @@ export async function previewTrim(
 export async function previewDeletion(
   source: PlanSource,
   topic: TopicView,
-): Promise<RemovalPreview> {
+): Promise<DeletionPreview> {
   throwFault(protectedFault(topic, 'deleted') ?? protectionFault(topic, 'deletion'))
   const [impact = null, undoWindowMs = null] = await Promise.all([
     impactOf(source, topic, 'all'),
     source.optional(() => source.undoWindowMs(topic)),
   ])
-  return { impact, undoWindowMs }
+  return { topicId: topic.topicId, impact, undoWindowMs }
 }

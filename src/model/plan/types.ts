@@ -82,6 +82,10 @@ export interface RemovalPreview {
   readonly undoWindowMs: number | null
 }
 
+export interface DeletionPreview extends RemovalPreview {
+  readonly topicId: string
+}
+
 export interface TrimPreview extends RemovalPreview, TrimPlan {}
 
 export interface PolicyPreview extends RemovalPreview {

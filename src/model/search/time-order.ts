@@ -3,7 +3,8 @@
 // Producers set timestamps, so a partition's last record may be its oldest, and nothing can be returned
 // before everything has been read once. That first round keeps the matches that sort first, and an
 // index of all. If they did not all fit, each further round reads again only the blocks that hold the
-// next ones. With timestamps that roughly follow the offsets, a match is so read about twice.
+// next ones. With timestamps that roughly follow the offsets, a match is read about twice, and
+// more often with hundreds of partitions.
 
 import { FirstRecords } from './first-records.ts'
 import { MatchIndex, type Spans } from './match-index.ts'

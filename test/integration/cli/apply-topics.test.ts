@@ -123,7 +123,7 @@ test('records go only with a preview and consent, and --prune stays within owns'
     assert.deepEqual(await c.admin.listTopics({ internal: true }), system)
   }))
 
-test('a topic that is replaced during the question, or a no, deletes nothing', (t) => {
+test('a no, or a topic that is replaced or changed during the question, removes nothing', (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'apply-'))
   t.after(() => rmSync(directory, { recursive: true }))
   const path = join(directory, 'cluster.yaml')
@@ -137,12 +137,19 @@ test('a topic that is replaced during the question, or a no, deletes nothing', (
       await filledTopic(c, 't', 1)
       return true
     }
-    assertEnded(
-      await runCli(c, line, { confirm }),
-      1,
-      /could not delete topic t: it has been changed/,
-    )
+    assertEnded(await runCli(c, line, { confirm }), 1, /could not delete topic t: .* created again/)
     assert.deepEqual(await c.admin.listTopics(), ['t'])
+
+    await c.admin.createTopic('t2')
+    writeFileSync(
+      path,
+      'owns: t*\ntopics: { t: { retention_ms: 7d, deduplication_window_ms: 1h } }',
+    )
+    const raise = () => c.admin.alterTopic('t', { retentionMs: -1 }).then(() => true)
+    const ran = await runCli(c, line, { confirm: raise })
+    assertEnded(ran, 1, /the policy of 't' has changed/)
+    assert.doesNotMatch(ran.out + ran.err, /-> id/)
+    assert.equal((await policyOf(c, 't')).retentionMs, -1)
   })
 })
 

@@ -145,6 +145,27 @@ test('a confirmed trim keeps the records that were written after its preview', (
     assert.equal((await http.send(TRIM, { before: { previewed } })).outcome, OUTDATED.code)
   }))
 
+test('a confirmed deletion spares a topic that was created again, and an edited preview is checked', () =>
+  withHttp(async (http, c) => {
+    await filledTopic(c, 't', 1)
+    const confirm = async (): Promise<boolean> => {
+      await c.admin.deleteTopic('t')
+      await filledTopic(c, 't', 5)
+      return true
+    }
+    assertEnded(await runCli(c, 'delete-topic t', { confirm }), 1, /PREVIEW_OUTDATED/)
+    const { topicId } = await c.admin.describeTopic('t')
+    await c.client.producer({ transactionalId: 'a' }).transaction(async (tx) => {
+      await tx.send({ topic: 't', value: 'open' })
+      const previewed = { topicId, partitions: [{ partition: 0, start: 0, offset: 6 }] }
+      assert.equal(
+        (await http.send(TRIM, { before: { previewed } })).outcome,
+        'OFFSET_OUT_OF_RANGE',
+      )
+    })
+    await assert.rejects(c.admin.resetOffsets('g', { previewed: [] }), { code: 'INVALID_ARGUMENT' })
+  }))
+
 test('a confirmed change of policy fails if the policy has changed since its preview', () =>
   withHttp(async (http, c) => {
     await filledTopic(c, 't', 5)

@@ -51,6 +51,7 @@ test('a dry run says what a change would remove, and changes nothing', () =>
     }
     await c.sleep(5000)
     assert.deepEqual(await c.admin.deleteTopic('t', DRY_RUN), {
+      topicId,
       impact: impact(5, 'exact'),
       undoWindowMs: 86_400_000,
     })

@@ -137,6 +137,7 @@ test('a time in seconds, an empty span and a key of another type are refused', (
     }
     for (const options of [{ key: 42 }, { key: null }, { until: NOON }])
       await assert.rejects(bySdk(c, options), { code: 'INVALID_ARGUMENT' })
+    assertEnded(await runCli(c, 'consume t -k a --key b'), 2, /only one key/)
     assertEnded(await runCli(c, 'consume t latest --end -1h'), 2, /start of a search/)
   }))
 
@@ -195,6 +196,20 @@ test('with a broker down, HTTP names the partitions that it missed, and the SDK 
     await assert.rejects(bySdk(c, { unavailableTimeoutMs: 5000 }), /partition 1\d/)
   }))
 
+test('a broker that dies during a search costs it under a minute, not a wait for each partition', () =>
+  simulate(HTTP_CLUSTER, async (c) => {
+    const policy = { partitions: 60, ranges: 3, replicationFactor: 1, retentionMs: -1 }
+    const { ranges } = await c.admin.createTopic('t', { policy })
+    await c.client.producer().sendBatch(Array.from({ length: 60 }, (_, i) => at(i, i)))
+    const down = c.indexOf(ranges[1]?.segments[0]?.replicas[0])
+    const beganMs = c.now
+    let lines = 0
+    const http = new HttpClient(c, {}, (down + 1) % 3)
+    const { values, unsearched } = await overHttp(http, {}, () => ++lines === 1 && c.kill(down))
+    assert.deepEqual([values.length, unsearched?.length], [40, 20])
+    assert.ok(c.now - beganMs < 45_000, `${c.now - beganMs} ms`)
+  }))
+
 test('more matches than fit in memory all arrive, through a fail-over [long]', () =>
   simulate(HTTP_CLUSTER, async (c) => {
     await c.admin.createTopic('t', { policy: { partitions: 6, ranges: 3, retentionMs: -1 } })
@@ -208,6 +223,15 @@ test('more matches than fit in memory all arrive, through a fail-over [long]', (
     assert.deepEqual([found.values.map(Number), found.unsearched], [minutes, undefined])
     assert.ok(lines > 10)
     assert.deepEqual((await bySdk(c, {})).map(Number), minutes)
+    await assert.rejects(
+      async () => {
+        for await (const _ of c.client.search({ topic: 't' }).batches()) {
+          await c.admin.deleteTopic('t')
+          await c.admin.createTopic('t', { policy: { partitions: 6, replicationFactor: 2 } })
+        }
+      },
+      { code: 'UNKNOWN_TOPIC' },
+    )
   }))
 
 test('a search needs the grant to consume', () =>

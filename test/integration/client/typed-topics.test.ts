@@ -109,3 +109,15 @@ test('a definition is refused beside deserializers, names, or another definition
     for (const [options, message] of cases)
       assert.throws(() => client.consumer(options as never), { code: 'INVALID_ARGUMENT', message })
   }))
+
+test('false can be a key and a value, and a refused batch says how many records it has stored', () =>
+  simulate(unsecured(1), async (c) => {
+    await c.admin.createTopic('t')
+    const topic = defineTopic('t', { key: z.boolean(), value: z.boolean() })
+    const records = [false, 'no' as never].map((value) => ({ topic, key: false, value }))
+    await assert.rejects(c.client.producer().sendBatch(records), /1 of the 2 records were stored/)
+    const read = []
+    for await (const { key, value } of c.client.search({ topic, key: false }))
+      read.push([key, value])
+    assert.deepEqual(read, [[false, false]])
+  }))

@@ -121,14 +121,14 @@ test('a filter that returns a value handles an event, but never gets RetryAfter'
   await using scene = await Scene.with('orders')
   const caught: unknown[] = []
   const filter = UseFilters({ catch: (error: Error) => of(caught.push(error.message)) })
-  const errors = [new RetryAfter(1), new RpcException('known')]
+  const errors = [new RetryAfter(1), new RpcException({ why: 'known' })]
   const app = await scene.serve([
     controller([EventPattern('orders'), filter], () => raise(errors.shift())),
   ])
   scene.proxy().emit('orders', 1)
   await until(() => caught.length > 0)
   await app.close()
-  assert.deepEqual(caught, ['known'])
+  assert.deepEqual(caught, ["{ why: 'known' }"])
   const { partitions } = await scene.client.admin().describeGroup('test')
   assert.deepEqual(
     partitions.map(({ committed }) => committed),

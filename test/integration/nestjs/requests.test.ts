@@ -55,6 +55,16 @@ test('callers that share a partition get their own replies, in their own context
   )
 })
 
+test('false is a request like any other, and a reply with NaN fails instead of becoming null', async () => {
+  await using scene = await Scene.with('ask')
+  await scene.serve([
+    controller(MessagePattern('ask'), (isOdd: boolean) => isOdd && { cents: NaN }),
+  ])
+  const proxy = scene.proxy()
+  assert.deepEqual(await all(proxy.send('ask', false)), [false])
+  await assert.rejects(all(proxy.send('ask', true)), { message: /response.cents is NaN/ })
+})
+
 test('a caller gets values, streams and errors as with other transports', async () => {
   await using scene = await Scene.with('ask', 'guarded', 'filtered')
   let delays = 2

@@ -19,7 +19,7 @@ export interface Entry {
   readonly detail?: string
 }
 
-const EVERY_MS = 50
+const EVERY_MS = 20
 
 const [instance = '', seeds = '', history = ''] = process.argv.slice(2)
 const client = { ...inheritedLogin().sdk, seeds: seeds.split(',') }

@@ -25,7 +25,7 @@ const LIST_QUERY = z.strictObject({
   sort: z
     .enum(['name', 'lag'])
     .default('name')
-    .describe('`lag` implies `status`. Groups whose lag is unknown come last.'),
+    .describe('`lag` implies `status`. Groups that could not be described come first.'),
   order: ORDER,
 })
 
@@ -44,8 +44,9 @@ async function listGroups(
   if (sort === 'lag') {
     const measured = await withStatuses(call, groups, topic)
     const lags = measured.map((each) => each.status?.lag ?? null)
+    const ranked = ranking(lags, order).map((i) => measured[i] as ApiListedGroup)
     return pageOf(
-      ranking(lags, order).map((i) => measured[i] as ApiListedGroup),
+      ranked.sort((a, b) => Number(b.status === null) - Number(a.status === null)),
       slice,
     )
   }
