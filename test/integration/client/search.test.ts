@@ -196,7 +196,7 @@ test('with a broker down, HTTP names the partitions that it missed, and the SDK 
     await assert.rejects(bySdk(c, { unavailableTimeoutMs: 5000 }), /partition 1\d/)
   }))
 
-test('a broker that dies during a search costs it under a minute, not a wait for each partition', () =>
+test('a broker that dies during a search costs it under a minute, not a wait for each partition [long]', () =>
   simulate(HTTP_CLUSTER, async (c) => {
     const policy = { partitions: 60, ranges: 3, replicationFactor: 1, retentionMs: -1 }
     const { ranges } = await c.admin.createTopic('t', { policy })

@@ -101,7 +101,7 @@ test('a caller gets values, streams and errors as with other transports', async 
   await assert.rejects(ask('', 'filtered'), { message: 'Internal server error' })
   await assert.rejects(ask('', 'guarded'), { message: 'Forbidden resource' })
   await assert.rejects(ask('partial'), { message: 'half' })
-  await assert.rejects(ask('bigint'), { message: /could not be sent.*BigInt/ })
+  await assert.rejects(ask('bigint'), { message: /could not be sent.*bigint/ })
   await assert.rejects(ask('large'), { message: /could not be sent/ })
   await assert.rejects(ask('flood'), { message: /emits faster/ })
   await assert.rejects(ask('', 'missing'), { code: 'UNKNOWN_TOPIC' })
