@@ -234,6 +234,15 @@ test('more matches than fit in memory all arrive, through a fail-over [long]', (
     )
   }))
 
+test('forty open searches are all served, and leave room for a consumer', () =>
+  simulate(unsecured(1, WITH_HTTP), async (c) => {
+    await c.admin.createTopic('t', { policy: { partitions: 4 } })
+    await c.client.producer().send(at(1, 0))
+    for (let i = 0; i < 40; i++)
+      assert.equal((await new HttpClient(c).open('GET /v1/topics/t/search')).status, 200)
+    await assertFinds(c, { key: 'ada' }, ['1'])
+  }))
+
 test('a search needs the grant to consume', () =>
   simulate(secured(1, WITH_HTTP), async (c) => {
     await c.admin.createTopic('t')

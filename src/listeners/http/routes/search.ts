@@ -24,7 +24,7 @@ const JSON_LINES = 'application/x-ndjson'
 const LINE_RECORDS = 500
 const RECORD_OVERHEAD_BYTES = 256
 /** For the matches that wait to be sorted. With less, a search that has many reads them more often. */
-const KEPT_BYTES = { ample: 8 * MIB, least: MIB }
+const KEPT_BYTES = { most: 8 * MIB, onePage: MIB, least: MIB / 16 }
 /** A string can take two bytes for each character, and the kept records can exceed their limit by half. */
 const MEMORY_PER_KEPT_BYTE = 3
 
@@ -73,13 +73,15 @@ function sizeOf({ key, value, headers, decodedKey, decodedValue }: ApiRecord): n
   return size + RECORD_OVERHEAD_BYTES * (1 + headers.length / 4)
 }
 
-/** Returns how many bytes of records the search may keep. */
+/** Returns how many bytes of records the search may keep. It leaves half of the pool to consumers. */
 function reserveMemory({ memory }: Call, limit: number | undefined): number {
   const charge = memory.lastingCharge('streams')
-  const { ample, least } = KEPT_BYTES
-  if ((limit ?? Infinity) > LINE_RECORDS && charge.tryAdd(MEMORY_PER_KEPT_BYTE * ample))
-    return ample
-  if (charge.tryAdd(MEMORY_PER_KEPT_BYTE * least)) return least
+  const { freeBytes, bytesMax } = charge.account.pool
+  const { most, onePage, least } = KEPT_BYTES
+  const wanted = (limit ?? Infinity) > LINE_RECORDS ? most : onePage
+  const share = Math.floor((freeBytes - bytesMax / 2) / 2 / MEMORY_PER_KEPT_BYTE)
+  const bytes = Math.max(least, Math.min(wanted, share))
+  if (charge.tryAdd(MEMORY_PER_KEPT_BYTE * bytes)) return bytes
   throw new EastGuardError('TOO_MANY_REQUESTS', 'the broker has no memory for another search')
 }
 
