@@ -87,12 +87,12 @@ export async function workerSteps(t: TestContext, { ui, client }: Scene): Promis
     await ui.isBlocked('Resend', /only a part/)
   })
 
-  await t.test('a search keeps its matches when it continues and finds no more', async () => {
+  await t.test('a search with exactly one page of matches does not offer more', async () => {
     await client
       .producer()
       .sendBatch(numbers(150).map((i) => ({ topic: 'mail', value: i < 100 ? 'match' : 'other' })))
     await ui.open('topics/mail/records?from=earliest&contains=match')
-    await ui.press('Continue reading')
-    await ui.see('100 shown, 155 scanned')
+    await ui.see(/^100 shown, 155 scanned/)
+    assert.equal(await ui.page.getByRole('button', { name: 'Continue reading' }).count(), 0)
   })
 }
