@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { Command } from 'commander'
 import { decodeText } from '../../app/config/text-file.ts'
-import { type ClusterFile, readClusterFile } from '../apply/cluster-file.ts'
+import type { ClusterFile } from '../apply/cluster-file.ts'
 import { connect } from '../apply/cluster-state.ts'
 import { Faults } from '../apply/faults.ts'
 import { type Change, carryOut, type Extra, type Plan, type Planning } from '../apply/plan.ts'
@@ -49,6 +49,8 @@ async function apply(given: CommandContext, options: Options): Promise<void> {
   if (others.length > 0) throw new UsageError('apply takes one file; run it once for each')
   const faults = new Faults(path === STDIN ? 'standard input' : path)
   const sources = { env: given.env, directory: dirname(path) }
+  // Loading the YAML library would slow the start of every command.
+  const { readClusterFile } = await import('../apply/cluster-file.ts')
   const file = readClusterFile(await readText(given, path), sources, faults)
   const prunes = options.prune === true
   if (prunes && file.owned === undefined)

@@ -3,7 +3,6 @@
 import type { Command } from 'commander'
 import { parsePattern } from '../../model/access/pattern.ts'
 import { connect, describeTopics } from '../apply/cluster-state.ts'
-import { asYaml, exportedFile } from '../apply/exported-file.ts'
 import { mayName } from '../apply/ownership.ts'
 import type { CommandContext } from '../context.ts'
 import { collect } from './arguments.ts'
@@ -25,6 +24,7 @@ async function exportCluster(
   given: CommandContext,
   owns: readonly string[] | undefined,
 ): Promise<void> {
+  const { asYaml, exportedFile } = await import('../apply/exported-file.ts')
   const { context, caller } = await connect(given)
   const { client, call, out } = context
   const owned = owns?.map(parsePattern)

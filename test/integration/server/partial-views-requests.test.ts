@@ -194,11 +194,11 @@ test("the list of groups counts a group's lag on permitted topics that the broke
     }
     await c.sleep(SETTLE_MS)
     const permitted = await grantSome(c, broker)
-    const { items } = await http(c, 'app', broker).ok<ApiList<ApiListedGroup>>(
-      'GET /v1/groups?status=true',
-    )
-    assert.deepEqual(
-      items.map(({ group, status }) => [group, status?.lag]),
-      [[groupId, 3 * permitted.length]],
-    )
+    const lags = async (query: string): Promise<unknown[]> => {
+      const line = `GET /v1/groups?status=true${query}`
+      const { items } = await http(c, 'app', broker).ok<ApiList<ApiListedGroup>>(line)
+      return items.map(({ group, status }) => [group, status?.lag])
+    }
+    assert.deepEqual(await lags(''), [[groupId, null]], 'the other topics leave the sum unknown')
+    for (const topic of permitted) assert.deepEqual(await lags(`&topic=${topic}`), [[groupId, 3]])
   }))

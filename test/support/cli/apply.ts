@@ -2,6 +2,9 @@
 
 import assert from 'node:assert/strict'
 import type { Readable } from 'node:stream'
+// The commands load these on demand, which virtual time would not wait for.
+import '../../../src/cli/apply/cluster-file.ts'
+import '../../../src/cli/apply/exported-file.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { type Ran, runCli } from './simulated.ts'
 
