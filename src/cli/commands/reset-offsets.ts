@@ -3,6 +3,7 @@
 import type { Command } from 'commander'
 import type { OffsetReset, ResetTarget } from '../../client/admin/groups-api.ts'
 import { droppedLines } from '../../model/group/dropped-records.ts'
+import { groupActive } from '../../model/group/errors.ts'
 import { formatOffsetLists, parseOffsetList } from '../../model/group/offset-list.ts'
 import { NO_OFFSET } from '../../model/group/offsets.ts'
 import type { DroppedRecords, GroupOffset } from '../../model/group/summary.ts'
@@ -78,12 +79,11 @@ async function review(
 ): Promise<void> {
   const changed = planned.filter(hasEffect)
   if (context.confirm === undefined ? totalsOf(planned).skipped === 0 : changed.length === 0) return
+  const running = await runningNote(context, group)
+  if (running.length > 0 && context.confirm === undefined) throw groupActive(group)
   const where = `${plural(changed.length, 'partition')} of ${topicsIn(changed).join(', ')}`
   await propose(context, {
-    consequences: [
-      ...consequences(`${group} would`, planned),
-      ...(await runningNote(context, group)),
-    ],
+    consequences: [...consequences(`${group} would`, planned), ...running],
     asks: true,
     question: `move ${group} in ${where}${droppedClause(changed)}?`,
     declined: 'no offsets were changed',
