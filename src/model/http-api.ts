@@ -183,7 +183,7 @@ export interface ApiRecordPage {
   readonly openTransactions?: readonly ApiHeldBack[] | undefined
 }
 
-/** What a search may have missed. */
+/** The partitions and offsets that a search could not examine. */
 export interface ApiSearchGaps
   extends Pick<ApiRecordPage, 'undecoded' | 'lost' | 'openTransactions'> {
   /** The partitions that could not be read to their end. */

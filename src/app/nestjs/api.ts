@@ -63,7 +63,7 @@ export interface EastGuardRecordOptions {
   readonly timestamp?: number | undefined
 }
 
-/** What a server's `unwrap()` returns. A consumer is absent if no handler needs it. */
+/** The result of a server's `unwrap()`. A consumer is absent if no handler needs it. */
 export interface EastGuardServerParts {
   readonly client: Client
   readonly events?: GroupConsumer<unknown, unknown>

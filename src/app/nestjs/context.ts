@@ -4,7 +4,7 @@ import type { RunContext } from '../../client/run/api.ts'
 
 type Arguments = [record: ConsumerRecord<unknown, unknown>, call: RunContext, isEvent: boolean]
 
-/** What `@Ctx()` gives a handler. */
+/** The context that a handler receives through `@Ctx()`. */
 export class EastGuardContext extends BaseRpcContext<Arguments> {
   /** The topic. */
   getPattern(): string {

@@ -1,4 +1,4 @@
-// What a cluster file is responsible for. Files whose `owns` do not overlap never change the same thing.
+// The names that a cluster file owns. Files whose `owns` do not overlap never change the same resource.
 
 import { covers, type Pattern } from '../../model/access/pattern.ts'
 import type { Grant } from '../../model/access/types.ts'

@@ -11,7 +11,7 @@ import { type Extra, mapConcurrently, type Plan, type Planning } from './plan.ts
 import { grantsNotIn, subjectOf, userChange, userDeletion } from './user-changes.ts'
 import type { UserEntry } from './user-entries.ts'
 
-/** What the cluster has and the file lacks. */
+/** The cluster's entries that the file does not list. */
 interface Surplus {
   readonly users: readonly UserInfo[]
   /** By name, for the other users. */

@@ -78,7 +78,7 @@ export function readTree(text: string, faults: Faults): Value {
   return root
 }
 
-/** What an editor or a web page has changed unseen, so that a name would be another one. */
+/** Characters that an editor or a web page substitutes, and that would silently change a name. */
 function damageOf(text: string, isUnquoted: boolean): string | undefined {
   if (text.includes('\uFFFD')) return 'the line is not valid UTF-8; save the file as UTF-8'
   if (!isUnquoted) return undefined

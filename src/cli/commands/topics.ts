@@ -181,7 +181,7 @@ function addDelete(program: Command, context: () => CommandContext): void {
     .action((name: string, flags: { readonly yes?: true }) => deleteTopic(context(), name, flags))
 }
 
-/** What a change would remove, with the lines that say so. */
+/** The preview of a change that removes records, and its description for the user. */
 export interface Removal<Preview = RemovalPreview> {
   /** Only a RemovalPreview if the cluster was too slow. */
   readonly preview: Preview | RemovalPreview

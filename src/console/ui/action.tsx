@@ -23,7 +23,7 @@ export interface Plan {
   readonly danger?: string | undefined
   /** The name that the user must type to confirm. */
   readonly typed?: string | undefined
-  /** What to say if `apply` fails without a clear answer. */
+  /** The message to show if the outcome of `apply` is unknown. */
   readonly doubt?: string | undefined
   /** Whether `apply` may then run again, because it cannot make the change twice. */
   readonly isRepeatable?: (() => boolean) | undefined

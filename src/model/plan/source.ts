@@ -1,4 +1,4 @@
-// What a plan reads of the cluster.
+// The interface through which a plan reads topics, offsets and groups.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { GroupOffsets } from '../group/offsets.ts'

@@ -32,7 +32,7 @@ export interface OffsetReset {
   readonly dropped?: DroppedRecords
 }
 
-/** What a confirmation needs of a previewed OffsetReset. */
+/** The fields of a previewed OffsetReset that its confirmation checks. */
 export interface PreviewedReset
   extends Pick<OffsetReset, 'topic' | 'topicId' | 'partition' | 'previous' | 'offset' | 'skipped'> {
   readonly dropped?: { readonly waitingRecords: readonly { readonly offset: number }[] } | undefined

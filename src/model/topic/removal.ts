@@ -44,7 +44,7 @@ export interface ExpiredRecords {
   readonly isAll: boolean
 }
 
-/** What a broker knows. The native protocol does not carry `expired`. */
+/** Pending removals as a broker describes them. The native protocol does not carry `expired`. */
 export interface DescribedRemovals extends PendingRemovals {
   readonly removals: readonly (PendingRemoval & { readonly expired?: ExpiredRecords | undefined })[]
 }
