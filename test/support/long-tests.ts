@@ -135,6 +135,7 @@ export const LONG_FILES: readonly string[] = [
   'sim/half-failures/starts.test.ts',
   'sim/half-failures/stay.test.ts',
   'sim/lost-files.test.ts',
+  'sim/regressions.test.ts',
   'sim/restored-disk.test.ts',
   'sim/scenarios.test.ts',
   'sim/slow-brokers/leave.test.ts',

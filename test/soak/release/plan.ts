@@ -146,7 +146,7 @@ export function releaseJobs(): ReleaseJob[] {
     { group: 'lint', name: '', entries: 'all', command: () => ['make', 'lint'] },
     ...seeded(
       'regression seeds',
-      testFiles((name) => name === 'sim/scenarios.test.ts'),
+      testFiles((name) => /^sim\/(scenarios|regressions)\.test\.ts$/.test(name)),
     ),
     ...seeded('fresh seeds', WHOLE_SIMULATORS, (seed) => [
       ...fromSeed(seed),
