@@ -5,6 +5,7 @@ import { planPolicy } from '../../model/plan/policy.ts'
 import { writeRisks } from '../../model/plan/policy-risks.ts'
 import { checkSameTopic, previewOutdated } from '../../model/plan/source.ts'
 import {
+  addedRangeWidths,
   checkKeysMayMove,
   checkLimitStaysPerPartition,
 } from '../../model/topic/added-partitions.ts'
@@ -68,8 +69,8 @@ export async function alteration(
     ranges: _ranges,
     ...keys
   } = entry.policy
-  checkLayout(out, topic, entry.policy)
   const grown = withPartitions(before, partitions)
+  checkLayout(before, grown, entry.policy)
   const { policy: after, basis } = planPolicy({ ...topic, policy: grown }, keys)
   const differing = differingRows(before, after)
   if (differing.length === 0) return undefined
@@ -159,42 +160,32 @@ function inputOf(policy: Partial<TopicPolicy>): PolicyInput {
   }
 }
 
-function checkLayout(
-  out: CommandContext['out'],
-  { name, policy }: TopicView,
-  wanted: Partial<TopicPolicy>,
-): void {
-  const {
-    partitions = policy.partitions,
-    rangeMode = policy.rangeMode,
-    ranges = policy.ranges,
-  } = wanted
-  if (partitions < policy.partitions)
+function checkLayout(before: TopicPolicy, grown: TopicPolicy, wanted: Partial<TopicPolicy>): void {
+  const { rangeMode = grown.rangeMode, ranges = grown.ranges } = wanted
+  if (grown.partitions < before.partitions)
     throw refusal(
-      `it has ${plural(policy.partitions, 'partition')}, and their number cannot fall; write partitions: ${policy.partitions}`,
+      `it has ${plural(before.partitions, 'partition')}, and their number cannot fall; write partitions: ${before.partitions}`,
     )
-  if (rangeMode !== policy.rangeMode)
+  if (rangeMode !== grown.rangeMode)
     throw refusal(
-      `range_mode can only be set when a topic is created; write range_mode: ${policy.rangeMode}`,
+      `range_mode can only be set when a topic is created; write range_mode: ${grown.rangeMode}`,
     )
-  if (ranges > policy.ranges)
-    throw refusal(`ranges can only be set when a topic is created; write ranges: ${policy.ranges}`)
-  // Added partitions form new ranges, so the file may have been right when it created the topic.
-  if (ranges < policy.ranges)
-    out.warn(
-      `${name} has ${policy.ranges} ranges; 'ranges: ${ranges}' applies only when it is created`,
+  if (ranges !== grown.ranges)
+    throw refusal(
+      `after a topic is created, only added partitions change its ranges; write ranges: ${grown.ranges}`,
     )
 }
 
-/** With `retention_scope: range`, added partitions raise the size limits in proportion. */
+/** Added partitions form new ranges. With `retention_scope: range`, they also raise the size limits. */
 function withPartitions(policy: TopicPolicy, partitions: number): TopicPolicy {
-  if (partitions === policy.partitions || policy.retentionScope !== 'range')
-    return { ...policy, partitions }
+  if (partitions <= policy.partitions) return { ...policy, partitions }
+  const added = policy.rangeMode === 'fixed' ? addedRangeWidths(policy, partitions).length : 0
+  const grown = { ...policy, partitions, ranges: policy.ranges + added }
+  if (policy.retentionScope !== 'range') return grown
   const scaled = (retentionBytes: number): number =>
     scaledRetentionBytes({ retentionBytes, partitions: policy.partitions }, partitions)
   return {
-    ...policy,
-    partitions,
+    ...grown,
     retentionBytes: scaled(policy.retentionBytes),
     localRetentionBytes: scaled(policy.localRetentionBytes ?? -1),
   }

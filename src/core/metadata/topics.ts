@@ -4,10 +4,10 @@
 // because a segment covers a fixed set of partitions.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { addedRangeWidths } from '../../model/topic/added-partitions.ts'
 import { fixedKeyFault, protectedFault, protectionFault } from '../../model/topic/change-faults.ts'
 import { isInternalTopic, topicNameFault } from '../../model/topic/name.ts'
 import {
-  OWN_RANGE_PARTITIONS_MAX,
   PARTITIONS_MAX,
   POLICY_TABLE,
   scaledRetentionBytes,
@@ -236,16 +236,13 @@ function addedRanges(
   { partitions, placement, timeMs }: CommandOf<'AddPartitions' | 'AddPartitionsAt'>,
   firstOffset: number,
 ): Range[] {
-  const ownBelow = policy.retentionScope === 'range' ? OWN_RANGE_PARTITIONS_MAX : 0
-  const ranges: Range[] = []
-  for (let at = policy.partitions; at < partitions; ) {
-    const width = at < ownBelow ? 1 : partitions - at
+  let at = policy.partitions
+  return addedRangeWidths(policy, partitions).map((width, i) => {
     const offsets = zeros(width).map(() => firstOffset)
-    const first = openSegment(1, offsets, placement, timeMs)
-    ranges.push(openRange(nextRange + ranges.length, at, [], first))
+    const range = openRange(nextRange + i, at, [], openSegment(1, offsets, placement, timeMs))
     at += width
-  }
-  return ranges
+    return range
+  })
 }
 
 function faultOf(policy: StoredPolicy): Refusal | undefined {

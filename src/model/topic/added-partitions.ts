@@ -1,10 +1,27 @@
-// The topics that lose records, or give wrong results, when partitions are added.
+// The ranges that added partitions form, and the topics that would lose records or give wrong results.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { TopicView } from './metadata.ts'
-import { hasOwnRanges, isCompacted, OWN_RANGE_PARTITIONS_MAX, retentionLimits } from './policy.ts'
+import {
+  hasOwnRanges,
+  isCompacted,
+  OWN_RANGE_PARTITIONS_MAX,
+  retentionLimits,
+  type TopicPolicy,
+} from './policy.ts'
 
 type Topic = Pick<TopicView, 'name' | 'policy'>
+
+/** The number of partitions in each of the ranges that are added. */
+export function addedRangeWidths(
+  { partitions, retentionScope }: Pick<TopicPolicy, 'partitions' | 'retentionScope'>,
+  total: number,
+): number[] {
+  const ownBelow = retentionScope === 'range' ? OWN_RANGE_PARTITIONS_MAX : 0
+  const own = Math.max(0, Math.min(total, ownBelow) - partitions)
+  const rest = total - partitions - own
+  return [...Array.from({ length: own }, () => 1), ...(rest > 0 ? [rest] : [])]
+}
 
 /** Compaction works within a partition. `option` is how the caller's interface overrides this. */
 export function checkKeysMayMove({ name, policy }: Topic, total: number, option: string): void {

@@ -169,7 +169,7 @@ test('an interrupted run is finished by the next', () =>
 test('keys that the brokers change along with others settle too', () =>
   simulate(unsecured(1, { defaultReplicationFactor: 3 }), async (c) => {
     const sized = (partitions: number): string =>
-      `topics:\n  s: { partitions: ${partitions}, ranges: 2, retention_scope: range, retention_bytes: ${partitions}MiB }`
+      `topics:\n  s: { partitions: ${partitions}, ranges: ${partitions}, retention_scope: range, retention_bytes: ${partitions}MiB }`
     for (const file of [
       sized(2),
       sized(4),
@@ -185,6 +185,14 @@ test('keys that the brokers change along with others settle too', () =>
       'none',
       'the replicas stay as in the file',
     )
+    const fewer = sized(4).replace('ranges: 4', 'ranges: 2')
+    assertEnded(await apply(c, fewer), 1, /write ranges: 4/)
+    assertEnded(await apply(c, sized(6).replace('ranges: 6', 'ranges: 4')), 1, /write ranges: 6/)
+    const fixed = (partitions: number, ranges: number): string =>
+      `topics: { f: { range_mode: fixed, partitions: ${partitions}, ranges: ${ranges} } }`
+    assertEnded(await apply(c, fixed(6, 2)), 0, /applied 1 change/)
+    assertEnded(await apply(c, fixed(12, 3)), 0, /ranges: 2 -> 3/)
+    await assertSettled(c, fixed(12, 3))
   }))
 
 /** A topic for each key with awkward values, and with each choice that works on one broker. */
