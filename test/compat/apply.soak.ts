@@ -88,7 +88,7 @@ async function run(t: TestContext, program: string): Promise<void> {
   assert.equal(await changes('its export', await timed('export', cli(['export']))), 0)
 
   const limited = { EASTGUARD_USER: 'svc1-1' }
-  const own = await timed("one service's export", cli(['export'], limited))
+  const own = await timed("one service's export", cli(['export', '--topics-only'], limited))
   assert.equal(
     await changes('a change by that service', own.replace('14d', '21d'), [], limited),
     TOPICS / SERVICES,
