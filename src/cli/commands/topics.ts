@@ -266,16 +266,13 @@ async function alterTopic(
   const before = await client.admin().describeTopic(name, call)
   const { policy: previous } = before
   const changes = changesOfTopic(config, previous)
-  if (partitions !== undefined && !moveKeys) {
-    const policy = withChanges(previous, policyArgument(changes))
-    checkKeysMayMove({ name, policy }, partitions, '--move-keys')
-  }
-  const review = await reviewPolicy(context, before, changes, options)
+  const plan = planPolicy(before, policyArgument(changes))
+  if (partitions !== undefined && !moveKeys)
+    checkKeysMayMove({ name, policy: plan.policy }, partitions, '--move-keys')
+  const review = await reviewPolicy(context, before, changes, plan.policy, options)
   let topic: TopicView | undefined
   if (Object.keys(changes).length > 0) {
-    const previewed = review && planPolicy(before, policyArgument(changes))
-    topic = await client.admin().alterTopic(name, changes, { ...call, previewed })
-    for (const risk of writeRisks(previous, topic.policy)) out.warn(risk)
+    topic = await client.admin().alterTopic(name, changes, { ...call, previewed: review && plan })
   }
   if (partitions !== undefined) {
     topic = await client.admin().addPartitions(name, partitions, { ...call, moveKeys })
@@ -300,20 +297,21 @@ async function reviewPolicy(
   context: CommandContext,
   topic: TopicView,
   changes: PolicyChanges,
+  after: TopicPolicy,
   { yes, config = [] }: AlterOptions,
 ): Promise<RemovalPreview | undefined> {
   const { name, policy } = topic
   const removal = await describePolicyRemoval(context, topic, changes)
-  if (removal === undefined) return undefined
-  const after = withChanges(policy, policyArgument(changes))
+  const risks = writeRisks(policy, after)
+  if (removal === undefined && risks.length === 0) return undefined
   const changed = changeLines(policy, after, []).map((line) => line.trim())
   await propose(context, {
-    consequences: [...unitNotes(config), ...removal.consequences],
-    asks: yes !== true,
+    consequences: [...unitNotes(config), ...(removal?.consequences ?? []), ...risks],
+    asks: yes !== true && (removal !== undefined || context.confirm !== undefined),
     question: `alter ${name} (${changed.join(', ')})?`,
     declined: `${name} was not altered`,
   })
-  return removal.preview
+  return removal?.preview
 }
 
 /** Undefined if the topic would keep all that it keeps now. */

@@ -32,6 +32,17 @@ test('a retention without a unit is explained, and needs consent although it rem
     assertEnded(await runCli(c, 'create-topic u --config retention_ms=3600ms'), 0, /u/)
   }))
 
+test('a terminal is asked before new records are protected less, and a script is told', () =>
+  simulate(unsecured(1), async (c) => {
+    await c.admin.createTopic('t', { policy: { deduplicationWindowMs: '1d' } })
+    const windowMs = async () => (await c.admin.describeTopic('t')).policy.deduplicationWindowMs
+    const line = 'alter-topic t --config deduplication_window_ms=1h'
+    assertEnded(await runCli(c, line, { confirm: async () => false }), 1, /forgotten sooner/)
+    assert.equal(await windowMs(), 24 * HOUR_MS)
+    assertEnded(await runCli(c, line), 0, /forgotten sooner/)
+    assert.equal(await windowMs(), HOUR_MS)
+  }))
+
 test('the SDK refuses a retention that was meant in seconds, unless it has a unit', () =>
   simulate(unsecured(1), async (c) => {
     await filledTopic(c, 't', 5)
