@@ -128,7 +128,9 @@ export async function* lines<Item extends object>(
   let rest = ''
   try {
     for (let read = await reader?.read(); read?.done === false; read = await reader?.read()) {
-      const texts = (rest + read.value).split('\n')
+      // A line can have megabytes, so only the new text is searched.
+      const texts = read.value.split('\n')
+      texts[0] = rest + (texts[0] ?? '')
       rest = texts.pop() ?? ''
       for (const text of texts.map((each) => each.replace(/^data: /, ''))) {
         if (!text.startsWith('{')) continue
