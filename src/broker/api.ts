@@ -21,6 +21,7 @@ import type { TransactionsApi } from './api/transactions.ts'
 import type { MemoryBudget } from './memory/budget.ts'
 
 export type { BrokerPorts } from './common/options.ts'
+export { ROUTED_READ_TIMEOUT_MS } from './forwarding/timings.ts'
 export interface BrokerApi {
   readonly identity: {
     readonly nodeId: NodeId

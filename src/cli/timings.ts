@@ -16,8 +16,6 @@ export const COMMAND_CALL_TIMEOUT_MS = 5000
  * finding a shard leader.
  */
 export const SURVEY_ANSWER_MS = 3000
-/** A command that removes or skips records goes on without the counts that take longer than this. */
-export const PREVIEW_WITHIN_MS = 3000
 /** The time-out of each call of `apply` and `export`, which load the brokers with many at once. */
 export const BULK_CALL_TIMEOUT_MS = 30_000
 /** A list of topics or groups leaves out the figures that take longer than this to collect. */

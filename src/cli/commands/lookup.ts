@@ -4,8 +4,8 @@ import { hasCode } from '../../base/has-code.ts'
 import { unlessFatal } from '../../client/admin/plan-source.ts'
 import type { DryRunOptions, RemovalPreview } from '../../client/admin/preview-api.ts'
 import type { Admin, CallOptions } from '../../client/api.ts'
+import { PREVIEW_WITHIN_MS } from '../../model/plan/timings.ts'
 import type { CommandContext } from '../context.ts'
-import { PREVIEW_WITHIN_MS } from '../timings.ts'
 
 /** Undefined if the cluster refuses the call, or does not answer in time. */
 export type Lookup = <T>(

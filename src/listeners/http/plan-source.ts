@@ -9,10 +9,10 @@ import { hasBacklog } from '../../model/group/lag.ts'
 import { readerOf } from '../../model/group/readers.ts'
 import type { TopicReaders } from '../../model/group/summary.ts'
 import type { PlanSource } from '../../model/plan/source.ts'
+import { PREVIEW_WITHIN_MS } from '../../model/plan/timings.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import type { Call } from './route.ts'
 import { findSameTopic, type SameTopic } from './same-topic.ts'
-import { PREVIEW_LOOKUPS_MS } from './timings.ts'
 
 const MEMORY_PER_PARTITION = 2048
 const CONCURRENT_GROUPS = 8
@@ -21,7 +21,7 @@ export function planSource(call: Call, sameTopic: SameTopic): PlanSource {
   const { api, context, ports, signal } = call
   let lookups: Deadline | undefined
   const optional: PlanSource['optional'] = async (lookUp) => {
-    lookups ??= deadlineIn(ports.clock, PREVIEW_LOOKUPS_MS, signal)
+    lookups ??= deadlineIn(ports.clock, PREVIEW_WITHIN_MS, signal)
     if (remainingMs(ports.clock, lookups) === 0) return undefined
     return await within(ports.clock, lookups, 'a preview', lookUp()).catch((error: unknown) => {
       if (!(error instanceof EastGuardError)) throw error
