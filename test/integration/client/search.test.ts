@@ -25,14 +25,19 @@ interface Filter {
   readonly end?: number
 }
 
-async function overHttp(http: HttpClient, query: object, onLine: () => unknown = () => {}) {
+async function overHttp(
+  http: HttpClient,
+  query: object,
+  onLine: (line: ApiSearchLine) => unknown = () => {},
+) {
   const text = new URLSearchParams(query as Record<string, string>).toString()
   const response = await http.open(`GET /v1/topics/t/search?${text}`)
   assert.equal(response.status, 200)
   const lines: ApiSearchLine[] = []
   for await (const bytes of response.body as AsyncIterable<Uint8Array>) {
-    lines.push(SEARCH_LINE.parse(JSON.parse(fromUtf8(bytes))))
-    await onLine()
+    const line = SEARCH_LINE.parse(JSON.parse(fromUtf8(bytes)))
+    lines.push(line)
+    await onLine(line)
   }
   response.close()
   const last = lines.at(-1) as ApiSearchLine
@@ -234,12 +239,47 @@ test('more matches than fit in memory all arrive, through a fail-over [long]', (
     )
   }))
 
-test('forty open searches are all served, and leave room for a consumer', () =>
+test('a search goes on when retention removes the records that it has yet to return [long]', () =>
+  simulate(unsecured(1, WITH_HTTP), async (c) => {
+    const policy = { partitions: 2, retentionMs: '60s', segmentMs: 10_000 }
+    await c.admin.createTopic('t', { policy })
+    const producer = c.client.producer()
+    const all = Array.from({ length: 750 }, (_, i) => i)
+    const [old, kept] = [all.slice(0, 740), all.slice(740)]
+    const send = (i: number) => producer.send({ ...at(i, i % 2), value: String(i).padEnd(100_000) })
+    for (const i of old) await send(i)
+    await c.sleep(50_000)
+    for (const i of kept) await send(i)
+    const removal = (): Promise<unknown> =>
+      c.until(async () => (await c.admin.describeTopic('t')).logStartOffsets.every(Boolean), 60_000)
+    const sdk: number[] = []
+    const [http] = await Promise.all([
+      overHttp(new HttpClient(c), {}, ({ records }) => records.length > 0 && removal()),
+      (async () => {
+        for await (const { value } of c.client.search({ topic: 't' }))
+          if (sdk.push(Number(value)) === 1) await removal()
+      })(),
+    ])
+    assert.equal(http.unsearched, undefined)
+    for (const found of [sdk, http.values.map(Number)]) {
+      const early = found.length - kept.length
+      assert.ok(early > 0 && early < old.length, `${early} old records`)
+      assert.deepEqual(found, [...old.slice(0, early), ...kept])
+    }
+  }))
+
+test('64 open searches are all served and leave room for a consumer, and one more is refused', () =>
   simulate(unsecured(1, WITH_HTTP), async (c) => {
     await c.admin.createTopic('t', { policy: { partitions: 4 } })
     await c.client.producer().send(at(1, 0))
-    for (let i = 0; i < 40; i++)
-      assert.equal((await new HttpClient(c).open('GET /v1/topics/t/search')).status, 200)
+    const search = () => new HttpClient(c).open('GET /v1/topics/t/search')
+    const open = []
+    for (let i = 0; i < 64; i++) open.push(await search())
+    assert.deepEqual(new Set(open.map(({ status }) => status)), new Set([200]))
+    assert.equal((await search()).status, 429)
+    assert.deepEqual(await bySdk(c, {}), ['1'])
+    open[0]?.close()
+    await c.sleep(1)
     await assertFinds(c, { key: 'ada' }, ['1'])
   }))
 
