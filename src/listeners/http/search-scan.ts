@@ -4,6 +4,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
 import { sleep } from '../../base/timing.ts'
 import type { OffsetQuery } from '../../broker/api.ts'
+import { ROUTED_READ_TIMEOUT_MS } from '../../broker/api.ts'
 import type { ApiLostOffsets, ApiRecord, ApiSearchGaps } from '../../model/http-api.ts'
 import type { OffsetSpan } from '../../model/last-records.ts'
 import type { Selector } from '../../model/search/filter.ts'
@@ -15,7 +16,7 @@ import { RecordPager } from './record-pager.ts'
 import { queriedPartitions, type RecordQuery, readTopicOf } from './record-query.ts'
 import { errorBody } from './responses.ts'
 import type { Call } from './route.ts'
-import { SEARCH_RETRY_MS, SEARCH_STALL_MS } from './timings.ts'
+import { SEARCH_RETRY_MS } from './timings.ts'
 
 const PAGE_RECORDS = 10_000
 
@@ -151,7 +152,7 @@ export class SearchScan {
       const start = (await this.offsetsAt([partition], 'earliest', 'committed')).get(partition)
       if (start !== undefined && start.offset > offset) return start.offset
     }
-    if (!error.retriable || this.stalledMs >= SEARCH_STALL_MS) {
+    if (!error.retriable || this.stalledMs >= ROUTED_READ_TIMEOUT_MS) {
       this.failures.set(partition, error)
       // One lookup finds the others that are down, where a read would wait for each in turn.
       const others = [...this.unread].filter((each) => !this.failures.has(each))

@@ -1,7 +1,5 @@
 // The durations of the HTTP API's requests and event streams.
 
-import { ROUTED_READ_TIMEOUT_MS } from '../../broker/api.ts'
-
 /** How long a request waits for its records to be acknowledged, which allows for a fail-over. */
 export const HTTP_PRODUCE_TIMEOUT_MS = 30_000
 /** In a list of groups, those that are not described in this time have no status. */
@@ -23,5 +21,3 @@ export const TAIL_RECONNECT_MS = 1000
 export const SEARCH_PROGRESS_MS = 250
 /** A search tries a partition again after this long. */
 export const SEARCH_RETRY_MS = 250
-/** A search waits this long in all for partitions that stop answering, so a read that timed out is repeated once. */
-export const SEARCH_STALL_MS: number = 1.5 * ROUTED_READ_TIMEOUT_MS
