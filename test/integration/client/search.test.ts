@@ -8,7 +8,9 @@ import type { ProducerRecord } from '../../../src/client/api.ts'
 import { defineTopic, jsonSerde } from '../../../src/index.ts'
 import { SEARCH_LINE } from '../../../src/listeners/http/schemas.ts'
 import type { ApiSearchLine } from '../../../src/model/http-api.ts'
+import { currentCopies } from '../../../src/sim/checkers/segment-files.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
+import { OBJECT_STORE } from '../../../src/sim/workloads/brokers.ts'
 import { clientOf, login, PASSWORD, topicGrant } from '../../support/access.ts'
 import { assertEnded, runCli } from '../../support/cli/simulated.ts'
 import { secured, unsecured, WITH_HTTP } from '../../support/setups.ts'
@@ -266,6 +268,19 @@ test('a search goes on when retention removes the records that it has yet to ret
       assert.ok(early > 0 && early < old.length, `${early} old records`)
       assert.deepEqual(found, [...old.slice(0, early), ...kept])
     }
+  }))
+
+test('a search reads a history of many segments that only the object store still has [long]', () =>
+  simulate(unsecured(1, { ...WITH_HTTP, objectStore: OBJECT_STORE }), async (c) => {
+    const tiering = { remoteStorage: 'enabled', localRetentionMs: 0 } as const
+    const policy = { partitions: 4, segmentEntries: 2, retentionMs: -1, ...tiering }
+    await c.admin.createTopic('t', { policy })
+    const producer = c.client.producer()
+    const all = Array.from({ length: 2000 }, (_, i) => i)
+    for (const i of all)
+      await producer.send({ ...at(i, i % 4), key: i % 100 === 0 ? 'ada' : 'bob' })
+    await c.until(() => currentCopies(c.machine().disk).size < 10, 200_000)
+    await assertFinds(c, { key: 'ada' }, all.filter((i) => i % 100 === 0).map(String))
   }))
 
 test('64 open searches are all served and leave room for a consumer, and one more is refused', () =>
